@@ -1,0 +1,1 @@
+//! Nothing but the features in `Cargo.toml`, which says why.

@@ -1,0 +1,6 @@
+//! What unit tests of several crates share.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on ends here")]
+
+pub mod docs;
+pub mod metadata;
