@@ -18,17 +18,17 @@
 //! ```
 //!
 //! All numbers are big-endian. Source: Kafka's `RecordBatch` (KIP-98). Nothing here decodes
-//! records: the header is all that the broker needs to store and serve a batch.
+//! records: the broker stores and serves batches by their headers alone.
 
 use crate::offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-/// Bytes before the records.
+/// Size of the header; the records follow.
 pub const HEADER_BYTES: usize = 61;
-/// Bytes before the part that the length field counts.
+/// Bytes that the length field does not count: the base offset and the length itself.
 pub const LENGTH_END: usize = 12;
-/// Where the bytes that the CRC covers begin.
+/// The CRC covers everything from this byte on.
 pub const CRC_START: usize = 21;
-/// The only format that is stored.
+/// The only batch format that is stored.
 pub const MAGIC: i8 = 2;
 
 const EPOCH_AT: usize = 12;
@@ -40,10 +40,9 @@ const LOG_APPEND_TIME: i16 = 1 << 3;
 
 const _: () = assert!(CRC_AT + 4 == CRC_START && MAGIC_AT + 1 == CRC_AT && EPOCH_AT == LENGTH_END);
 
-/// How a batch's records are compressed.
+/// Compression of a batch's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Codec {
-    /// Not at all.
     None,
     /// RFC 1952.
     Gzip,
@@ -58,67 +57,45 @@ pub enum Codec {
 /// What is wrong with bytes that should be a record batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// Fewer bytes than the header, or than the header says.
-    #[error("batch needs {needed} bytes, {given} are there")]
-    Truncated {
-        /// What the header (or its bare size) asks for.
-        needed: usize,
-        /// What is there.
-        given: usize,
-    },
-    /// The length field is below what a header takes.
-    #[error("batch says its length is {0}, less than its own header")]
+    /// The slice is shorter than the header, or than the length field says.
+    #[error("record batch is truncated: it needs {needed} bytes and has {given}")]
+    Truncated { needed: usize, given: usize },
+    /// The length field is smaller than a header.
+    #[error("record batch has length {0}, which is less than its header")]
     Length(i32),
-    /// An old or unknown format.
-    #[error("batch has magic {0}, only 2 is stored")]
+    #[error("record batch has magic {0}; only magic 2 is supported")]
     Magic(i8),
-    /// The bytes were damaged on their way.
-    #[error("batch crc is {computed:#010x}, its header says {stored:#010x}")]
-    Crc {
-        /// From the header.
-        stored: u32,
-        /// Of the bytes.
-        computed: u32,
-    },
+    /// The bytes were damaged in transit.
+    #[error("record batch is corrupt: its CRC is {computed:#010x}, the header says {stored:#010x}")]
+    Crc { stored: u32, computed: u32 },
     /// A codec number that Kafka does not define.
-    #[error("batch names codec {0}, which is none of Kafka's")]
+    #[error("record batch has unknown compression codec {0}")]
     Codec(i16),
     /// The record count is not the last offset delta plus one, or is below one.
-    #[error("batch counts {records} records, its last offset delta is {last_delta}")]
-    Count {
-        /// The record count field.
-        records: i32,
-        /// The last offset delta field.
-        last_delta: i32,
-    },
+    #[error("record batch has record count {records} but last offset delta {last_delta}")]
+    Count { records: i32, last_delta: i32 },
 }
 
 /// The 61 bytes before a batch's records, parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchHeader {
-    /// Offset of the first record.
     pub base_offset: Offset,
-    /// The whole batch in bytes, from its base offset to its last record.
+    /// Size of the whole batch, header included.
     pub batch_bytes: usize,
-    /// Epoch of the segment, set by its leader.
+    /// Leader epoch, which is the number of the segment.
     pub epoch: Epoch,
-    /// CRC-32C that the header claims.
+    /// CRC-32C as the header says; [`check_crc`] compares it with the bytes.
     pub crc: u32,
-    /// The flags, as they are.
+    /// Codec and flags, see the drawing above.
     pub attributes: i16,
-    /// Last record's offset minus the base offset.
     pub last_offset_delta: i32,
-    /// Timestamp that the records' deltas count from.
+    /// The records' timestamp deltas are relative to it.
     pub base_timestamp: TimestampMs,
-    /// Greatest timestamp of the records.
     pub max_timestamp: TimestampMs,
-    /// Who wrote it, or [`ProducerId::NONE`].
+    /// [`ProducerId::NONE`] if the producer is not idempotent.
     pub producer_id: ProducerId,
-    /// The producer's epoch.
     pub producer_epoch: ProducerEpoch,
-    /// Sequence of the first record.
     pub base_sequence: Sequence,
-    /// How many records.
     pub record_count: i32,
 }
 
@@ -126,8 +103,8 @@ impl BatchHeader {
     /// Reads the header at the start of `bytes`, which may hold more after the batch.
     ///
     /// # Errors
-    /// [`BatchError`] when the bytes are too few for the header or for the length it names, or
-    /// the magic is not 2. Nothing else is judged: see [`check`].
+    /// [`BatchError`] when the slice is shorter than the header or its length field, or the magic
+    /// is not 2. [`check`] verifies the rest.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let header = Self::parse_prefix(bytes)?;
         if bytes.len() < header.batch_bytes {
@@ -136,12 +113,12 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// Reads the header alone: the records need not be there.
+    /// Reads the header alone; the records may be missing.
     ///
     /// # Errors
-    /// As [`BatchHeader::parse`], but for the records' bytes.
+    /// As [`BatchHeader::parse`], except that the records may be missing.
     pub fn parse_prefix(bytes: &[u8]) -> Result<Self, BatchError> {
-        // The magic is looked at first, for the old formats are shorter than this header.
+        // The magic comes first, because the old formats are shorter than this header.
         if let Some(&magic) = bytes.get(MAGIC_AT) {
             let magic = magic.cast_signed();
             if magic != MAGIC {
@@ -172,16 +149,12 @@ impl BatchHeader {
         })
     }
 
-    /// The offset after the batch's last one.
+    /// The offset after the batch's last record.
     #[must_use]
     pub fn end(&self) -> Offset {
         self.base_offset.plus(i64::from(self.last_offset_delta) + 1)
     }
 
-    /// How the records are compressed.
-    ///
-    /// # Errors
-    /// [`BatchError::Codec`] for a number that Kafka does not define.
     pub fn codec(&self) -> Result<Codec, BatchError> {
         match self.attributes & 7 {
             0 => Ok(Codec::None),
@@ -193,26 +166,24 @@ impl BatchHeader {
         }
     }
 
-    /// Whether the broker's clock stamped the batch.
+    /// Whether the timestamps are the broker's (`message.timestamp.type=LogAppendTime`).
     #[must_use]
     pub const fn is_log_append_time(&self) -> bool {
         self.attributes & LOG_APPEND_TIME != 0
     }
 
-    /// Whether the batch belongs to a transaction.
     #[must_use]
     pub const fn is_transactional(&self) -> bool {
         self.attributes & (1 << 4) != 0
     }
 
-    /// Whether the batch is a broker's own marker, which no client may send.
+    /// Whether this is a control batch (a transaction marker), which clients may not produce.
     #[must_use]
     pub const fn is_control(&self) -> bool {
         self.attributes & (1 << 5) != 0
     }
 }
 
-/// Copies `N` bytes at `at` out of a header, whose size is known to cover them.
 fn field<const N: usize>(head: &[u8; HEADER_BYTES], at: usize) -> [u8; N] {
     let mut bytes = [0; N];
     bytes.copy_from_slice(&head[at..at + N]);
@@ -232,11 +203,11 @@ pub fn check_crc(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
-/// Everything that can be judged about a client's batch without looking into its records:
-/// length, magic, CRC, codec, and that the count fits the offsets.
+/// Checks everything about a client's batch that needs no decoding of records: length, magic, CRC,
+/// codec, and that the record count fits the offsets.
 ///
 /// # Errors
-/// [`BatchError`], the first that applies.
+/// [`BatchError`]: the first check that fails.
 pub fn check(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     let header = check_crc(bytes)?;
     header.codec()?;
@@ -247,7 +218,7 @@ pub fn check(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
     Ok(header)
 }
 
-/// CRC-32C (Castagnoli), as batches carry it.
+/// CRC-32C (Castagnoli), the checksum of record batches.
 #[must_use]
 pub fn crc32c(bytes: &[u8]) -> u32 {
     // The checksum of a 32-bit polynomial fits in 32 bits.
@@ -255,17 +226,18 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
         .expect("a 32-bit checksum")
 }
 
-/// Writes the two fields that the leader decides. Both lie outside the CRC.
+/// Writes base offset and leader epoch, the two fields that the leader sets. Both lie outside the
+/// CRC.
 ///
 /// # Panics
-/// When `batch` is shorter than a header: parse it first.
+/// When `batch` is shorter than a header.
 pub fn set_place(batch: &mut [u8], base_offset: Offset, epoch: Epoch) {
     batch[..8].copy_from_slice(&base_offset.0.to_be_bytes());
     batch[EPOCH_AT..MAGIC_AT].copy_from_slice(&epoch.0.to_be_bytes());
 }
 
-/// Stamps a batch with the broker's clock (`message.timestamp.type=LogAppendTime`) and computes
-/// its CRC anew.
+/// Replaces the timestamp by the broker's (`message.timestamp.type=LogAppendTime`) and updates the
+/// CRC.
 ///
 /// # Panics
 /// When `batch` is not exactly one parsed batch.
@@ -273,13 +245,20 @@ pub fn set_log_append_time(batch: &mut [u8], now: TimestampMs) {
     let attributes = i16::from_be_bytes([batch[ATTRIBUTES_AT], batch[ATTRIBUTES_AT + 1]]);
     batch[ATTRIBUTES_AT..ATTRIBUTES_AT + 2]
         .copy_from_slice(&(attributes | LOG_APPEND_TIME).to_be_bytes());
-    batch[MAX_TIMESTAMP_AT..MAX_TIMESTAMP_AT + 8].copy_from_slice(&now.0.to_be_bytes());
+    set_max_timestamp(batch, now);
+}
+
+/// Writes the max timestamp and updates the CRC.
+///
+/// # Panics
+/// When `batch` is not exactly one parsed batch.
+pub fn set_max_timestamp(batch: &mut [u8], newest: TimestampMs) {
+    batch[MAX_TIMESTAMP_AT..MAX_TIMESTAMP_AT + 8].copy_from_slice(&newest.0.to_be_bytes());
     let crc = crc32c(&batch[CRC_START..]);
     batch[CRC_AT..CRC_START].copy_from_slice(&crc.to_be_bytes());
 }
 
-/// Walks batches that lie back to back. Ends after the last whole one; what could not be parsed
-/// is the last item.
+/// Iterates over consecutive batches. A parse error is the last item.
 pub fn batches(bytes: &[u8]) -> impl Iterator<Item = Result<(BatchHeader, &[u8]), BatchError>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -300,10 +279,9 @@ pub fn batches(bytes: &[u8]) -> impl Iterator<Item = Result<(BatchHeader, &[u8])
     })
 }
 
-/// A batch built from raw parts, for tests and for the brokers' own records: not compressed, its
-/// CRC right.
+/// Builds an uncompressed batch with a valid CRC, for tests and for the broker's own records.
 ///
-/// `records` are the encoded records (each with its own length), `count` how many they are.
+/// `records` are `header.record_count` encoded records, each with its own length.
 #[must_use]
 pub fn build(header: &BatchHeader, records: &[u8]) -> Vec<u8> {
     let length = i32::try_from(HEADER_BYTES - LENGTH_END + records.len())
@@ -328,7 +306,7 @@ pub fn build(header: &BatchHeader, records: &[u8]) -> Vec<u8> {
     batch
 }
 
-/// A header of `count` plain records from offset 0 on, to change and hand to [`build`].
+/// A header for `count` uncompressed records from offset 0 on, as a start for [`build`].
 #[must_use]
 pub fn plain_header(count: i32) -> BatchHeader {
     BatchHeader {

@@ -1,5 +1,4 @@
-//! Numbers by chance that a seed repeats: what simulations, tests and load programs draw from.
-//! Not for secrets and not for ids.
+//! Seeded random numbers for simulations, tests and load programs. Not for secrets and not for ids.
 
 /// SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014):
 /// small, seeded, the same everywhere.
@@ -7,13 +6,13 @@
 pub struct Chance(u64);
 
 impl Chance {
-    /// The draws of this seed from the first one on.
+    /// A generator that always returns the same sequence for the same seed.
     #[must_use]
     pub const fn seeded(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// Any 64 bits.
+    /// The next 64 random bits.
     pub const fn draw(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -22,32 +21,32 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`; 0 where there is none. One draw.
+    /// A number below `end`, or 0 if `end` is 0. Consumes one draw.
     pub const fn below(&mut self, end: u64) -> u64 {
         let drawn = self.draw();
         if end == 0 { 0 } else { drawn % end }
     }
 
-    /// A place in something of this length; 0 where it is empty. One draw.
-    #[expect(clippy::cast_possible_truncation, reason = "it is below a usize, so it is one")]
+    /// An index into a collection of this length, or 0 if it is empty. Consumes one draw.
+    #[expect(clippy::cast_possible_truncation, reason = "the result is below a usize")]
     pub const fn index(&mut self, length: usize) -> usize {
         self.below(length as u64) as usize
     }
 
-    /// True once in so many calls. One draw.
+    /// True with a probability of 1 to `times`. Consumes one draw.
     pub const fn one_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
 
-    /// From `least` to `most`, both included. One draw.
+    /// A number from `least` to `most`, both included. Consumes one draw.
     ///
     /// # Panics
-    /// When `most` is below `least`, or they are all there is.
+    /// When `most` is below `least`, or the range covers all 64 bits.
     pub const fn between(&mut self, least: u64, most: u64) -> u64 {
         least + self.draw() % (most - least + 1)
     }
 
-    /// True in this share of calls, from 0 to 1. A share of nothing draws nothing.
+    /// True with this probability, from 0 to 1. With 0 it consumes no draw.
     pub fn share(&mut self, share: f64) -> bool {
         share > 0.0 && (self.draw() >> 11) as f64 / ((1_u64 << 53) as f64) < share
     }

@@ -1,4 +1,4 @@
-//! Who and what: nodes, disks, clusters, topics, partitions, segments.
+//! Ids of nodes, disks, clusters, topics, partitions, segments, operations and plans.
 
 use std::{fmt, str::FromStr};
 
@@ -7,8 +7,7 @@ use uuid::Uuid;
 
 use crate::offset::{Epoch, Offset};
 
-/// A node, as people and Kafka clients see it (Kafka's broker id). Printed `n1`, read as `1`
-/// or `n1`.
+/// Kafka's broker id. Printed as `n1`, read from `1` or `n1`.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -22,9 +21,9 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// A text that does not name what it should.
+/// A text that is not an id of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{given:?} is no {what}: {expected}")]
+#[error("{given:?} is not a valid {what}: {expected}")]
 pub struct ParseIdError {
     given: String,
     what: &'static str,
@@ -41,14 +40,13 @@ impl FromStr for NodeId {
             _ => Err(ParseIdError {
                 given: given.into(),
                 what: "node id",
-                expected: "give a number from 0 to 2147483647, like 1 or n1",
+                expected: "use a number from 0 to 2147483647, like 1 or n1",
             }),
         }
     }
 }
 
-/// Made at random with a data directory; an empty disk has a new one. Kafka's directory id and
-/// the member id in Raft.
+/// Kafka's directory id, and the node's id in Raft: random, created with the data directory.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -56,15 +54,15 @@ impl FromStr for NodeId {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StorageId(pub Uuid);
 
-/// A cluster, printed as Kafka does: 22 characters of URL-safe base64.
+/// Kafka's cluster id, printed as Kafka does: 22 characters of URL-safe base64.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct ClusterId(pub Uuid);
 
-/// A topic for its whole life; a topic that is made again under the same name has a new one.
-/// Printed as Kafka does: 22 characters of URL-safe base64.
+/// Kafka's topic id, printed as 22 characters of URL-safe base64. A topic that is deleted and
+/// created again has a new one.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -93,7 +91,7 @@ impl fmt::Display for TopicId {
 fn base64_url(id: Uuid) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let bits = id.as_u128();
-    // 128 bits are 21 digits of 6 bits and one of 2, which stands at the top of its six.
+    // 128 bits are 21 digits of 6 bits, and 2 bits that are the upper ones of the last digit.
     (0..22)
         .map(|digit| {
             let six = if digit < 21 { bits >> (122 - 6 * digit) } else { bits << 4 };
@@ -121,9 +119,7 @@ impl fmt::Display for PartitionIndex {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct TopicPartition {
-    /// Whose partition.
     pub topic: TopicId,
-    /// Which one.
     pub partition: PartitionIndex,
 }
 
@@ -133,16 +129,15 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// One segment: offsets `[base, …)` of a partition, written in one epoch.
+/// A segment: the records of a partition from offset `base` on, written in one leader epoch.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct SegmentId {
-    /// The partition whose chain it is a link of.
     pub partition: TopicPartition,
     /// Its first offset.
     pub base: Offset,
-    /// Its number, which is Kafka's leader epoch.
+    /// Its number, which is the leader epoch of its records.
     pub epoch: Epoch,
 }
 
@@ -152,21 +147,30 @@ impl fmt::Display for SegmentId {
     }
 }
 
-/// One life of a node's process: counted on its disk and in Raft, greater with every start.
+/// A replica of a segment: a node with the disk that it had when it got the segment. The same node
+/// with another disk is another replica (M2).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ReplicaId {
+    pub node: NodeId,
+    pub storage: StorageId,
+}
+
+/// Kafka's broker epoch: it increases with every start of the node.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 #[serde(transparent)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Incarnation(pub u64);
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Incarnation))]
+pub struct BrokerEpoch(pub u64);
 
-impl fmt::Display for Incarnation {
+impl fmt::Display for BrokerEpoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-/// Something that an operator has the cluster do: the index of the metadata log at which it began.
+/// A long-running operation of the cluster. The number is the index of its first entry in the
+/// metadata log.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -187,23 +191,21 @@ impl FromStr for OperationId {
         let digits = given.bytes().all(|byte| byte.is_ascii_digit());
         given.parse().ok().filter(|_| digits).map(Self).ok_or_else(|| ParseIdError {
             given: given.into(),
-            what: "operation",
-            expected: "give its number, as walrusctl op list shows it",
+            what: "operation id",
+            expected: "use a number that walrusctl op list shows",
         })
     }
 }
 
-/// What an operation would come to, as the controller told it. Drawn at random, 48 bits; printed as
-/// 12 hex digits, and so written where people read.
+/// A plan that the controller made for an operation: 48 random bits, written as 12 hex digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(value_type = String))]
 pub struct PlanId(u64);
 
 impl PlanId {
-    /// Digits that it is printed with.
     const DIGITS: usize = 12;
 
-    /// Of the low 48 bits.
+    /// Uses the low 48 bits.
     pub const fn of(bits: u64) -> Self {
         Self(bits & 0xffff_ffff_ffff)
     }
@@ -223,8 +225,8 @@ impl FromStr for PlanId {
             given.len() == Self::DIGITS && given.bytes().all(|byte| byte.is_ascii_hexdigit());
         u64::from_str_radix(given, 16).ok().filter(|_| fits).map(Self).ok_or_else(|| ParseIdError {
             given: given.chars().take(40).collect(),
-            what: "plan",
-            expected: "give its 12 hex digits, as --dry-run shows them",
+            what: "plan id",
+            expected: "use the 12 hex digits that --dry-run shows",
         })
     }
 }

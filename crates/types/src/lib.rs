@@ -1,9 +1,9 @@
-//! The words that every other crate speaks: ids, offsets, epochs, the view of a record batch,
-//! and the limits in force.
+//! Types that every other crate uses: ids, offsets, epochs, the record batch header and the limits.
 //!
-//! Owns no I/O, no clock and no state. Where to read next: [`batch`] draws the one byte format
-//! that crosses all layers, [`limits`] names every bound,
-//! [`planted`] the bugs that tests plant, [`chance`] is what their seeds draw from.
+//! Owns no I/O, no clock and no state. Where to read next: [`batch`] draws the one byte format that
+//! crosses all layers, [`limits`] names every bound, [`planted`] lists the bugs that tests plant,
+//! [`chance`] is their seeded random generator, [`time`] formats timestamps and recognises
+//! impossible ones.
 
 pub mod batch;
 pub mod chance;
@@ -11,9 +11,10 @@ mod ids;
 pub mod limits;
 mod offset;
 pub mod planted;
+pub mod time;
 
 pub use ids::{
-    ClusterId, Incarnation, NodeId, OperationId, ParseIdError, PartitionIndex, PlanId, SegmentId,
-    StorageId, TopicId, TopicPartition,
+    BrokerEpoch, ClusterId, NodeId, OperationId, ParseIdError, PartitionIndex, PlanId, ReplicaId,
+    SegmentId, StorageId, TopicId, TopicPartition,
 };
 pub use offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, UptimeMs};

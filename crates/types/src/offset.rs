@@ -1,11 +1,11 @@
-//! Offsets, epochs, sequences and timestamps, each a type of its own so that none is passed
-//! where another is meant.
+//! Offsets, epochs, sequence numbers and timestamps. Each has its own type, so the compiler finds
+//! a mix-up.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A record's place in its partition, or the exclusive end of a range of them. Never negative.
+/// A record's position in its partition, or the exclusive end of a range. Never negative.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -14,16 +14,16 @@ use serde::{Deserialize, Serialize};
 pub struct Offset(pub i64);
 
 impl Offset {
-    /// Where every partition begins.
+    /// The first offset of every partition.
     pub const ZERO: Self = Self(0);
 
-    /// The offset `records` further on. Saturates, so that hostile counts cannot wrap.
+    /// Adds a number of records. Saturates, so that invalid counts from clients cannot wrap.
     #[must_use]
     pub const fn plus(self, records: i64) -> Self {
         Self(self.0.saturating_add(records))
     }
 
-    /// How many offsets lie in `[from, self)`; zero when `from` is past `self`.
+    /// Number of offsets in `[from, self)`; 0 if `from` is greater than `self`.
     #[must_use]
     pub const fn since(self, from: Self) -> u64 {
         if self.0 > from.0 { self.0.abs_diff(from.0) } else { 0 }
@@ -36,8 +36,8 @@ impl fmt::Display for Offset {
     }
 }
 
-/// The number of a segment in its partition. It is Kafka's leader epoch: greater with every
-/// roll, never used twice, the first is 1.
+/// Kafka's leader epoch. Every segment of a partition has its own: it starts at 1 and increases
+/// with every roll.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -46,10 +46,8 @@ impl fmt::Display for Offset {
 pub struct Epoch(pub i32);
 
 impl Epoch {
-    /// The epoch of a partition's first segment.
     pub const FIRST: Self = Self(1);
 
-    /// The epoch of the next segment.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -62,7 +60,7 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// A producer's id. [`ProducerId::NONE`] marks a batch of a producer that is not idempotent.
+/// The id of an idempotent producer, or [`ProducerId::NONE`].
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -70,10 +68,9 @@ impl fmt::Display for Epoch {
 pub struct ProducerId(pub i64);
 
 impl ProducerId {
-    /// What the wire carries when a producer has no id.
+    /// The value on the wire for a producer without an id.
     pub const NONE: Self = Self(-1);
 
-    /// Whether this names a producer at all.
     #[must_use]
     pub const fn is_some(self) -> bool {
         self.0 >= 0
@@ -86,7 +83,7 @@ impl fmt::Display for ProducerId {
     }
 }
 
-/// The epoch that fences older users of a [`ProducerId`].
+/// Fences older instances of the same [`ProducerId`].
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -99,7 +96,8 @@ impl fmt::Display for ProducerEpoch {
     }
 }
 
-/// A producer's count of its records in one partition; wraps from `i32::MAX` to 0.
+/// Kafka's sequence number: it counts a producer's records in one partition and wraps from
+/// `i32::MAX` to 0.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -107,7 +105,7 @@ impl fmt::Display for ProducerEpoch {
 pub struct Sequence(pub i32);
 
 impl Sequence {
-    /// The sequence `records` further on, wrapped as KIP-98 defines: after `i32::MAX` comes 0.
+    /// Adds a number of records. 0 follows `i32::MAX` (KIP-98).
     #[must_use]
     pub const fn plus(self, records: i32) -> Self {
         match self.0.checked_add(records) {
@@ -123,7 +121,7 @@ impl fmt::Display for Sequence {
     }
 }
 
-/// Milliseconds since 1970, UTC, as records carry them. -1 means "none".
+/// Milliseconds since 1970-01-01 UTC. -1 means "no timestamp".
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -142,13 +140,13 @@ impl fmt::Display for TimestampMs {
     }
 }
 
-/// Milliseconds by a clock that never goes back, from an origin of the shell's choosing.
-/// Wall-clock time would let a step of the clock roll every segment of a node at once.
+/// Milliseconds of a monotonic clock. With wall-clock time, a step of the clock would roll every
+/// segment of a node at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct UptimeMs(pub u64);
 
 impl UptimeMs {
-    /// How long ago `earlier` was; zero when it was not.
+    /// Milliseconds since `earlier`; 0 if `earlier` is later.
     #[must_use]
     pub const fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)

@@ -1,9 +1,10 @@
-//! Bugs on purpose: each must be caught by the simulation, or the simulation is worth nothing.
+//! Planted bugs: deliberate faults that prove that the simulations and playbooks find such faults.
 //!
-//! They exist only under the cargo feature `planted`, one at a time, chosen by name through the
-//! environment variable `WALRUS_PLANTED`. Owns no bug; each stands where it would be made.
+//! They exist only with the cargo feature `planted`. The environment variable `WALRUS_PLANTED`
+//! enables one of them by name. The fault itself is in the code that it breaks, behind a call of
+//! [`is`].
 
-/// Whether the bug of this name is planted in this process.
+/// Whether this process has the planted bug of this name.
 #[cfg(feature = "planted")]
 #[must_use]
 pub fn is(name: &str) -> bool {
@@ -11,7 +12,49 @@ pub fn is(name: &str) -> bool {
     PLANTED.get_or_init(|| std::env::var("WALRUS_PLANTED").ok()).as_deref() == Some(name)
 }
 
-/// Never: this build has none.
+/// Planted bugs that real nodes can have, each with its effect. The playbooks must catch them;
+/// simulations catch all others.
+pub const OF_NODES: [(&str, &str); 6] = [
+    ("ack-before-flush", "a node acknowledges records before they are written and flushed"),
+    ("fence-one-too-few", "a segment is sealed with one vote less than its write quorum needs"),
+    ("table-forgotten", "a new leader does not know the sequence numbers of producers"),
+    ("uncommitted-served", "consumers receive records past the high watermark"),
+    ("old-offset-committed", "a commit keeps the offset of the first commit in its place"),
+    ("handed-out-twice", "GET of the text protocol returns some entries twice"),
+];
+
+/// `WALRUS_PLANTED` names a bug that nodes cannot have.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "WALRUS_PLANTED={name} is not a planted bug of nodes; use one of: {}",
+    OF_NODES.map(|(known, _)| known).join(", ")
+)]
+pub struct UnknownBug {
+    name: String,
+}
+
+/// The bug of [`OF_NODES`] that `WALRUS_PLANTED` enables.
+///
+/// # Errors
+/// When `WALRUS_PLANTED` has an unknown name: the test would prove nothing.
+#[cfg(feature = "planted")]
+pub fn of_node() -> Result<Option<(&'static str, &'static str)>, UnknownBug> {
+    let Ok(name) = std::env::var("WALRUS_PLANTED") else { return Ok(None) };
+    let known = OF_NODES.iter().find(|(known, _)| *known == name);
+    known.copied().map(Some).ok_or(UnknownBug { name })
+}
+
+/// This build has no planted bugs.
+///
+/// # Errors
+/// Never.
+#[cfg(not(feature = "planted"))]
+#[inline]
+pub const fn of_node() -> Result<Option<(&'static str, &'static str)>, UnknownBug> {
+    Ok(None)
+}
+
+/// This build has no planted bugs.
 #[cfg(not(feature = "planted"))]
 #[inline]
 #[must_use]
@@ -19,14 +62,14 @@ pub const fn is(_name: &str) -> bool {
     false
 }
 
-/// For a test that holds every planted bug against a simulation: runs the ignored test `caught` of
-/// this test program once for each bug and how many seeds it may take, in a process of its own,
-/// because a process has one bug. That test asks for [`bug_and_seeds`] and says `… caught by …`.
+/// Runs the ignored test `caught` of this test program once per planted bug, each with its largest
+/// number of seeds. Every run has a process of its own, because a process can have only one bug.
+/// That test reads [`bug_and_seeds`] and prints `… caught by …`.
 ///
 /// # Panics
-/// When one is not caught.
+/// When a bug is not caught.
 #[cfg(feature = "planted")]
-#[expect(clippy::print_stdout, reason = "which seed caught it is what a test run should say")]
+#[expect(clippy::print_stdout, reason = "the test run reports which seed caught the bug")]
 pub fn assert_each_is_caught(planted: &[(&str, u64)], caught: &str) {
     let program = std::env::current_exe().expect("a test program has a path");
     for (bug, seeds_max) in planted {
@@ -43,14 +86,14 @@ pub fn assert_each_is_caught(planted: &[(&str, u64)], caught: &str) {
     }
 }
 
-/// The bug that is planted in this process, and how many seeds may be tried to catch it.
+/// The planted bug of this process, and the largest number of seeds to try.
 ///
 /// # Panics
-/// Where [`assert_each_is_caught`] did not start it.
+/// When [`assert_each_is_caught`] did not start this process.
 #[cfg(feature = "planted")]
 #[must_use]
 pub fn bug_and_seeds() -> (String, u64) {
-    let told = |name| std::env::var(name).expect("it is started with a bug");
-    let seeds_max = told("WALRUS_SIM_SEEDS_MAX").parse().expect("a number of seeds");
-    (told("WALRUS_PLANTED"), seeds_max)
+    let variable = |name| std::env::var(name).expect("assert_each_is_caught sets it");
+    let seeds_max = variable("WALRUS_SIM_SEEDS_MAX").parse().expect("a number of seeds");
+    (variable("WALRUS_PLANTED"), seeds_max)
 }

@@ -8,7 +8,7 @@
 use std::{hint::black_box, time::Instant};
 
 use bytes::{Bytes, BytesMut};
-use walrus_types::batch;
+use walrus_types::{TimestampMs, batch};
 use walrus_wire::{
     Api,
     fetch::{FetchReply, Fetched, FetchedPartition, FetchedTopic},
@@ -23,7 +23,7 @@ use walrus_wire::{
         protocol::{Encodable, HeaderVersion, StrBytes},
     },
     produce,
-    records::{NewRecord, Records, build_batch, check_records_uncompressed},
+    records::{Checked, NewRecord, Records, build_batch, check_records},
 };
 
 fn median(name: &str, mut run: impl FnMut()) {
@@ -79,12 +79,15 @@ fn main() {
         let walrus_wire::Body::Produce(body) = &request.body else { return };
         black_box(produce::partitions(body).map(|one| one.records.len()).sum::<usize>());
     });
-    median("batch header, CRC and counts of 1 MiB", || {
-        black_box(batch::check(&large)).expect("whole");
-    });
     for (name, batch) in [("1000 x 1 KiB", &large), ("10,000 x 100 B", &small)] {
-        median(&format!("check_records_uncompressed, {name}"), || {
-            black_box(check_records_uncompressed(batch)).expect("whole");
+        median(&format!("batch::check (header, CRC), {name}"), || {
+            black_box(batch::check(batch)).expect("whole");
+        });
+        median(&format!("check_records, {name}"), || {
+            let mut newest = TimestampMs::NONE;
+            let newest_of = |record: Checked| newest = newest.max(record.timestamp);
+            check_records(batch, 0, newest_of).expect("whole");
+            black_box(newest);
         });
         median(&format!("walk all records, {name}"), || {
             let records = Records::decode(batch, 0).expect("whole");

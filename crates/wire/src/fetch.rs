@@ -1,9 +1,9 @@
-//! The reply to a Fetch, written by hand so that no record is copied.
+//! Encodes the response to Fetch without copying records.
 //!
-//! Everything but the records goes into one small buffer; the log's own bytes are put between
-//! its slices, and the whole is handed to one vectored write. kafka-protocol's encoder would copy
-//! each record into its buffer and reallocate as it grows (17 to 42 µs for a megabyte). It stays
-//! the judge: a test encodes random replies both ways and compares the bytes.
+//! All fields except the records are written to a small buffer. The result is a list of slices for
+//! one vectored write: parts of that buffer, and the log's own bytes between them. kafka-protocol's
+//! encoder would copy each record into a growing buffer (17 to 42 µs for a megabyte). A test
+//! encodes random responses with both and compares the bytes.
 //!
 //! ```text
 //!  length · header · throttle · error · session · topics: name, partitions: … ┐ small buffer
@@ -11,8 +11,7 @@
 //!  tags of that partition · the next partition …                              ┘ small buffer
 //! ```
 //!
-//! Owns the format for versions 4 to 18; from 16 on it is the same. Which records go in, and how
-//! many, is the shell's.
+//! Supports versions 4 to 18. The crate `frontend` decides which records are returned.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use kafka_protocol::{messages::TopicName, protocol::StrBytes};
@@ -24,60 +23,57 @@ use crate::response::EncodeError;
 const FLEXIBLE: i16 = 12;
 /// The first version that names topics by id alone.
 const TOPIC_IDS: i16 = 13;
-/// The first version whose reply tells where nodes are (KIP-951).
+/// The first version with the addresses of nodes (KIP-951).
 const NODE_ENDPOINTS: i16 = 16;
-/// What a partition takes without its records, tags and aborted transactions, rounded up.
+/// The size of a partition without its records, tags and aborted transactions, rounded up.
 const PARTITION_BYTES: usize = 64;
 
-/// What a Fetch is answered with.
+/// The response to a Fetch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fetched {
-    /// How long the client should wait before it asks again.
+    /// How long the client should wait before its next request.
     pub throttle_time_ms: i32,
-    /// An error of the whole request, such as one of the session. Versions before 7 lack it.
+    /// An error of the whole request, such as an unknown session. Since version 7.
     pub error_code: i16,
-    /// 0: no session. Versions before 7 lack it.
+    /// 0 without a session. Since version 7.
     pub session_id: i32,
-    /// By topic, in the order of the request.
+    /// In the order of the request.
     pub topics: Vec<FetchedTopic>,
-    /// Where the leaders are that `current_leader` names. Versions before 16 lack it.
+    /// The addresses of the nodes in `current_leader`. Since version 16.
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
-/// One topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FetchedTopic {
     /// For versions up to 12.
     pub name: TopicName,
-    /// For versions from 13.
+    /// Since version 13.
     pub id: Uuid,
     /// In the order of the request.
     pub partitions: Vec<FetchedPartition>,
 }
 
-/// One partition. Numbers are those of the wire: -1 where there is none.
+/// Numbers are -1 if there is no value, as on the wire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchedPartition {
-    /// Its index.
     pub index: i32,
     /// 0, or why there are no records.
     pub error_code: i16,
-    /// The commit offset.
     pub high_watermark: i64,
-    /// Below it no transaction is open.
+    /// No transaction is open below this offset.
     pub last_stable_offset: i64,
-    /// Versions before 5 lack it.
+    /// Since version 5.
     pub log_start_offset: i64,
-    /// By offset; `None` unless the client reads committed records only.
+    /// By offset; `None` unless the client has `isolation.level=read_committed`.
     pub aborted: Option<Vec<Aborted>>,
-    /// The node to read from instead, or -1. Versions before 11 lack it.
+    /// The node from which the client should read instead, or -1. Since version 11.
     pub preferred_read_replica: i32,
-    /// Where the client's log and ours part. Versions before 12 lack it.
+    /// Where the client's log diverges from this one. Since version 12.
     pub diverging_epoch: Option<EpochEnd>,
-    /// Who leads, for a client that asked the wrong node. Versions before 12 lack it.
+    /// The leader, for a client that sent the request to another node. Since version 12.
     pub current_leader: Option<Leader>,
-    /// Whole batches, in as many pieces as the log has them. None is an empty set, never null:
-    /// clients tell these apart.
+    /// Whole batches, in one or more pieces. No pieces encode an empty set, not null: clients treat
+    /// these differently.
     pub records: Vec<Bytes>,
 }
 
@@ -98,60 +94,55 @@ impl Default for FetchedPartition {
     }
 }
 
-/// A transaction whose records are to be skipped.
+/// A transaction whose records consumers skip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Aborted {
-    /// Whose.
     pub producer_id: i64,
-    /// From here to its abort marker.
+    /// The first offset of the transaction. It ends at its abort marker.
     pub first_offset: i64,
 }
 
-/// An epoch and its exclusive end.
+/// A leader epoch and its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEnd {
-    /// The largest epoch that client and broker share.
+    /// The greatest epoch that client and broker have in common.
     pub epoch: i32,
-    /// Where it ends.
+    /// The offset after the last record of the epoch.
     pub end_offset: i64,
 }
 
-/// A partition's leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Leader {
-    /// Its node.
+    /// The node id.
     pub id: i32,
-    /// Its epoch.
+    /// The leader epoch.
     pub epoch: i32,
 }
 
-/// Where a node is reached.
+/// The address of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeEndpoint {
-    /// Its id.
     pub id: i32,
-    /// Its name or address.
     pub host: StrBytes,
-    /// Its port.
     pub port: i32,
-    /// Its rack.
     pub rack: Option<StrBytes>,
 }
 
-/// A whole frame, in pieces to be written one after the other.
+/// An encoded response, as pieces to be written in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchReply {
-    /// The pieces; none is empty.
+    /// None of the pieces is empty.
     pub frames: Vec<Bytes>,
-    /// All of them together.
+    /// The total size.
     pub bytes: usize,
 }
 
 impl FetchReply {
-    /// Encodes `fetched` in `version`, which is one that is served.
+    /// Encodes `fetched` in a supported `version`.
     ///
     /// # Errors
-    /// [`EncodeError`] when the frame would have 2 GiB or a name does not fit its length field.
+    /// [`EncodeError`] if the frame would have 2 GiB or more, or if a name does not fit its length
+    /// field.
     pub fn encode(
         correlation_id: i32,
         version: i16,
@@ -172,7 +163,7 @@ struct Writer {
     version: i16,
     flexible: bool,
     small: BytesMut,
-    /// Records, each with the place in `small` that it comes before.
+    /// Records, each with the position in `small` before which it belongs.
     spliced: Vec<(usize, Bytes)>,
     spliced_bytes: usize,
 }
@@ -261,7 +252,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Tags of one size each, so their lengths are known.
+    /// These tags have fixed sizes, so no length has to be computed.
     fn partition_tags(&mut self, partition: &FetchedPartition) {
         let FetchedPartition { diverging_epoch, current_leader, .. } = partition;
         let tags = u8::from(diverging_epoch.is_some()) + u8::from(current_leader.is_some());
@@ -285,7 +276,7 @@ impl Writer {
             self.small.put_u8(0);
             return Ok(());
         }
-        // The tag's size comes before its value: the value is written aside.
+        // The size of the tag precedes its value, so the value is written to another buffer first.
         let outer = std::mem::take(&mut self.small);
         self.count(endpoints.len())?;
         for endpoint in endpoints {
@@ -341,7 +332,7 @@ impl Writer {
 
     fn finish(mut self) -> Result<FetchReply, EncodeError> {
         let bytes = self.small.len() + self.spliced_bytes;
-        let length = i32::try_from(bytes - 4).map_err(|_too_long| self.too_long("the reply"))?;
+        let length = i32::try_from(bytes - 4).map_err(|_too_long| self.too_long("the response"))?;
         self.small[..4].copy_from_slice(&length.to_be_bytes());
         let mut small = self.small.freeze();
         let mut frames = Vec::with_capacity(self.spliced.len() * 2 + 1);

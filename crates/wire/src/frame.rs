@@ -1,4 +1,4 @@
-//! Frames: how many bytes the next request takes, and how much room to make for it.
+//! Frames: how many bytes the next request has, and how much memory to allocate for it.
 //!
 //! ```text
 //!  0  i32  length of what follows
@@ -7,27 +7,27 @@
 //!  8  i32  correlation id   ┘
 //! ```
 //!
-//! Pure rules about lengths; the socket is the shell's. A length is judged as soon as the key
-//! is known and before any room is made, and room grows with the bytes that came. Where to read
-//! next: `request.rs` takes the frame without its length.
+//! The length is checked as soon as the API key has arrived, before any memory is allocated. The
+//! memory grows with the bytes that have arrived. Where to read next: `request.rs` decodes a frame
+//! without its length.
 
 use walrus_types::limits::{CONTROL_FRAME_BYTES_MAX, FRAME_BYTES_MAX, FRAME_STEP_BYTES};
 
 use crate::versions::Api;
 
-/// Bytes of the length field.
+/// The size of the length field.
 pub const LENGTH_BYTES: usize = 4;
-/// The least a request has after its length: key, version, correlation id.
+/// The least size of a request without its length field: API key, version and correlation id.
 pub const HEADER_BYTES_MIN: usize = 8;
-/// What must have come before a frame can be judged: its length and its key.
+/// The number of bytes after which a frame can be checked: its length and its API key.
 const JUDGED_AT: usize = LENGTH_BYTES + 2;
 
-/// How long frames may be, without their length field.
+/// The greatest size of frames, without their length field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameLimits {
-    /// A Produce.
+    /// For Produce.
     pub produce: usize,
-    /// Anything else.
+    /// For all other requests.
     pub control: usize,
 }
 
@@ -37,37 +37,36 @@ impl Default for FrameLimits {
     }
 }
 
-/// What can be said of a frame's first bytes.
+/// What the first bytes of a frame show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Measure {
-    /// Read until this many bytes are there, then ask again.
+    /// Call again after this many bytes have arrived.
     Need(usize),
-    /// The frame takes this many bytes with its length field.
+    /// The size of the frame, including its length field.
     Frame(usize),
 }
 
-/// A frame that is refused; the connection has lost its place and is closed.
+/// Why a frame is refused. The next request cannot be found then, so the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Negative, zero, or less than any header.
-    #[error("frame says it has {0} bytes, a header has at least {HEADER_BYTES_MIN}")]
+    /// The length is less than that of any header.
+    #[error("invalid frame length {0}: a request has at least {HEADER_BYTES_MIN} bytes")]
     Short(i32),
-    /// Over the limit of its kind.
-    #[error("frame of {bytes} bytes (api key {key}) is over the limit of {limit}")]
+    #[error("a request of {bytes} bytes (API key {key}) exceeds the limit of {limit}")]
     TooLarge {
-        /// What it says.
+        /// The length in the frame.
         bytes: usize,
-        /// The request's key.
+        /// The API key.
         key: i16,
-        /// What is allowed.
+        /// The greatest length for this API key.
         limit: usize,
     },
 }
 
-/// Judges the frame that begins at the start of `bytes`.
+/// Checks the frame at the start of `bytes`.
 ///
 /// # Errors
-/// [`FrameError`] when the frame is shorter than a header or longer than its kind may be.
+/// [`FrameError`] if the frame is shorter than a header or exceeds its limit.
 pub fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, FrameError> {
     let Some((length, rest)) = bytes.split_first_chunk::<LENGTH_BYTES>() else {
         return Ok(Measure::Need(JUDGED_AT));
@@ -88,9 +87,10 @@ pub fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, FrameError>
     Ok(Measure::Frame(LENGTH_BYTES + frame))
 }
 
-/// How many more bytes to make room for, when `have` of a frame's `total` are there.
+/// How many bytes to allocate when `have` of a frame's `total` bytes have arrived.
 ///
-/// At most a step, or as much again as has come: a length alone makes nobody allocate.
+/// At most a fixed step, or as many as have arrived. So a length field alone cannot make a node
+/// allocate much.
 #[must_use]
 pub fn room(total: usize, have: usize) -> usize {
     total.saturating_sub(have).min(have.max(FRAME_STEP_BYTES))
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_is_judged_once_its_key_is_there() {
+    fn a_frame_is_checked_as_soon_as_its_api_key_is_read() {
         for have in 0..6 {
             assert_eq!(measure(&[0, 0, 0, 50, 0, 3][..have], LIMITS), Ok(Measure::Need(6)));
         }
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn room_grows_with_what_came_and_never_with_what_was_announced() {
+    fn the_buffer_grows_with_received_bytes_not_with_the_announced_length() {
         let total = FRAME_BYTES_MAX;
         let (mut have, mut steps) = (6, 0);
         while have < total {

@@ -1,7 +1,7 @@
-//! The refusal of Produce 0 to 2, in the format that such a client reads.
+//! The refusal of Produce versions 0 to 2, in the format of these versions.
 //!
-//! These versions are advertised (see `versions.rs`) and kafka-protocol knows them no more, so
-//! their few fields are read and written by hand:
+//! ApiVersions lists these versions (see `versions.rs`), but kafka-protocol does not support them.
+//! So their few fields are decoded and encoded here:
 //!
 //! ```text
 //! request   i16 acks, i32 timeout, [ string topic, [ i32 partition, bytes records ] ]
@@ -17,16 +17,16 @@ use crate::{
     versions::Api,
 };
 
-/// The whole reply that refuses every partition of the request in `frame`. `None` when there is
-/// nobody to answer: another version, a malformed body, or acks=0, whose client reads no reply
-/// and learns from the closed connection.
+/// The response that refuses every partition of the request in `frame`. `None` if there is no
+/// response: for other versions, for a malformed body, and for acks=0, where the client only
+/// notices that the connection is closed.
 pub(crate) fn refuse_produce(version: i16, correlation_id: i32, frame: &[u8]) -> Option<Bytes> {
     if !(0..=2).contains(&version) {
         return None;
     }
     let (_, header_bytes) = header(frame, false).ok()?;
     let body = frame.get(header_bytes..)?;
-    // The shape of Produce holds for these versions too: what follows walks checked bytes.
+    // The shape of Produce also covers these versions, so the rest reads checked bytes.
     guard::check(Api::Produce.key(), version, body)?.ok()?;
     let mut from = Reader(body);
     if from.i16()? == 0 {
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn acks_0_other_versions_and_cut_frames_have_no_answer() {
+    fn acks_0_unknown_versions_and_truncated_frames_get_no_response() {
         assert_eq!(refuse_produce(1, 42, &request(1, 0)), None);
         assert_eq!(refuse_produce(12, 42, &request(1, 1)), None);
         let whole = request(2, 1);

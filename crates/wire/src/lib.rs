@@ -1,13 +1,14 @@
-//! The wire: from bytes to requests and back, for bytes that may be hostile.
+//! Kafka's wire protocol and the text protocol: from bytes to requests and back. The bytes may be
+//! malicious.
 //!
 //! ```text
 //!  socket -> text::sniff -> frame::measure -> request::decode ( header, guard, kafka-protocol )
 //!  socket <- response::encode | fetch::FetchReply
 //! ```
 //!
-//! Owns formats, and no socket, task, clock or state. What a request means is the shell's matter.
-//! Where to read next: [`versions`] for what is served, [`guard`] for why the decoder may trust
-//! what it is given.
+//! This crate has formats only: no sockets, tasks, clocks or state. The crate `frontend` carries
+//! out the requests. Where to read next: [`versions`] for the APIs and versions that are supported,
+//! [`guard`] for the checks that come before the decoder.
 
 pub mod fetch;
 pub mod frame;

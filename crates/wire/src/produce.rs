@@ -1,22 +1,22 @@
-//! The records of a Produce, partition by partition.
+//! The batches of a Produce request, by partition.
 
 use bytes::Bytes;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 
-/// What a Produce has for one partition.
+/// The part of a Produce request for one partition.
 #[derive(Debug, Clone, Copy)]
 pub struct Produced<'a> {
-    /// Its topic. A slice of the frame: copy it before keeping it.
+    /// A slice of the frame: copy it before keeping it.
     pub topic: &'a TopicName,
-    /// Its index, as the client says: it may be anything.
+    /// The partition number of the client. It may be invalid.
     pub index: i32,
-    /// The bytes of one batch, if the client did as it should: nobody has looked at them yet.
-    /// A slice of the frame; clones are cheap. Empty when the client sent null.
+    /// The batch, which is not checked yet. A slice of the frame, so clones are cheap. Empty if the
+    /// client sent null.
     pub records: &'a Bytes,
 }
 
-/// The partitions of a request, in its order. The order of the reply is by topic as well, so
-/// callers that collect it need no map.
+/// The partitions in the order of the request. The response has the same order, so callers can
+/// build it without a map.
 pub fn partitions(request: &ProduceRequest) -> impl Iterator<Item = Produced<'_>> {
     static NULL: Bytes = Bytes::new();
     request.topic_data.iter().flat_map(|topic| {

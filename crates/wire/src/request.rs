@@ -1,9 +1,9 @@
-//! From a frame to a request: header, guard, body.
+//! Decodes a request: header, guard and body.
 //!
-//! Nothing here panics on any bytes, and nothing reaches kafka-protocol's decoder that the guard
-//! has not walked. Strings and records in a body are slices of the frame: **what is kept longer
-//! than the request must be copied**, or it holds the whole frame in memory. Where to read next:
-//! `produce.rs` for the records of a Produce, `response.rs` and `fetch.rs` for the way back.
+//! No bytes cause a panic, and kafka-protocol's decoder gets only bytes that the guard has checked.
+//! Strings and records in a body are slices of the frame. **Copy what is kept longer than the
+//! request**, or it keeps the whole frame in memory. Where to read next: `produce.rs` for the
+//! batches of a Produce request, `response.rs` and `fetch.rs` for responses.
 
 use bytes::Bytes;
 use kafka_protocol::{
@@ -11,16 +11,17 @@ use kafka_protocol::{
         AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest,
         ApiVersionsRequest, CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest,
         DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-        DescribeAclsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeGroupsRequest,
-        DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest,
-        DescribeTopicPartitionsRequest, DescribeTransactionsRequest,
-        DescribeUserScramCredentialsRequest, ElectLeadersRequest, FetchRequest,
-        FindCoordinatorRequest, GetTelemetrySubscriptionsRequest, HeartbeatRequest,
+        DescribeAclsRequest, DescribeClientQuotasRequest, DescribeClusterRequest,
+        DescribeConfigsRequest, DescribeGroupsRequest, DescribeLogDirsRequest,
+        DescribeProducersRequest, DescribeQuorumRequest, DescribeTopicPartitionsRequest,
+        DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
+        FetchRequest, FindCoordinatorRequest, GetTelemetrySubscriptionsRequest, HeartbeatRequest,
         IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
         ListConfigResourcesRequest, ListGroupsRequest, ListOffsetsRequest,
         ListPartitionReassignmentsRequest, ListTransactionsRequest, MetadataRequest,
         OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-        ProduceRequest, PushTelemetryRequest, SyncGroupRequest, UnregisterBrokerRequest,
+        ProduceRequest, PushTelemetryRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+        SyncGroupRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
     },
     protocol::Decodable,
 };
@@ -32,74 +33,59 @@ use crate::{
     versions::{Api, api_versions},
 };
 
-/// Kafka's error code for a version that is not served.
+/// Kafka's error code UNSUPPORTED_VERSION.
 pub(crate) const UNSUPPORTED_VERSION: i16 = 35;
-/// Key, version, correlation id.
+/// The size of API key, version and correlation id.
 const FIXED_BYTES: usize = 8;
 
-/// A request that passed every check on its form.
+/// A well-formed request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Request {
-    /// What it asks for.
     pub api: Api,
-    /// In which version, one that is served.
+    /// A version that is supported.
     pub version: i16,
-    /// Goes back with the reply.
+    /// The response repeats it.
     pub correlation_id: i32,
-    /// What the client calls itself, cut to [`CLIENT_ID_BYTES_MAX`] bytes. Copied: it may be kept.
+    /// The first [`CLIENT_ID_BYTES_MAX`] bytes of the client id. A copy, so it can be kept.
     pub client_id: Option<Box<str>>,
-    /// The rest.
     pub body: Body,
 }
 
-/// Why a frame is no request that can be served.
+/// Why a frame cannot be handled.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// A key that is not served. No client sends one that was not advertised: close.
-    #[error("api key {key} version {version} is not served")]
-    UnknownKey {
-        /// Its number.
-        key: i16,
-        /// Its version.
-        version: i16,
-    },
-    /// A served key in a version that is not. Send `reply` when there is one and go on, else close.
-    #[error("{api:?} version {version} is not served")]
+    /// The API is not supported, and ApiVersions does not list it. Close the connection.
+    #[error("API key {key} version {version} is not supported")]
+    UnknownKey { key: i16, version: i16 },
+    /// The API is supported, but not this version. Send `reply` if there is one, otherwise close
+    /// the connection.
+    #[error("{api:?} version {version} is not supported")]
     UnsupportedVersion {
-        /// What was asked for.
         api: Api,
-        /// In which version.
         version: i16,
-        /// A whole frame that tells the client, in a format it can read. There is one for
-        /// ApiVersions (KIP-511) and for Produce 0 to 2. A reply in any other version than the
-        /// client asked for would be misread, so for other keys Kafka closes, and so do we.
+        /// A response that the client can decode. Exists for ApiVersions (KIP-511) and for Produce
+        /// versions 0 to 2. The client would misread a response in any other version than the
+        /// requested one. So Kafka closes the connection for other APIs, and so does Walrus.
         reply: Option<Bytes>,
     },
-    /// The bytes are not what key and version say. Close.
+    /// The bytes do not fit the API and version. Close the connection.
     #[error("malformed {api:?} version {version}: {why}")]
-    Malformed {
-        /// What was asked for.
-        api: Api,
-        /// In which version.
-        version: i16,
-        /// What is wrong.
-        why: Malformed,
-    },
-    /// Too short for any header. Close.
-    #[error("frame of {0} bytes has no request header")]
+    Malformed { api: Api, version: i16, why: Malformed },
+    /// The frame is too short for a header. Close the connection.
+    #[error("a frame of {0} bytes is too short for a request header")]
     Headless(usize),
 }
 
-/// What is wrong with a request's bytes.
+/// What is wrong with the bytes of a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// The header ends early or its client id does not fit.
-    #[error("the header does not fit the frame")]
+    /// The header or its client id exceeds the frame.
+    #[error("the header exceeds the frame")]
     Header,
-    /// A length, count or tag is wrong.
+    /// A length, count or tag is invalid.
     #[error(transparent)]
     Guard(#[from] GuardError),
-    /// The lengths are right but a value is not, such as a string that is not UTF-8.
+    /// The lengths are valid but a value is not, such as a string that is not UTF-8.
     #[error("{0}")]
     Value(String),
 }
@@ -107,7 +93,7 @@ pub enum Malformed {
 /// Decodes `frame`, a whole request without its length field.
 ///
 /// # Errors
-/// [`RequestError`] says what to do with the connection.
+/// [`RequestError`], which determines what to do with the connection.
 pub fn decode(mut frame: Bytes) -> Result<Request, RequestError> {
     let Some(fixed) = frame.first_chunk::<FIXED_BYTES>() else {
         return Err(RequestError::Headless(frame.len()));
@@ -134,15 +120,15 @@ pub fn decode(mut frame: Bytes) -> Result<Request, RequestError> {
     match guard::check(key, version, &body) {
         None => return Err(RequestError::UnknownKey { key, version }),
         Some(Err(error)) => return Err(malformed(error.into())),
-        // What follows the request is not handed on, so that the decoder cannot read past it.
+        // Bytes after the request are removed, so that the decoder cannot read them.
         Some(Ok(bytes)) => body.truncate(bytes),
     }
     let body = decode_body(api, version, body).map_err(malformed)?;
     Ok(Request { api, version, correlation_id, client_id, body })
 }
 
-/// The client id and where the header ends. The client id has a length of two bytes in every
-/// version; in flexible ones tagged fields follow, none of which is known.
+/// The client id, and the size of the header. The client id has a length of two bytes in every
+/// version. In flexible versions tagged fields follow, none of which is known.
 pub(crate) fn header(frame: &[u8], flexible: bool) -> Result<(Option<&[u8]>, usize), Malformed> {
     let rest = frame.get(FIXED_BYTES..).ok_or(Malformed::Header)?;
     let (length, rest) = rest.split_first_chunk::<2>().ok_or(Malformed::Header)?;
@@ -158,7 +144,7 @@ pub(crate) fn header(frame: &[u8], flexible: bool) -> Result<(Option<&[u8]>, usi
     Ok((client_id, frame.len() - rest.len() + tags))
 }
 
-/// A client id as it is kept: bytes that are no UTF-8 replaced, and cut.
+/// A copy of the client id, cut to the limit. Invalid UTF-8 is replaced.
 fn kept(id: &[u8]) -> Box<str> {
     let cut = id.get(..CLIENT_ID_BYTES_MAX).unwrap_or(id);
     String::from_utf8_lossy(cut).into()
@@ -171,19 +157,19 @@ fn read<T: Decodable>(mut body: Bytes, version: i16) -> Result<T, Malformed> {
     Ok(decoded)
 }
 
-/// Writes the bodies and how each is read from its bytes: a line for each [`Api`].
+/// Generates the enums of bodies and their decoding, from one line for each [`Api`].
 macro_rules! bodies {
     ($($api:ident($request:ident)),+; $($tool:ident($asked:ident)),+) => {
-        /// A request's body. One variant for each [`Api`], so that a match over it
-        /// is over what is served.
+        /// The body of a request. There is one variant for each [`Api`], so that the compiler checks
+        /// that each one is handled.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Body {
             $($api($request),)+
-            /// What tools ask.
+            /// A request of administration tools.
             Admin(AdminBody),
         }
 
-        /// The body of a request that tools send and clients that write and read do without.
+        /// The body of a request that administration tools send, but producers and consumers do not.
         #[derive(Debug, Clone, PartialEq)]
         pub enum AdminBody {
             $($tool($asked),)+
@@ -214,6 +200,8 @@ bodies! {
     ListGroups(ListGroupsRequest),
     DeleteGroups(DeleteGroupsRequest),
     OffsetDelete(OffsetDeleteRequest),
+    SaslHandshake(SaslHandshakeRequest),
+    SaslAuthenticate(SaslAuthenticateRequest),
     ApiVersions(ApiVersionsRequest),
     CreateTopics(CreateTopicsRequest),
     DeleteTopics(DeleteTopicsRequest),
@@ -233,9 +221,11 @@ bodies! {
     ElectLeaders(ElectLeadersRequest),
     AlterPartitionReassignments(AlterPartitionReassignmentsRequest),
     ListPartitionReassignments(ListPartitionReassignmentsRequest),
+    DescribeClientQuotas(DescribeClientQuotasRequest),
     DescribeUserScramCredentials(DescribeUserScramCredentialsRequest),
     AlterUserScramCredentials(AlterUserScramCredentialsRequest),
     DescribeQuorum(DescribeQuorumRequest),
+    UpdateFeatures(UpdateFeaturesRequest),
     DescribeProducers(DescribeProducersRequest),
     UnregisterBroker(UnregisterBrokerRequest),
     DescribeTransactions(DescribeTransactionsRequest),
@@ -267,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_comes_out_as_it_went_in() {
+    fn a_request_round_trips() {
         for version in 0..=12 {
             let flexible = version >= 9;
             let mut body = Vec::new();
@@ -282,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_client_id_and_one_too_long_are_both_fine() {
+    fn a_missing_or_long_client_id_is_accepted() {
         let none = Bytes::from_static(&[0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff]);
         assert_eq!(decode(none).unwrap().client_id, None);
         let long = decode(frame(18, 0, 1, &"x".repeat(30_000), b"")).unwrap();
@@ -299,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_of_a_frame_is_an_error_and_never_a_panic() {
+    fn every_truncated_frame_is_an_error_and_never_a_panic() {
         let mut body = Vec::new();
         MetadataRequest::default().encode(&mut body, 12).unwrap();
         let whole = frame(3, 12, 2, "client", &body);
@@ -318,7 +308,7 @@ mod tests {
 
     #[test]
     fn an_unknown_version_of_api_versions_is_answered_in_version_0_with_the_table() {
-        // The rest of the frame is of a version nobody knows and is not looked at.
+        // The rest of the frame has an unknown version and is not read.
         let unknown = Bytes::from_static(&[0, 18, 0, 99, 0, 0, 0, 5, 0xee]);
         let Err(RequestError::UnsupportedVersion { reply: Some(reply), .. }) = decode(unknown)
         else {
@@ -331,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_keys_and_versions_are_told_apart() {
+    fn unknown_keys_and_unknown_versions_are_different_errors() {
         for key in [-1, 4, 68, 9999] {
             let error = decode(frame(key, 0, 1, "x", b"")).unwrap_err();
             assert_eq!(error, RequestError::UnknownKey { key, version: 0 });
@@ -346,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_string_that_is_no_utf8_is_malformed() {
+    fn a_string_that_is_not_utf8_is_malformed() {
         let error = decode(frame(3, 1, 1, "x", &[0, 0, 0, 1, 0, 1, 0xff])).unwrap_err();
         assert!(
             matches!(error, RequestError::Malformed { why: Malformed::Value(_), .. }),

@@ -1,7 +1,6 @@
-//! Encoding a reply into one frame, its length first.
+//! Encodes a response into a frame.
 //!
-//! Fetch replies that carry records do not come through here but through `fetch.rs`, which
-//! copies no record.
+//! Fetch responses are encoded by `fetch.rs`, which does not copy records.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use kafka_protocol::{
@@ -9,10 +8,10 @@ use kafka_protocol::{
     protocol::{Encodable, HeaderVersion},
 };
 
-/// Why a reply could not be encoded: a field is set that the version does not have, or something
-/// is too long for its length field. It is a mistake of whoever built the reply.
+/// Why a response cannot be encoded: the version does not have a field that is set, or a value is
+/// too long for its length field. This is a bug in the handler of the request.
 #[derive(Debug, thiserror::Error)]
-#[error("reply of version {version} cannot be encoded: {why}")]
+#[error("a response of version {version} cannot be encoded: {why}")]
 pub struct EncodeError {
     version: i16,
     why: String,
@@ -24,10 +23,10 @@ impl EncodeError {
     }
 }
 
-/// The frame of a reply: length, header in the version that belongs to it, body.
+/// The frame of a response: length, header and body.
 ///
 /// # Errors
-/// [`EncodeError`] when the body does not fit the version.
+/// [`EncodeError`] if the version cannot represent the body.
 pub fn encode<R: Encodable + HeaderVersion>(
     correlation_id: i32,
     version: i16,
@@ -39,7 +38,7 @@ pub fn encode<R: Encodable + HeaderVersion>(
     let header_bytes = header.compute_size(header_version).map_err(|why| error(&why))?;
     let body_bytes = body.compute_size(version).map_err(|why| error(&why))?;
     let length = i32::try_from(header_bytes + body_bytes)
-        .map_err(|_too_long| error(&"the reply has 2 GiB or more"))?;
+        .map_err(|_too_long| error(&"the response has 2 GiB or more"))?;
     let mut frame = BytesMut::with_capacity(4 + header_bytes + body_bytes);
     frame.put_i32(length);
     header.encode(&mut frame, header_version).map_err(|why| error(&why))?;
@@ -56,7 +55,7 @@ mod tests {
     use kafka_protocol::protocol::Decodable as _;
 
     #[test]
-    fn the_length_counts_what_follows_it() {
+    fn the_frame_length_excludes_itself() {
         for version in 0..=12 {
             let frame = encode(7, version, &MetadataResponse::default()).unwrap();
             let length = i32::from_be_bytes(frame[..4].try_into().unwrap());
@@ -66,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn api_versions_has_header_version_0_whatever_its_own() {
+    fn api_versions_always_has_response_header_version_0() {
         for version in 0..=4 {
             let frame = encode(9, version, &api_versions(35)).unwrap();
             let decoded = ApiVersionsResponse::decode(&mut frame.slice(8..), version).unwrap();

@@ -1,48 +1,47 @@
-//! The text protocol, and telling apart who speaks what on the client port.
+//! The text protocol, and the detection of the protocol on the client port.
 //!
-//! A command and its reply are each a frame: four bytes of length, **little-endian**, then so
+//! A command and its reply are one frame each: four bytes of length, **little-endian**, then as
 //! many bytes.
 //!
 //! ```text
-//!  REGISTER <topic>          makes a topic                OK
-//!  PUT <topic> <payload>     appends; bytes as they are   OK
-//!  GET <topic>               the next entry               OK <payload> · EMPTY
+//!  REGISTER <topic>          creates a topic              OK
+//!  PUT <topic> <payload>     appends a record             OK
+//!  GET <topic>               reads the next record        OK <payload> · EMPTY
 //!  STATE <topic>             JSON                         OK <payload>
 //!  METRICS                   JSON                         OK <payload>
-//!                            whatever went wrong          ERR <message>
+//!  AUTH <user> <password>    logs in, over TLS only       OK
+//!                            any error                    ERR <message>
 //! ```
 //!
-//! The payload begins after the one blank that ends the topic and reaches to the frame's end:
-//! it may be empty, be no text at all, and begin or end with blanks.
+//! The payload begins after the single space that ends the topic, and has any bytes up to the end
+//! of the frame. It may be empty, and may begin or end with spaces.
 //!
-//! Owns the form of frames, commands and replies; what a command does is the shell's.
+//! This file has the formats only. The crate `frontend` carries out the commands.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 
 use crate::frame::{LENGTH_BYTES, Measure};
 
-/// Who is at the other end.
+/// The protocol of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protocol {
-    /// A Kafka client.
     Kafka,
     /// The text protocol.
     Text,
-    /// A browser or a probe that means the admin port.
+    /// A browser or a probe that should use the admin port.
     Http,
-    /// A client that was told to encrypt.
+    /// A client that is configured to use TLS.
     Tls,
-    /// Nobody we know.
     Unknown,
 }
 
-/// Tells from a connection's first bytes who speaks; `None` until there are enough, which is
-/// five, or six in one case.
+/// Detects the protocol from the first bytes of a connection; `None` if more are needed. Five bytes
+/// are enough, except in one case with six.
 ///
-/// The fifth byte decides: the high byte of Kafka's api key is 0, a text command begins with a
-/// letter. Methods of HTTP and the head of a TLS record come first, for as a length they are over
-/// every limit. But for one: a TLS record of under 256 bytes may begin like a text frame of 64 to
-/// 65 KiB, and there the sixth byte, which in a ClientHello is 1, decides.
+/// The fifth byte decides: it is 0 in Kafka, as the high byte of the API key, and a letter in the
+/// text protocol. HTTP methods and TLS records are checked first, because as a length they exceed
+/// every limit. There is one exception: a TLS record of less than 256 bytes may begin like a text
+/// frame of 64 to 65 KiB. Then the sixth byte decides, which is 1 in a ClientHello.
 #[must_use]
 pub fn sniff(bytes: &[u8]) -> Option<Protocol> {
     const METHODS: [&[u8; 4]; 10] =
@@ -67,64 +66,59 @@ pub fn sniff(bytes: &[u8]) -> Option<Protocol> {
     })
 }
 
-/// A command, its parts slices of the frame.
+/// A command. Its parts are slices of the frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Command<'a> {
-    /// Make a topic.
+    /// Create a topic.
     Register {
-        /// Its name: UTF-8 without blanks, else unjudged.
+        /// UTF-8 without spaces; not checked further.
         topic: &'a str,
     },
-    /// Append an entry.
-    Put {
-        /// Where to.
-        topic: &'a str,
-        /// The entry.
-        payload: &'a [u8],
-    },
-    /// Read the next entry.
-    Get {
-        /// Where from.
-        topic: &'a str,
-    },
-    /// How a topic stands.
-    State {
-        /// Which.
-        topic: &'a str,
-    },
-    /// How Raft stands.
+    /// Append a record.
+    Put { topic: &'a str, payload: &'a [u8] },
+    /// Read the next record.
+    Get { topic: &'a str },
+    /// The state of a topic.
+    State { topic: &'a str },
+    /// The state of the metadata quorum.
     Metrics,
+    /// Log in. The password is the rest of the command.
+    Auth { user: &'a str, password: Password<'a> },
 }
 
-/// Why a frame or command is refused. The text follows `ERR `.
+/// A password, which is never printed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Password<'a>(pub &'a str);
+
+impl std::fmt::Debug for Password<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Password(set)")
+    }
+}
+
+/// Why a frame or command was refused. The text follows `ERR `.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TextError {
-    /// The frame is longer than allowed. What it holds must be skipped, or the connection closed.
+    /// The frame is too long. Its content must be skipped, or the connection closed.
     #[error("invalid frame length: {bytes} bytes, the limit is {limit}")]
-    TooLarge {
-        /// What it says.
-        bytes: usize,
-        /// What is allowed.
-        limit: usize,
-    },
-    /// The first word is none of ours.
-    #[error("unknown command: expected REGISTER, PUT, GET, STATE or METRICS")]
+    TooLarge { bytes: usize, limit: usize },
+    #[error("unknown command: expected REGISTER, PUT, GET, STATE, METRICS or AUTH")]
     UnknownCommand,
-    /// A command without the topic it needs.
     #[error("{0} needs a topic")]
     NoTopic(&'static str),
-    /// Something follows where nothing may.
-    #[error("{0} takes nothing after its topic")]
+    /// Text follows the topic.
+    #[error("{0} takes a topic and nothing else")]
     TooMuch(&'static str),
-    /// The topic is no text.
-    #[error("invalid utf-8 in the topic")]
+    #[error("the topic name is not valid UTF-8")]
     NotUtf8,
+    #[error("AUTH needs a user and a password, both in UTF-8")]
+    Login,
 }
 
-/// Judges the frame that begins at the start of `bytes`.
+/// Checks the frame at the start of `bytes`.
 ///
 /// # Errors
-/// [`TextError::TooLarge`], with the limit.
+/// [`TextError::TooLarge`].
 pub fn measure(bytes: &[u8], limit: usize) -> Result<Measure, TextError> {
     let Some(length) = bytes.first_chunk::<LENGTH_BYTES>() else {
         return Ok(Measure::Need(LENGTH_BYTES));
@@ -137,15 +131,25 @@ pub fn measure(bytes: &[u8], limit: usize) -> Result<Measure, TextError> {
     Ok(Measure::Frame(LENGTH_BYTES + length))
 }
 
-/// Parses a frame without its length. Commands may be in lower case.
+/// Decodes a command without its length. Commands may be in lower case.
 ///
 /// # Errors
-/// [`TextError`], to be sent as [`Reply::Err`]; the connection goes on.
+/// [`TextError`], to be sent as [`Reply::Err`]. The connection stays open.
 pub fn parse(frame: &[u8]) -> Result<Command<'_>, TextError> {
     let (word, rest) = split_word(frame);
     if word.eq_ignore_ascii_case(b"PUT") {
         let (topic, payload) = split_word(rest);
         return Ok(Command::Put { topic: topic_of("PUT", topic)?, payload });
+    }
+    if word.eq_ignore_ascii_case(b"AUTH") {
+        let (user, password) = split_word(rest);
+        let (user, password) = (str::from_utf8(user), str::from_utf8(password));
+        return match (user, password) {
+            (Ok(user), Ok(password)) if !user.is_empty() && !password.is_empty() => {
+                Ok(Command::Auth { user, password: Password(password) })
+            }
+            _ => Err(TextError::Login),
+        };
     }
     let alone = |command: &'static str| {
         let (topic, more) = split_word(rest.trim_ascii_end());
@@ -167,7 +171,7 @@ pub fn parse(frame: &[u8]) -> Result<Command<'_>, TextError> {
     }
 }
 
-/// The bytes up to the first blank, and those after it.
+/// The bytes before the first space, and those after it.
 fn split_word(bytes: &[u8]) -> (&[u8], &[u8]) {
     match bytes.iter().position(|byte| *byte == b' ') {
         Some(at) => (&bytes[..at], &bytes[at + 1..]),
@@ -182,24 +186,37 @@ fn topic_of<'a>(command: &'static str, topic: &'a [u8]) -> Result<&'a str, TextE
     str::from_utf8(topic).map_err(|_not_utf8| TextError::NotUtf8)
 }
 
-/// An answer.
+/// The reply to a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reply<'a> {
-    /// It is done.
+    /// The command succeeded.
     Ok,
-    /// It is done, and this came of it. An empty payload keeps its blank: `OK `.
+    /// The command succeeded and returns this. With an empty payload the reply is `OK `, with a
+    /// space.
     Payload(&'a [u8]),
-    /// There is no entry.
+    /// There is no record.
     Empty,
-    /// It is not done.
+    /// The command failed.
     Err(&'a str),
 }
 
-impl Reply<'_> {
-    /// The whole frame.
+impl<'a> Reply<'a> {
+    /// Reads a frame without its length, as clients receive it; `None` if it is not a reply.
+    #[must_use]
+    pub fn parse(frame: &'a [u8]) -> Option<Self> {
+        match split_word(frame) {
+            (b"OK", _) if frame.len() == 2 => Some(Self::Ok),
+            (b"OK", payload) => Some(Self::Payload(payload)),
+            (b"EMPTY", b"") => Some(Self::Empty),
+            (b"ERR", message) => str::from_utf8(message).ok().map(Self::Err),
+            _ => None,
+        }
+    }
+
+    /// The frame of the reply.
     ///
     /// # Panics
-    /// When a payload has 4 GiB or more, which no entry has.
+    /// If the payload has 4 GiB or more, which no record has.
     #[must_use]
     pub fn encode(self) -> Bytes {
         let (word, rest): (&[u8], &[u8]) = match self {
@@ -227,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_read() {
+    fn commands_are_parsed() {
         check(b"REGISTER logs", Ok(Command::Register { topic: "logs" }));
         check(b"GET logs", Ok(Command::Get { topic: "logs" }));
         check(b"state logs\n", Ok(Command::State { topic: "logs" }));
@@ -245,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_command_says_why() {
+    fn an_invalid_command_is_refused_with_the_reason() {
         check(b"", Err(TextError::UnknownCommand));
         check(b"FETCH logs 0 0", Err(TextError::UnknownCommand));
         check(b"METRICS now", Err(TextError::UnknownCommand));
@@ -279,11 +296,15 @@ mod tests {
             let frame = reply.encode();
             assert_eq!(measure(&frame, 100), Ok(Measure::Frame(frame.len())));
             assert_eq!(frame[4..], *text);
+            assert_eq!(Reply::parse(text), Some(reply));
+        }
+        for other in [&b""[..], b"NO", b"OKAY", b"EMPTY x", b"ERR \xff", b"HTTP/1.1 400"] {
+            assert_eq!(Reply::parse(other), None, "{}", other.escape_ascii());
         }
     }
 
     #[test]
-    fn the_first_bytes_tell_who_speaks() {
+    fn the_first_bytes_identify_the_protocol() {
         for (start, expected) in [
             (&b"\0\0\0\x20\0\x12"[..], Protocol::Kafka), // ApiVersions
             (b"\x0d\0\0\0REG", Protocol::Text),

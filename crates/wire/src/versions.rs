@@ -1,116 +1,99 @@
-//! Which requests are served, and in which versions.
+//! The supported APIs and their versions.
 //!
-//! The one table that ApiVersions is answered from and that a frame's key is held against. A key
-//! stands here only when it works or answers with a code that its clients survive.
+//! The response to ApiVersions is made from this table, and the API keys of requests are checked
+//! against it. An API is listed only if it works, or returns an error code that its clients can
+//! handle.
 //!
-//! Produce is advertised from version 0 although only 3 and later are served: older librdkafka
-//! takes the whole range as the sign that it may compress (KAFKA-18659). Versions 0 to 2 get an
-//! answer in their own format that says UNSUPPORTED_VERSION, see `legacy.rs`.
+//! Produce is listed from version 0, although only version 3 and later are supported: older
+//! versions of librdkafka compress only if the whole range is listed (KAFKA-18659). Versions 0 to 2
+//! are refused with UNSUPPORTED_VERSION in their own format, see `legacy.rs`.
 
 use kafka_protocol::messages::{ApiVersionsResponse, api_versions_response::ApiVersion};
 
-/// A request that is served.
+/// A supported API, with its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(i16)]
 pub enum Api {
-    /// Appends records.
     Produce = 0,
-    /// Reads records.
     Fetch = 1,
-    /// Offsets by time, first, last.
+    /// Offsets by time, and the first and last ones.
     ListOffsets = 2,
-    /// Who leads what, and where.
     Metadata = 3,
-    /// Commits how far a group has read.
     OffsetCommit = 8,
-    /// How far a group has read.
     OffsetFetch = 9,
-    /// Who coordinates a group or transaction.
+    /// The coordinator of a group or transaction.
     FindCoordinator = 10,
-    /// Takes part in a group's next generation.
     JoinGroup = 11,
-    /// A member is there.
+    /// A group member renews its session.
     Heartbeat = 12,
-    /// Members go.
     LeaveGroup = 13,
-    /// What a member of a generation has to do.
+    /// The assignments of a group's members.
     SyncGroup = 14,
-    /// Groups and their members.
     DescribeGroups = 15,
     /// The groups that a node coordinates.
     ListGroups = 16,
+    /// Chooses how to log in.
+    SaslHandshake = 17,
     /// This table.
     ApiVersions = 18,
-    /// Makes topics.
     CreateTopics = 19,
-    /// Drops topics.
     DeleteTopics = 20,
-    /// Moves a partition's log start.
+    /// Raises the log start offset of partitions.
     DeleteRecords = 21,
-    /// Producer ids and epochs.
     InitProducerId = 22,
-    /// Where an epoch ends.
+    /// The end offset of a leader epoch.
     OffsetForLeaderEpoch = 23,
-    /// Who may do what.
     DescribeAcls = 29,
-    /// Allows and forbids.
     CreateAcls = 30,
-    /// Takes that back.
     DeleteAcls = 31,
-    /// Reads configs.
     DescribeConfigs = 32,
-    /// Replaces configs.
+    /// Replaces all configs of a resource.
     AlterConfigs = 33,
-    /// What a node stores.
+    /// The partitions that a node stores, and their size.
     DescribeLogDirs = 35,
-    /// Adds partitions to topics.
+    /// Proves who the client is.
+    SaslAuthenticate = 36,
     CreatePartitions = 37,
-    /// Drops groups without members.
     DeleteGroups = 42,
-    /// Has the preferred nodes lead.
+    /// Makes the preferred replicas leaders.
     ElectLeaders = 43,
-    /// Changes configs one by one.
     IncrementalAlterConfigs = 44,
-    /// Says which nodes are to store partitions.
     AlterPartitionReassignments = 45,
-    /// What of that is not done yet.
+    /// The reassignments that are not complete.
     ListPartitionReassignments = 46,
-    /// Forgets how far a group has read.
     OffsetDelete = 47,
-    /// Whose passwords are known.
+    DescribeClientQuotas = 48,
     DescribeUserScramCredentials = 50,
-    /// Sets and forgets them.
     AlterUserScramCredentials = 51,
-    /// The metadata group.
+    /// The state of the metadata quorum.
     DescribeQuorum = 55,
-    /// The nodes.
+    /// Finalises feature levels.
+    UpdateFeatures = 57,
     DescribeCluster = 60,
     /// The idempotent producers of partitions.
     DescribeProducers = 61,
-    /// Takes a node out of the cluster.
+    /// Removes a node from the cluster.
     UnregisterBroker = 64,
-    /// Transactions by name.
     DescribeTransactions = 65,
-    /// All transactions.
     ListTransactions = 66,
-    /// Which of its metrics a client is to push.
+    /// Which metrics a client should send.
     GetTelemetrySubscriptions = 71,
-    /// A client's metrics.
+    /// The metrics of a client.
     PushTelemetry = 72,
-    /// What has configs.
+    /// The resources that have configs.
     ListConfigResources = 74,
-    /// Topics, a page at a time.
+    /// Topics with their partitions, page by page.
     DescribeTopicPartitions = 75,
 }
 
-/// The versions of one key.
+/// The versions of an API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Served {
-    /// What ApiVersions says is the first.
+    /// The first version in the response to ApiVersions.
     pub advertised_min: i16,
-    /// The first that is decoded and answered.
+    /// The first version that is supported.
     pub min: i16,
-    /// The last, advertised and answered.
+    /// The last version.
     pub max: i16,
 }
 
@@ -119,8 +102,8 @@ const fn from(min: i16, max: i16) -> Served {
 }
 
 impl Api {
-    /// All of them, by key.
-    pub const ALL: [Self; 44] = [
+    /// All APIs, by key.
+    pub const ALL: [Self; 48] = [
         Self::Produce,
         Self::Fetch,
         Self::ListOffsets,
@@ -134,6 +117,7 @@ impl Api {
         Self::SyncGroup,
         Self::DescribeGroups,
         Self::ListGroups,
+        Self::SaslHandshake,
         Self::ApiVersions,
         Self::CreateTopics,
         Self::DeleteTopics,
@@ -146,6 +130,7 @@ impl Api {
         Self::DescribeConfigs,
         Self::AlterConfigs,
         Self::DescribeLogDirs,
+        Self::SaslAuthenticate,
         Self::CreatePartitions,
         Self::DeleteGroups,
         Self::ElectLeaders,
@@ -153,9 +138,11 @@ impl Api {
         Self::AlterPartitionReassignments,
         Self::ListPartitionReassignments,
         Self::OffsetDelete,
+        Self::DescribeClientQuotas,
         Self::DescribeUserScramCredentials,
         Self::AlterUserScramCredentials,
         Self::DescribeQuorum,
+        Self::UpdateFeatures,
         Self::DescribeCluster,
         Self::DescribeProducers,
         Self::UnregisterBroker,
@@ -167,24 +154,24 @@ impl Api {
         Self::DescribeTopicPartitions,
     ];
 
-    /// The versions served.
+    /// The supported versions.
     #[must_use]
     pub const fn served(self) -> Served {
         match self {
-            // 12 lets a batch begin a transaction (KIP-890), and a transactional id is refused in
-            // all of them; 13 names topics by id.
+            // With version 12 a batch can start a transaction (KIP-890), but transactional ids are
+            // refused in all versions. Version 13 names topics by id.
             Self::Produce => Served { advertised_min: 0, min: 3, max: 13 },
-            // 15, 17 and 18 add fields that only Kafka's own replicas send.
+            // Versions 15, 17 and 18 add fields that only followers in a Kafka cluster send.
             Self::Fetch => from(4, 18),
-            // 7 asks for the greatest timestamp; 8 and later for tiers that are not there.
+            // Version 7 adds the greatest timestamp, later ones tiered storage, which Walrus lacks.
             Self::ListOffsets => from(1, 7),
             Self::Metadata => from(0, 12),
-            // librdkafka takes version 0 as the sign that LZ4 works.
+            // librdkafka uses LZ4 only if version 0 is listed.
             Self::FindCoordinator | Self::DescribeGroups => from(0, 6),
             Self::ApiVersions | Self::InitProducerId | Self::Heartbeat => from(0, 4),
             Self::OffsetCommit => from(2, 9),
             Self::OffsetFetch => from(1, 9),
-            // From 0, or older librdkafka takes it as the sign that Kerberos does not work.
+            // Older versions of librdkafka disable Kerberos if version 0 is not listed.
             Self::JoinGroup => from(0, 9),
             Self::LeaveGroup | Self::SyncGroup | Self::ListGroups => from(0, 5),
             Self::CreateTopics => from(2, 7),
@@ -193,15 +180,19 @@ impl Api {
             | Self::AlterConfigs
             | Self::DeleteGroups
             | Self::ElectLeaders
-            | Self::DescribeQuorum => from(0, 2),
+            | Self::DescribeQuorum
+            | Self::SaslAuthenticate
+            | Self::UpdateFeatures => from(0, 2),
             Self::OffsetForLeaderEpoch => from(2, 4),
             Self::DescribeAcls | Self::CreateAcls | Self::DeleteAcls => from(1, 3),
             Self::DescribeConfigs | Self::DescribeLogDirs => from(1, 4),
             Self::CreatePartitions => from(0, 3),
-            // ListTransactions 2 picks names by an expression: where there are none, none is read.
+            // ListTransactions version 2 filters by a regular expression, which is not supported.
             Self::IncrementalAlterConfigs
             | Self::AlterPartitionReassignments
             | Self::DescribeCluster
+            | Self::DescribeClientQuotas
+            | Self::SaslHandshake
             | Self::ListTransactions
             | Self::ListConfigResources => from(0, 1),
             Self::OffsetDelete
@@ -217,20 +208,20 @@ impl Api {
         }
     }
 
-    /// Its number on the wire.
+    /// The API key.
     #[must_use]
     pub const fn key(self) -> i16 {
         self as i16
     }
 
-    /// The request with this number, when it is served.
+    /// The API with this key, if it is supported.
     #[must_use]
     pub fn from_key(key: i16) -> Option<Self> {
         let at = Self::ALL.binary_search_by_key(&key, |api| api.key()).ok()?;
         Some(Self::ALL[at])
     }
 
-    /// Whether a request of this version is decoded and answered.
+    /// Whether this version is supported.
     #[must_use]
     pub const fn serves(self, version: i16) -> bool {
         let Served { min, max, .. } = self.served();
@@ -238,7 +229,7 @@ impl Api {
     }
 }
 
-/// The table as ApiVersions tells it, with `error_code`; features are the caller's to add.
+/// The response to ApiVersions with `error_code`. The caller adds the features.
 #[must_use]
 pub fn api_versions(error_code: i16) -> ApiVersionsResponse {
     let keys = Api::ALL.iter().map(|api| {
@@ -258,7 +249,7 @@ mod tests {
     use kafka_protocol::messages::ApiKey;
 
     #[test]
-    fn a_key_without_a_shape_or_a_decoder_is_not_advertised() {
+    fn only_api_keys_with_a_schema_and_a_decoder_are_advertised() {
         for api in Api::ALL {
             let Served { advertised_min, min, max } = api.served();
             assert!(advertised_min <= min && min <= max, "{api:?}");
@@ -283,9 +274,9 @@ mod tests {
     }
 
     #[test]
-    fn librdkafka_finds_the_versions_its_features_hang_on() {
+    fn librdkafka_finds_the_versions_that_its_features_need() {
         // Produce from 0: compression at all. FindCoordinator 0: LZ4. Produce 7 with Fetch 10:
-        // zstd. OffsetForLeaderEpoch 2: KIP-320. Its feature map asks for overlap of ranges.
+        // zstd. OffsetForLeaderEpoch 2: KIP-320. Its feature map requires overlapping version ranges.
         let table = api_versions(0).api_keys;
         let advertised = |key: i16, version: i16| {
             table.iter().any(|one| {

@@ -158,7 +158,7 @@ fn our_replies_are_what_kafka_protocol_would_have_written() {
 }
 
 #[test]
-fn records_are_handed_on_not_copied() {
+fn records_are_passed_without_a_copy() {
     let records = Bytes::from(vec![7; 1 << 20]);
     let partition = FetchedPartition { records: vec![records.clone()], ..Default::default() };
     let topic = FetchedTopic { partitions: vec![partition], ..Default::default() };

@@ -16,7 +16,7 @@ use walrus_types::{
     batch::{self, BatchHeader, HEADER_BYTES},
 };
 use walrus_wire::records::{
-    NewRecord, Records, RecordsError, build_batch, check_records_uncompressed, encode_record,
+    Checked, NewRecord, Records, RecordsError, build_batch, check_records, encode_record,
 };
 
 const MIB: usize = 1 << 20;
@@ -101,7 +101,7 @@ fn kafka_protocol_reads_what_we_write() {
         let samples = samples(&mut rng);
         let batch = ours(&samples);
         batch::check(&batch).unwrap();
-        check_records_uncompressed(&batch).unwrap();
+        check(&batch).unwrap();
         let read = RecordBatchDecoder::decode(&mut Bytes::from(batch)).unwrap();
         assert_eq!(read.records.len(), samples.len());
         for (theirs, sample) in read.records.iter().zip(&samples) {
@@ -166,7 +166,7 @@ fn every_codec_reads_the_same_and_takes_its_offsets_from_the_header() {
 }
 
 #[test]
-fn by_time_the_first_record_that_is_not_older_and_the_first_of_the_youngest_are_found() {
+fn a_timestamp_finds_the_first_record_at_or_after_it_or_the_newest() {
     let at = |timestamp| NewRecord { timestamp: TimestampMs(timestamp), ..Default::default() };
     let batch = build_batch(&[at(10), at(30), at(20), at(30)]);
     let records = Records::decode(&batch, 0).unwrap();
@@ -183,24 +183,82 @@ fn by_time_the_first_record_that_is_not_older_and_the_first_of_the_youngest_are_
     assert_eq!((youngest.offset, youngest.timestamp), (Offset(0), TimestampMs(99)));
 }
 
+/// What Produce checks, with room for what samples inflate to.
+fn check(batch: &[u8]) -> Result<(), RecordsError> {
+    check_records(batch, MIB, |_record| {})
+}
+
+/// A batch of the records in `body`, whatever they are, that says it has `count`.
+fn claiming(count: i32, body: &[u8]) -> Vec<u8> {
+    batch::build(&batch::plain_header(count), body)
+}
+
 #[test]
-fn a_count_that_the_bytes_do_not_bear_out_is_found() {
-    let batch = build_batch(&[NewRecord::default(); 3]);
-    let with_count = |count: i32| {
-        let mut header = BatchHeader::parse(&batch).unwrap();
-        header.record_count = count;
-        header.last_offset_delta = count - 1;
-        batch::build(&header, &batch[HEADER_BYTES..])
-    };
-    for count in [1, 2, 4, i32::MAX] {
-        let batch = with_count(count);
-        let error = check_records_uncompressed(&batch).unwrap_err();
-        let records = Records::decode(&batch, 0).unwrap();
-        let walked = records.iter().last().unwrap();
-        assert!(walked.is_err(), "count {count}");
-        assert_eq!(matches!(error, RecordsError::Trailing(_)), count < 3, "{error}");
+fn a_batch_must_match_its_record_count_in_every_codec() {
+    let body = build_batch(&[NewRecord::default(); 3])[HEADER_BYTES..].to_vec();
+    for codec in 0..=4 {
+        for (count, sound) in [(1, false), (2, false), (3, true), (4, false), (i32::MAX, false)] {
+            let batch = compressed(&claiming(count, &body), codec);
+            let checked = check(&batch);
+            assert_eq!(checked.is_ok(), sound, "codec {codec}, count {count}: {checked:?}");
+            let walked = Records::decode(&batch, MIB).unwrap().iter().all(|record| record.is_ok());
+            assert_eq!(walked, sound, "codec {codec}, count {count}: readers agree");
+        }
     }
-    assert_eq!(check_records_uncompressed(&with_count(3)), Ok(()));
+}
+
+#[test]
+fn a_record_must_match_its_length_and_offset() {
+    // Length, attributes, timestamp, offset, key, value, headers; all numbers zigzag.
+    for (record, expected) in [
+        (&[12, 0, 0, 0, 1, 1, 0][..], None),
+        (&[16, 0, 0, 0, 2, 7, 2, 7, 0], None),
+        (&[22, 0, 0, 0, 1, 1, 2, 2, 7, 2, 7, 0], Some("its length is not that of its fields")),
+        (&[20, 0, 0, 0, 1, 1, 2, 2, 7, 2, 7], None),
+        (&[14, 0, 0, 0, 1, 1, 2, 1], Some("a header has no key")),
+        (&[12, 0, 0, 0, 1, 1, 1], Some("its number of headers is negative")),
+        (&[14, 0, 0, 0, 1, 1, 0], Some("its length is not that of its fields")),
+        (&[10, 0, 0, 0, 1, 1, 0], Some("its length is not that of its fields")),
+        (&[1, 0, 0, 0, 1, 1, 0], Some("its length is negative")),
+        (&[12, 0, 0, 2, 1, 1, 0], Some("its offset delta is not its place in the batch")),
+        (&[12, 0, 0, 0, 9, 1, 0], Some("its key does not fit")),
+        (&[12, 0, 0, 0, 1, 8, 0], Some("its value does not fit")),
+        (&[12, 0, 0], Some("it ends before its fields do")),
+        (&[], Some("it is missing")),
+    ] {
+        let found = check(&claiming(1, record));
+        let expected = expected.map_or(Ok(()), |why| Err(RecordsError::Record { at: 0, why }));
+        assert_eq!(found, expected, "{record:?}");
+    }
+}
+
+#[test]
+fn a_check_shows_each_record_s_time_and_whether_it_has_a_key() {
+    let at =
+        |timestamp, key| NewRecord { timestamp: TimestampMs(timestamp), key, ..Default::default() };
+    let batch = build_batch(&[at(10, None), at(7, Some(&b""[..])), at(30, Some(b"k"))]);
+    for codec in 0..=4 {
+        let mut seen = Vec::new();
+        let see = |one: Checked| seen.push((one.at, one.timestamp.0, one.has_key));
+        check_records(&compressed(&batch, codec), MIB, see).unwrap();
+        assert_eq!(seen, [(0, 10, false), (1, 7, true), (2, 30, true)], "codec {codec}");
+    }
+}
+
+#[test]
+fn a_batch_check_decompresses_at_most_the_limit() {
+    let value = vec![0; MIB];
+    let batch = build_batch(&[NewRecord { value: Some(&value), ..Default::default() }]);
+    for codec in 1..=4 {
+        let bomb = compressed(&batch, codec);
+        let limit = MIB / 2;
+        let refused = check_records(&bomb, limit, |_record| {});
+        assert!(
+            matches!(refused, Err(RecordsError::TooLarge { .. })),
+            "codec {codec}: {refused:?}"
+        );
+        assert_eq!(check_records(&bomb, 2 * MIB, |_record| {}), Ok(()), "codec {codec}");
+    }
 }
 
 #[test]
@@ -218,7 +276,7 @@ fn deltas_saturate_and_offsets_stay_in_the_batch() {
 }
 
 #[test]
-fn damaged_batches_never_panic_and_never_outgrow_the_cap() {
+fn damaged_batches_never_panic_or_exceed_the_limit() {
     let seed = seed();
     println!("WALRUS_TEST_SEED={seed}");
     let mut rng = StdRng::seed_from_u64(seed);
@@ -228,29 +286,50 @@ fn damaged_batches_never_panic_and_never_outgrow_the_cap() {
         let codec = rng.random_range(0..=4);
         let mut batch = compressed(&ours(&samples(&mut rng)), codec);
         for _ in 0..rng.random_range(0..4) {
-            let at = rng.random_range(0..batch.len());
+            // The base offset, which comes first, is the broker's to write.
+            let at = rng.random_range(8..batch.len());
             match rng.random_range(0..3) {
                 0 => batch[at] = rng.random(),
                 1 => batch[at] ^= 1 << rng.random_range(0..8),
-                _ => batch.truncate(at.max(1)),
+                _ => batch.truncate(at + 1),
             }
         }
-        let Ok(records) = Records::decode(&batch, 64 << 10) else {
-            damaged += 1;
-            continue;
-        };
-        let mut bytes = 0;
-        for record in &records {
-            let Ok(record) = record else {
-                damaged += 1;
-                break;
-            };
-            bytes += record.value.map_or(0, <[u8]>::len);
-            bytes += record.headers().flatten().map(|(key, _)| key.len()).sum::<usize>();
+        if rng.random_ratio(1, 8) {
+            let body: Vec<u8> =
+                (0..rng.random_range(0..60)).map(|_| rng.random_range(0..20)).collect();
+            batch = claiming(rng.random_range(1..4), &body);
         }
-        assert!(bytes <= 64 << 10);
-        whole += 1;
-        drop(check_records_uncompressed(&batch));
+        let checked = check_records(&batch, 64 << 10, |_record| {});
+        let read = Records::decode(&batch, 64 << 10).and_then(|records| read_whole(&records));
+        match &read {
+            Ok(bytes) => assert!(*bytes <= 64 << 10),
+            // That the number of records fits the offsets is judged with the header.
+            Err(why) => assert!(
+                checked.is_err() || !count_fits(&batch),
+                "was checked and cannot be read: {why}"
+            ),
+        }
+        if checked.is_ok() { whole += 1 } else { damaged += 1 }
     }
     assert!(whole > 50 && damaged > 50, "{whole} whole, {damaged} damaged");
+}
+
+fn count_fits(batch: &[u8]) -> bool {
+    let header = BatchHeader::parse(batch);
+    header.is_ok_and(|header| header.record_count.checked_sub(1) == Some(header.last_offset_delta))
+}
+
+/// Reads every part of every record, and returns how many bytes they have.
+fn read_whole(records: &Records<'_>) -> Result<usize, RecordsError> {
+    let mut bytes = 0;
+    for record in records {
+        let record = record?;
+        bytes += record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
+        for header in record.headers() {
+            let damaged = RecordsError::Record { at: 0, why: "a header is damaged" };
+            let (key, value) = header.ok_or(damaged)?;
+            bytes += key.len() + value.map_or(0, <[u8]>::len);
+        }
+    }
+    Ok(bytes)
 }

@@ -2,7 +2,7 @@
 //!
 //! `cargo +nightly fuzz run batch` in `crates/wire`. The header's fields that would refuse
 //! almost everything, its length and magic, are put right first, so that the records are reached.
-//! A plain test runs the same for a second: `damaged_batches_never_panic_and_never_outgrow_the_cap`.
+//! A plain test runs the same for a second: `damaged_batches_never_panic_or_exceed_the_limit`.
 
 #![no_main]
 
@@ -10,7 +10,7 @@ use std::hint::black_box;
 
 use libfuzzer_sys::fuzz_target;
 use walrus_types::batch::{self, HEADER_BYTES};
-use walrus_wire::records::{Records, check_records_uncompressed};
+use walrus_wire::records::{Records, check_records};
 
 const INFLATED_MAX: usize = 1 << 20;
 
@@ -23,11 +23,17 @@ fuzz_target!(|data: &[u8]| {
     let length = u32::try_from(bytes.len() - 12).expect("a fuzzer's input is small");
     bytes[8..12].copy_from_slice(&length.to_be_bytes());
     bytes[16] = 2;
-    black_box(check_records_uncompressed(&bytes).is_ok());
-    let Ok(records) = Records::decode(&bytes, INFLATED_MAX) else { return };
+    let checked = check_records(&bytes, INFLATED_MAX, |_record| {});
+    let Ok(records) = Records::decode(&bytes, INFLATED_MAX) else {
+        assert!(checked.is_err());
+        return;
+    };
     let mut total = 0;
     for record in &records {
-        let Ok(record) = record else { break };
+        let Ok(record) = record else {
+            assert!(checked.is_err());
+            break;
+        };
         total += record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
         total += record.headers().flatten().map(|(key, _)| key.len()).sum::<usize>();
     }

@@ -1,14 +1,14 @@
-//! What a request looks like: the words that the generated table is written in.
+//! The types of the generated tables: the shape of a message.
 //!
-//! A shape says, for every version at once, which fields follow each other and how each is
-//! laid out. [`super::Walker`] reads bytes by it.
+//! A shape has the fields of a message in their order, for all versions, and how each one is
+//! encoded. [`super::Walker`] checks bytes against it.
 
-/// A last version that stands for "and all later ones".
+/// As a last version: no end.
 pub(super) const FOREVER: i16 = i16::MAX;
-/// No version at all.
+/// No version.
 pub(super) const NEVER: Span = Span(1, 0);
 
-/// Versions, the first and the last.
+/// The first and the last version.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Span(pub(super) i16, pub(super) i16);
 
@@ -18,19 +18,19 @@ impl Span {
     }
 }
 
-/// One request.
+/// The shape of one message.
 #[derive(Debug)]
 pub(super) struct Shape {
     pub(super) key: i16,
     pub(super) name: &'static str,
-    /// The versions that the definitions know.
+    /// The versions in Kafka's definitions.
     pub(super) versions: Span,
     /// The first version with compact lengths and tagged fields.
     pub(super) flexible: i16,
     pub(super) fields: &'static [Field],
 }
 
-/// Name, versions, versions in which it may be null, tag, layout.
+/// Name, versions, versions in which it may be null, tag, encoding.
 #[derive(Debug)]
 pub(super) struct Field(
     pub(super) &'static str,
@@ -40,10 +40,10 @@ pub(super) struct Field(
     pub(super) Kind,
 );
 
-/// How a value is laid out. Lengths are compact in flexible versions.
+/// How a value is encoded. Lengths are compact in flexible versions.
 #[derive(Debug)]
 pub(super) enum Kind {
-    /// So many bytes.
+    /// This many bytes.
     Fixed(u8),
     String,
     /// Bytes or records.

@@ -1,43 +1,86 @@
-//! Undoing a batch's compression, with a cap on what comes out.
+//! Decompresses a batch, up to a limit.
 //!
-//! 32 KB of zstd make a gigabyte if one lets them. Every codec but snappy is read as a stream and
-//! stopped one byte past the cap; snappy says its size first and is held to it.
+//! 32 KB of zstd can decompress to a gigabyte. Every codec except snappy is read as a stream, which
+//! stops one byte after the limit. snappy has the size at its beginning, which is checked first.
 
-use std::io::Read;
+use std::io::{Cursor, Read};
 
-use walrus_types::batch::Codec;
+use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
+use walrus_types::{batch::Codec, limits::BATCH_BYTES_MAX};
 
 use super::RecordsError;
 
-/// The head of xerial's framing of snappy, which the Java client writes: magic, then two
-/// versions of four bytes each that nobody reads.
+/// The beginning of xerial's framing of snappy, which the Java client uses: this magic, then two
+/// versions of four bytes each that no reader checks.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_HEAD_BYTES: usize = 16;
-/// No piece of snappy grows by more than this: three bytes copy at most 64.
+/// The greatest ratio of decompressed to compressed bytes in snappy: three bytes copy at most 64.
 const SNAPPY_GROWTH_MAX: usize = 64;
-/// The largest window of zstd, as a power of two: what level 22 uses, the highest of Kafka's.
-const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+/// The largest window of zstd: that of level 22, the highest one in Kafka.
+const ZSTD_WINDOW_BYTES_MAX: u64 = 1 << 27;
+/// The greatest decompressed size of a snappy batch that is read as a stream.
+const SNAPPY_STREAM_BYTES_MAX: usize = BATCH_BYTES_MAX;
 
-/// The bytes that `compressed` stands for, at most `max` of them.
+/// Returns the decompressed bytes, at most `max`.
 pub(super) fn inflate(
     codec: Codec,
     compressed: &[u8],
     max: usize,
 ) -> Result<Vec<u8>, RecordsError> {
-    let damaged =
-        |why: &dyn std::fmt::Display| RecordsError::Inflate { codec, why: why.to_string() };
     match codec {
-        Codec::None => Ok(compressed.to_vec()),
-        // Several members one after the other are one stream, as for Java's GZIPInputStream.
-        Codec::Gzip => read(codec, flate2::bufread::MultiGzDecoder::new(compressed), max),
-        Codec::Lz4 => read(codec, lz4_flex::frame::FrameDecoder::new(compressed), max),
-        Codec::Zstd => {
-            let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed)
-                .map_err(|error| damaged(&error))?;
-            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(|error| damaged(&error))?;
-            read(codec, decoder, max)
-        }
         Codec::Snappy => snappy(compressed, max),
+        Codec::None | Codec::Gzip | Codec::Lz4 | Codec::Zstd => {
+            read(codec, stream(codec, compressed, max)?, max)
+        }
+    }
+}
+
+/// Returns the decompressed bytes as a stream. The caller stops at its limit. snappy is
+/// decompressed as a whole, up to `max` and [`SNAPPY_STREAM_BYTES_MAX`].
+pub(super) fn stream(
+    codec: Codec,
+    compressed: &[u8],
+    max: usize,
+) -> Result<Box<dyn Read + '_>, RecordsError> {
+    Ok(match codec {
+        Codec::None => Box::new(compressed),
+        // Like Java's GZIPInputStream, reads several members as one stream.
+        Codec::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(compressed)),
+        Codec::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(compressed)),
+        Codec::Zstd => Box::new(Zstd { rest: compressed, frame: None }),
+        Codec::Snappy => {
+            Box::new(Cursor::new(snappy(compressed, max.min(SNAPPY_STREAM_BYTES_MAX))?))
+        }
+    })
+}
+
+/// Reads several zstd frames as one stream.
+struct Zstd<'a> {
+    rest: &'a [u8],
+    frame: Option<StreamingDecoder<&'a [u8], FrameDecoder>>,
+}
+
+impl Read for Zstd<'_> {
+    fn read(&mut self, out: &mut [u8]) -> std::io::Result<usize> {
+        while !out.is_empty() {
+            let frame = match &mut self.frame {
+                Some(frame) => frame,
+                None if self.rest.is_empty() => break,
+                None => {
+                    let begun = StreamingDecoder::new_with_max_window_size(
+                        self.rest,
+                        ZSTD_WINDOW_BYTES_MAX,
+                    );
+                    self.frame.insert(begun.map_err(std::io::Error::other)?)
+                }
+            };
+            let read = frame.read(out)?;
+            if read > 0 {
+                return Ok(read);
+            }
+            self.rest = self.frame.take().map_or(&[], StreamingDecoder::into_inner);
+        }
+        Ok(0)
     }
 }
 
@@ -54,7 +97,7 @@ fn read(codec: Codec, stream: impl Read, max: usize) -> Result<Vec<u8>, RecordsE
     Ok(out)
 }
 
-/// Raw snappy, or blocks of it in xerial's framing.
+/// Decompresses raw snappy, or blocks of it in xerial's framing.
 fn snappy(compressed: &[u8], max: usize) -> Result<Vec<u8>, RecordsError> {
     let mut out = Vec::new();
     if !compressed.starts_with(XERIAL_MAGIC) {
@@ -136,7 +179,7 @@ mod tests {
     ];
 
     #[test]
-    fn what_was_compressed_comes_back() {
+    fn every_codec_round_trips() {
         let long: Vec<u8> = (0..200_000_u32).flat_map(|n| (n % 977).to_be_bytes()).collect();
         for (codec, compress) in CODECS {
             for plain in [&b""[..], b"a", &long] {
@@ -146,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_grows_past_the_cap() {
+    fn decompression_stops_at_the_limit() {
         let plain = vec![0; 1 << 20];
         for (codec, compress) in CODECS {
             let compressed = compress(&plain);
@@ -158,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn every_cut_and_every_flip_is_an_error_or_bytes_below_the_cap() {
+    fn damaged_input_is_an_error_or_stays_below_the_limit() {
         let plain: Vec<u8> = (0..3000_u32).flat_map(|n| (n % 91).to_be_bytes()).collect();
         for (codec, compress) in CODECS {
             let good = compress(&plain);
@@ -179,15 +222,29 @@ mod tests {
     }
 
     #[test]
-    fn snappy_that_promises_too_much_is_refused_before_room_is_made() {
+    fn snappy_with_a_length_over_the_limit_is_refused_before_allocation() {
         let promise = [0xff, 0xff, 0xff, 0xff, 0x0f, 0];
         let error = inflate(Codec::Snappy, &promise, usize::MAX).unwrap_err();
         assert!(error.to_string().contains("6 bytes cannot become 4294967295"), "{error}");
     }
 
     #[test]
-    fn gzip_of_several_members_is_one_stream() {
-        let both = [gzip(b"one "), gzip(b"two")].concat();
-        assert_eq!(inflate(Codec::Gzip, &both, 100).unwrap(), b"one two");
+    fn several_members_or_frames_are_one_stream() {
+        for (codec, compress) in [(Codec::Gzip, gzip as Compress), (Codec::Zstd, zstd)] {
+            let three = [compress(b"one "), compress(b""), compress(b"two")].concat();
+            assert_eq!(inflate(codec, &three, 100).unwrap(), b"one two", "{codec:?}");
+        }
+    }
+
+    #[test]
+    fn every_level_of_zstd_is_read() {
+        let plain: Vec<u8> = (0..200_000_u32).flat_map(|n| (n % 9_777).to_be_bytes()).collect();
+        for level in [-5, 1, 3, 9, 19, 22] {
+            // A stream does not announce its length, so the frame requests the window of its level.
+            let mut encoder = zstd::stream::write::Encoder::new(Vec::new(), level).unwrap();
+            encoder.write_all(&plain).unwrap();
+            let compressed = encoder.finish().unwrap();
+            assert_eq!(inflate(Codec::Zstd, &compressed, 1 << 20).unwrap(), plain, "level {level}");
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! The records inside a batch, for the few who must look: ListOffsets by time, GET of the text
-//! protocol, the broker's own topics.
+//! The records in a batch. Only a few requests need them: ListOffsets by time, GET of the text
+//! protocol, and the internal topics.
 //!
 //! ```text
 //! record  varint length · i8 attributes · varlong timestamp delta · varint offset delta ·
@@ -7,11 +7,12 @@
 //!         varint headers · [ varint key length · key · varint value length · value ]
 //! ```
 //!
-//! Varints are zigzag. A batch that was accepted may hold anything after its header, for Produce
-//! does not look here: every length is held against the bytes there are, sums saturate, and what
-//! a compressed batch may grow to is capped. Where to read next: `inflate.rs` undoes compression,
-//! `write.rs` makes batches.
+//! Varints are zigzag-encoded. A stored batch may have any bytes after its header, because Produce
+//! decompresses batches only where keys matter. So every length is checked against the available
+//! bytes, sums saturate, and the decompressed size is limited. Where to read next: `check.rs` has
+//! the checks of Produce, `inflate.rs` decompresses, `write.rs` creates batches.
 
+mod check;
 mod inflate;
 mod varint;
 mod write;
@@ -23,63 +24,49 @@ use walrus_types::{
     batch::{BatchError, BatchHeader, Codec, HEADER_BYTES},
 };
 
+pub use check::{Checked, check_records};
 pub use write::{NewRecord, build_batch, encode_record};
 
-/// The least a record takes after its length: its six fields, a byte each.
-const RECORD_BYTES_MIN: usize = 6;
-
-/// Why a batch's records cannot be read.
+/// Why the records of a batch cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordsError {
-    /// The header is no header.
+    /// The header is invalid.
     #[error(transparent)]
     Batch(#[from] BatchError),
     /// The compressed bytes are damaged.
     #[error("{codec:?}: {why}")]
-    Inflate {
-        /// How they were compressed.
-        codec: Codec,
-        /// What the decompressor says.
-        why: String,
-    },
-    /// They would grow beyond the limit.
+    Inflate { codec: Codec, why: String },
+    /// The decompressed records exceed the limit.
     #[error("{codec:?}: the records grow beyond {limit} bytes")]
-    TooLarge {
-        /// How they were compressed.
-        codec: Codec,
-        /// The most that was allowed.
-        limit: usize,
-    },
-    /// A record's bytes are not what they should be.
+    TooLarge { codec: Codec, limit: usize },
+    /// A record is malformed.
     #[error("record {at} of the batch: {why}")]
     Record {
-        /// Its place in the batch, from 0.
+        /// Its index in the batch, from 0.
         at: i32,
-        /// What is wrong.
         why: &'static str,
     },
-    /// After the last record something follows.
+    /// Bytes follow the last record.
     #[error("{0} bytes follow the last record")]
     Trailing(usize),
 }
 
-/// One record, its parts slices of the batch or of its inflated form.
+/// A record. Its parts are slices of the batch, or of the decompressed bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Record<'a> {
-    /// Its offset in the partition.
     pub offset: Offset,
-    /// Its time, or the batch's when the broker stamped it.
+    /// The record's timestamp, or that of the batch with `message.timestamp.type=LogAppendTime`.
     pub timestamp: TimestampMs,
-    /// Null and empty are not the same.
+    /// Null and empty are different.
     pub key: Option<&'a [u8]>,
-    /// Null is a tombstone where topics are compacted.
+    /// Null is a tombstone in a compacted topic.
     pub value: Option<&'a [u8]>,
     headers: &'a [u8],
 }
 
 impl<'a> Record<'a> {
-    /// Its headers, in order; keys may come twice and need not be UTF-8. `None` at the end when
-    /// they are damaged.
+    /// The headers in order. Keys may repeat and need not be UTF-8. Ends with `None` if the headers
+    /// are damaged.
     pub fn headers(&self) -> impl Iterator<Item = Option<(&'a [u8], Option<&'a [u8]>)>> {
         let mut rest = self.headers;
         let mut left = varint::read_i32(&mut rest).unwrap_or(0);
@@ -103,7 +90,7 @@ fn read_header<'a>(rest: &mut &'a [u8]) -> Option<(&'a [u8], Option<&'a [u8]>)> 
     Some((key, value))
 }
 
-/// A batch whose records can be walked.
+/// A batch whose records can be read.
 #[derive(Debug)]
 pub struct Records<'a> {
     header: BatchHeader,
@@ -111,15 +98,15 @@ pub struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Parses the header of `batch` and undoes its compression, if any. The CRC is not checked:
-    /// bytes from disk were when they were read.
+    /// Decodes the header of `batch` and decompresses the records. Does not check the CRC, which
+    /// was checked when the batch was read from disk.
     ///
-    /// Inflated records never take more than `inflated_max` bytes
-    /// (`limits::INFLATED_BYTES_MAX` is the most to allow), their vector never more than twice
-    /// that; zstd may take a window of 128 MiB beside them.
+    /// The decompressed records have at most `inflated_max` bytes (`limits::INFLATED_BYTES_MAX` is
+    /// the greatest useful value) and use at most twice that in memory. zstd may need a window of
+    /// 128 MiB in addition.
     ///
     /// # Errors
-    /// [`RecordsError`] about the header or the compression.
+    /// [`RecordsError`], if the header or the compression is invalid.
     pub fn decode(batch: &'a [u8], inflated_max: usize) -> Result<Self, RecordsError> {
         let header = BatchHeader::parse(batch)?;
         let body = &batch[HEADER_BYTES..header.batch_bytes];
@@ -130,22 +117,21 @@ impl<'a> Records<'a> {
         Ok(Self { header, bytes })
     }
 
-    /// The batch's header.
     #[must_use]
     pub const fn header(&self) -> &BatchHeader {
         &self.header
     }
 
-    /// Walks the records. An error is the last item.
+    /// Iterates over the records. If one is malformed, the error is the last item.
     #[must_use]
     pub fn iter(&self) -> Iter<'_> {
         Iter { header: &self.header, rest: &self.bytes, at: 0, ended: false }
     }
 
-    /// The first record that is not older than `at`: the answer to ListOffsets by time.
+    /// The first record with a timestamp of at least `at`, for ListOffsets by time.
     ///
     /// # Errors
-    /// [`RecordsError`] when a record before it is damaged.
+    /// [`RecordsError`], if an earlier record is malformed.
     pub fn first_at(&self, at: TimestampMs) -> Result<Option<Record<'_>>, RecordsError> {
         for record in self {
             let record = record?;
@@ -156,10 +142,10 @@ impl<'a> Records<'a> {
         Ok(None)
     }
 
-    /// The first of the youngest records: the answer to ListOffsets by greatest timestamp.
+    /// The first record with the greatest timestamp, for ListOffsets.
     ///
     /// # Errors
-    /// [`RecordsError`] when a record is damaged.
+    /// [`RecordsError`], if a record is malformed.
     pub fn youngest(&self) -> Result<Option<Record<'_>>, RecordsError> {
         let mut youngest: Option<Record<'_>> = None;
         for record in self {
@@ -181,7 +167,6 @@ impl<'r> IntoIterator for &'r Records<'_> {
     }
 }
 
-/// Walks a batch's records.
 #[derive(Debug)]
 pub struct Iter<'r> {
     header: &'r BatchHeader,
@@ -230,24 +215,4 @@ fn read_record<'r>(header: &BatchHeader, rest: &mut &'r [u8]) -> Result<Record<'
     };
     let offset = header.base_offset.plus(offset.into());
     Ok(Record { offset, timestamp, key, value, headers: record })
-}
-
-/// Checks that an uncompressed batch holds as many records as its header counts and nothing
-/// else, by their lengths alone. A compressed batch passes unseen.
-///
-/// # Errors
-/// [`RecordsError`] about the first thing that is wrong.
-pub fn check_records_uncompressed(batch: &[u8]) -> Result<(), RecordsError> {
-    let header = BatchHeader::parse(batch)?;
-    if header.codec()? != Codec::None {
-        return Ok(());
-    }
-    let mut rest = &batch[HEADER_BYTES..header.batch_bytes];
-    for at in 0..header.record_count {
-        let record = varint::read_bytes(&mut rest).flatten();
-        if record.is_none_or(|record| record.len() < RECORD_BYTES_MIN) {
-            return Err(RecordsError::Record { at, why: "its length does not fit the batch" });
-        }
-    }
-    if rest.is_empty() { Ok(()) } else { Err(RecordsError::Trailing(rest.len())) }
 }

@@ -1,6 +1,6 @@
-//! Zigzag varints, as records have them.
+//! The zigzag varints of records.
 
-/// Reads a varint of at most 32 bits. `None`: cut, or too long.
+/// Reads a varint of at most 32 bits. `None` if it is cut off or too long.
 pub(super) fn read_i32(rest: &mut &[u8]) -> Option<i32> {
     // Almost every length of a small record is one byte.
     if let Some((&byte, after)) = rest.split_first()
@@ -13,7 +13,7 @@ pub(super) fn read_i32(rest: &mut &[u8]) -> Option<i32> {
     Some((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
 }
 
-/// Reads a varint of at most 64 bits. `None`: cut, or too long.
+/// Reads a varint of at most 64 bits. `None` if it is cut off or too long.
 pub(super) fn read_i64(rest: &mut &[u8]) -> Option<i64> {
     let raw = read_raw(rest, 10)?;
     Some((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
@@ -35,8 +35,8 @@ fn read_raw(rest: &mut &[u8], bytes_max: usize) -> Option<u64> {
     None
 }
 
-/// Reads a length and so many bytes: `Some(None)` for -1, which is null.
-#[expect(clippy::option_option, reason = "damaged, null and bytes are three things")]
+/// Reads a length and as many bytes. `Some(None)` is the length -1, which is null.
+#[expect(clippy::option_option, reason = "damaged, null and bytes are three different results")]
 pub(super) fn read_bytes<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let mut after = *rest;
     let length = read_i32(&mut after)?;
@@ -59,7 +59,7 @@ pub(super) fn write(out: &mut Vec<u8>, value: i64) {
     out.push(raw.to_le_bytes()[0]);
 }
 
-/// Appends a length and the bytes, or -1.
+/// Appends a length and the bytes, or -1 for null.
 pub(super) fn write_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     match bytes {
         Some(bytes) => {
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read() {
+    fn written_values_are_read_back() {
         for value in [0, 1, -1, 63, 64, -64, -65, 1 << 20, i64::MAX, i64::MIN, i64::MIN + 1] {
             let mut bytes = Vec::new();
             write(&mut bytes, value);
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_varint_without_end_or_with_too_many_bits_is_refused() {
+    fn an_unterminated_or_overlong_varint_is_refused() {
         assert_eq!(read_i64(&mut &[0xff; 20][..]), None);
         assert_eq!(read_i32(&mut &[0xff; 20][..]), None);
         assert_eq!(read_i32(&mut &[0xff, 0xff, 0xff, 0xff, 0x1f][..]), None);
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_are_held_against_the_bytes() {
+    fn lengths_are_checked_against_the_remaining_bytes() {
         assert_eq!(read_bytes(&mut &[1][..]), Some(None));
         assert_eq!(read_bytes(&mut &[0][..]), Some(Some(&[][..])));
         assert_eq!(read_bytes(&mut &[4, 7, 8][..]), Some(Some(&[7, 8][..])));

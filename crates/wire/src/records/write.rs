@@ -1,4 +1,4 @@
-//! Making batches of plain records: for the text protocol and the broker's own topics.
+//! Creates batches, for the text protocol and the internal topics.
 
 use walrus_types::{
     TimestampMs,
@@ -7,23 +7,19 @@ use walrus_types::{
 
 use super::varint;
 
-/// A record to be written.
+/// A record to encode.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct NewRecord<'a> {
-    /// When it was made.
     pub timestamp: TimestampMs,
-    /// Its key.
     pub key: Option<&'a [u8]>,
-    /// Its value.
     pub value: Option<&'a [u8]>,
-    /// Its headers.
     pub headers: &'a [(&'a str, Option<&'a [u8]>)],
 }
 
-/// Appends one record, its length first.
+/// Appends a record with its length.
 ///
 /// # Panics
-/// When a part of it has 2 GiB or more.
+/// If one of its parts has 2 GiB or more.
 pub fn encode_record(
     out: &mut Vec<u8>,
     offset_delta: i32,
@@ -36,7 +32,7 @@ pub fn encode_record(
     varint::write(&mut fields, timestamp_delta);
     varint::write(&mut fields, offset_delta.into());
     varint::write_bytes(&mut fields, record.key);
-    // The value is written straight to its place: it may be large.
+    // The value is copied only once, because it may be large.
     let value_bytes = record
         .value
         .map_or(-1, |value| i32::try_from(value.len()).expect("a record is below the batch limit"));

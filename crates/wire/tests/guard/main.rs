@@ -4,6 +4,8 @@
 //! random requests written by the one must be taken by the other, to the byte. Damaged and
 //! hostile ones must neither make the decoder panic nor allocate more than is stated.
 
+#[path = "../../src/guard/responses.rs"]
+mod responses;
 mod sample;
 #[expect(dead_code, reason = "names of fields are for errors, which are the guard's")]
 #[path = "../../src/guard/shape.rs"]
@@ -15,7 +17,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::{
-    messages::{ApiKey, FetchRequest, RequestKind},
+    messages::{ApiKey, FetchRequest, RequestKind, ResponseKind},
     protocol::Encodable as _,
 };
 use peak_alloc::PeakAlloc;
@@ -76,7 +78,7 @@ fn decode(key: ApiKey, version: i16, body: &[u8]) -> (usize, Option<(RequestKind
 }
 
 #[test]
-fn the_decoder_takes_every_request_the_shapes_describe_to_the_byte() {
+fn the_decoder_reads_every_request_of_the_schemas_completely() {
     let _alone = alone();
     let seed = seed();
     println!("WALRUS_TEST_SEED={seed}");
@@ -95,6 +97,40 @@ fn the_decoder_takes_every_request_the_shapes_describe_to_the_byte() {
             request.encode(&mut again, version).unwrap();
             let accepted = guard::check(shape.key, version, &again).unwrap();
             assert_eq!(accepted, Ok(again.len()), "{context}, encoded by the crate");
+        }
+    }
+}
+
+#[test]
+fn response_lengths_are_checked_against_the_remaining_bytes() {
+    let _alone = alone();
+    let seed = seed();
+    println!("WALRUS_TEST_SEED={seed}");
+    let mut rng = StdRng::seed_from_u64(seed);
+    for shape in responses::RESPONSES {
+        let key = ApiKey::try_from(shape.key).expect("every shape has a decoder");
+        let decoded = key.valid_versions();
+        for version in shape.versions.0.max(decoded.min)..=shape.versions.1.min(decoded.max) {
+            for round in 0..60 {
+                let context = format!("{} v{version} round {round}", shape.name);
+                let mut body = sample::body(shape, version, Style::Plain, &mut rng);
+                let accepted = guard::check_response(shape.key, version, &body).unwrap();
+                assert_eq!(accepted, Ok(body.len()), "{context}");
+                let mut bytes = Bytes::copy_from_slice(&body);
+                let response = ResponseKind::decode(key, &mut bytes, version);
+                assert!(response.is_ok() && bytes.is_empty(), "{context}: {response:?}");
+
+                damage(&mut body, &mut rng);
+                if guard::check_response(shape.key, version, &body).unwrap().is_ok() {
+                    let mut bytes = Bytes::copy_from_slice(&body);
+                    MEMORY.reset_peak_usage();
+                    let before = MEMORY.current_usage();
+                    drop(ResponseKind::decode(key, &mut bytes, version));
+                    let peak = MEMORY.peak_usage().saturating_sub(before);
+                    let bound = AMPLIFICATION_MAX * body.len() + ALLOCATION_FLOOR;
+                    assert!(peak <= bound, "{context}: {peak} > {bound}");
+                }
+            }
         }
     }
 }
@@ -158,7 +194,7 @@ fn damage(body: &mut Vec<u8>, rng: &mut StdRng) {
 }
 
 #[test]
-fn the_densest_requests_stay_below_the_stated_multiple() {
+fn the_densest_requests_stay_below_the_documented_memory_factor() {
     let _alone = alone();
     let seed = seed();
     println!("WALRUS_TEST_SEED={seed}");
@@ -219,7 +255,7 @@ fn counts_tags_and_elements_over_their_limits_are_refused() {
 }
 
 #[test]
-fn a_tagged_field_must_be_as_long_as_it_says() {
+fn a_tagged_field_must_match_its_length() {
     let _alone = alone();
     let request = FetchRequest::default().with_cluster_id(Some("abc".into()));
     let mut body = BytesMut::new();
