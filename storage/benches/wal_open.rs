@@ -1,5 +1,5 @@
-//! What opening a WAL costs: a new one, one with a full ring after a crash, and one of which
-//! nearly all was released; and the memory that an idle one holds.
+//! The time to open a WAL: a new one, a full one after a crash, and one of which nearly everything
+//! was released; and the memory of an idle one.
 //!
 //! `cargo bench -p walrus-storage --bench wal_open`
 
@@ -40,7 +40,7 @@ fn cpu_ms() -> u64 {
     ticks.map(|ticks| ticks.parse::<u64>().unwrap() * 10).sum()
 }
 
-/// Appends until the ring is full or holds `bytes_max`; answers the last group.
+/// Appends until the WAL is full or has `bytes_max`; returns the last group.
 fn fill(wal: &Wal, bytes_max: u64) -> Lsn {
     let body = Bytes::from(vec![7; 16 << 10]);
     let (told, done) = mpsc::channel();
@@ -66,12 +66,13 @@ fn main() {
         let before = resident_kib();
         let (wal, opened) = open(dir.path());
         println!("a new ring: {:?}, {} KiB resident", opened.took, resident_kib() - before);
+        wal.make_all_files();
         while wal.stats().files_ready < WalConfig::default().files {
             thread::sleep(Duration::from_millis(5));
         }
         println!("  once it is filled: {} KiB resident", resident_kib() - before);
         let last = fill(&wal, u64::MAX);
-        // The log is not closed: what follows is what a new process finds after a kill.
+        // The log is not closed, as after a kill.
         let before = cpu_ms();
         let (again, opened) = open(dir.path());
         let cpu = cpu_ms() - before;

@@ -1,11 +1,11 @@
-//! How fast the store is on this machine, and what it costs.
+//! Measures the store on this machine.
 //!
 //! `cargo run --release -p walrus-storage --example store_bench -- DIR [SECONDS] [MIB_PER_SECOND]`
 //!
-//! Appends batches of 16 KiB to 6 and then to 1,000 segments, as fast as it may or at a rate, and
-//! reads the first segments back in order. Then one batch to each of 5,000 segments, and how long
-//! a start takes after a crash and after a clean end. Prints throughput, CPU seconds for each GB,
-//! and the greatest memory of the process.
+//! Appends batches of 16 KiB to 6 and then to 1,000 segments, at full speed or at a rate, and reads
+//! the first segments back. Then it appends one batch to each of 5,000 segments, and measures a
+//! start after a crash and after a clean close. Prints throughput, CPU seconds per GB, and the peak
+//! memory.
 
 #![expect(clippy::print_stdout, reason = "it is a program for people")]
 
@@ -42,7 +42,7 @@ fn main() {
         let config = StoreConfig::default();
         let (store, _) = Store::open(Arc::new(RealDisk::new(Backend::Auto)), &dir, config)
             .expect("the folder is usable");
-        // The ring is filled in the background once; that is not what is measured.
+        // The files of the WAL are created once, which is not measured.
         let ready = || std::fs::read_dir(dir.join("wal")).map_or(0, Iterator::count);
         while ready() < config.wal.files as usize {
             std::thread::sleep(Duration::from_millis(50));
@@ -86,7 +86,7 @@ fn many(dir: &Path) {
         "{SEGMENTS} segments with a batch each: {} KiB more memory",
         (memory() - before) >> 10
     );
-    // The files are made and flushed; then each has a batch that only the WAL has.
+    // The files are created and flushed; then each segment gets a batch that is only in the WAL.
     std::thread::sleep(Duration::from_secs(4));
     append_to_each(&handles, Offset(1));
     drop((handles, store));
@@ -159,7 +159,7 @@ fn write(store: &Store, segments: i32, seconds: u64, rate: u64) {
                 }
             }
             bytes += BATCH_BYTES as u64;
-            // What waits is kept to a window, as a broker's clients would.
+            // A window limits the appends in flight, as in a broker's clients.
             while bytes - done.load(Ordering::Relaxed) * BATCH_BYTES as u64 > 16 << 20 {
                 std::thread::sleep(Duration::from_micros(100));
             }
@@ -186,7 +186,7 @@ fn write(store: &Store, segments: i32, seconds: u64, rate: u64) {
     );
 }
 
-/// What a broker awaits before it appends.
+/// Waits for room in memory, as a broker does before it appends.
 fn wait_for_room(store: &Store) {
     let waker = Waker::from(Arc::new(Unpark(std::thread::current())));
     let mut context = Context::from_waker(&waker);

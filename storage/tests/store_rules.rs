@@ -1,4 +1,4 @@
-//! The rules of segments and of the store, one test each, on a real folder.
+//! The rules of segments and of the store, one in each test, in a real folder.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a test's helper fails the test")]
 
@@ -11,7 +11,10 @@ use std::{
 
 use bytes::Bytes;
 use store_support::*;
-use walrus_storage::segment::{AppendError, CutError, ReadError};
+use walrus_storage::{
+    segment::{AppendError, CutError, ReadError},
+    store::Store,
+};
 use walrus_types::{Offset, TimestampMs};
 
 const ALL: Offset = Offset(i64::MAX);
@@ -77,7 +80,7 @@ fn a_sealed_segment_refuses_appends() {
 }
 
 #[test]
-fn a_seal_cuts_what_lies_past_it_and_can_be_asked_for_again() {
+fn a_seal_removes_later_batches_and_can_be_repeated() {
     for lazy in [true, false] {
         let dir = tempfile::tempdir().unwrap();
         let store = open_with(dir.path(), if lazy { lazy_config() } else { config() }).0;
@@ -112,7 +115,7 @@ fn a_truncated_segment_goes_on_from_its_new_end() {
             expected.push(batch);
             assert_eq!(read_all(&segment, Offset(0), 500), expected.concat());
         }
-        // Not closed: recovery has to do the cuts again.
+        // Without a close recovery has to repeat the cuts.
     }
     let store = open(dir.path());
     let segment = store.segment(id(0, 0, 1));
@@ -205,7 +208,7 @@ fn the_greatest_timestamp_is_that_of_the_batches_below_the_end() {
 }
 
 #[test]
-fn every_header_is_shown_once_and_in_order() {
+fn every_header_is_read_once_and_in_order() {
     check_reads(|segment| {
         let mut seen = Vec::new();
         segment
@@ -216,7 +219,7 @@ fn every_header_is_shown_once_and_in_order() {
 }
 
 #[test]
-fn a_flipped_byte_is_named_and_never_served() {
+fn a_flipped_byte_is_reported_and_never_returned() {
     // Batch 10 of 261 bytes begins at 2610; every field of its header, and its body.
     for at in [2610, 2617, 2618, 2621, 2623, 2626, 2630, 2640, 2666, 2700, 2870] {
         let dir = tempfile::tempdir().unwrap();
@@ -243,7 +246,7 @@ fn a_flipped_byte_is_named_and_never_served() {
 }
 
 #[test]
-fn a_segment_whose_last_bytes_are_damaged_does_not_tell_its_end() {
+fn a_segment_whose_last_bytes_are_damaged_has_no_known_end() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
     let batches = fill(&store.segment(id(0, 0, 1)), 30);
@@ -256,14 +259,14 @@ fn a_segment_whose_last_bytes_are_damaged_does_not_tell_its_end() {
     let refused = try_append(&segment, batch_of(segment.id(), 87, 1, 10, 0));
     assert!(matches!(refused, Err(AppendError::Unreadable(_))), "{refused:?}");
     assert_eq!(read_all(&segment, Offset(0), 5000), batches[..29].concat());
-    // Whoever has the rest from a replica cuts the damage off and goes on.
+    // A broker that fetches the rest from a replica truncates the damage and continues.
     segment.truncate(Offset(87), Box::new(|_| {})).unwrap();
     append(&segment, batches[29].clone());
     assert_eq!(read_all(&segment, Offset(0), 5000), batches.concat());
 }
 
 #[test]
-fn a_damaged_or_missing_index_is_made_anew() {
+fn a_damaged_or_missing_index_is_rebuilt() {
     for damage in ["missing", "cut", "flipped", "foreign"] {
         let dir = tempfile::tempdir().unwrap();
         let store = open(dir.path());
@@ -290,7 +293,7 @@ fn a_damaged_or_missing_index_is_made_anew() {
 }
 
 #[test]
-fn a_pruned_segment_is_gone_at_once_and_stays_gone() {
+fn a_pruned_segment_is_deleted_at_once_and_for_good() {
     let dir = tempfile::tempdir().unwrap();
     {
         let store = open(dir.path());
@@ -298,11 +301,11 @@ fn a_pruned_segment_is_gone_at_once_and_stays_gone() {
         fill(&segment, 30);
         append(&store.segment(id(0, 90, 2)), batch_of(id(0, 90, 2), 90, 1, 10, 0));
         store.prune(id(0, 0, 1)).unwrap();
-        assert!(matches!(segment.read(Offset(0), ALL, 1), Err(ReadError::Gone(_))));
+        assert!(matches!(segment.read(Offset(0), ALL, 1), Err(ReadError::Pruned(_))));
         let refused = try_append(&segment, batch_of(segment.id(), 90, 1, 10, 0));
-        assert!(matches!(refused, Err(AppendError::Gone(_))), "{refused:?}");
-        // The writer lets go of it by itself; this test holds it.
-        let held_once = |store: &walrus_storage::store::Store| match &store.stats().gone.held[..] {
+        assert!(matches!(refused, Err(AppendError::Pruned(_))), "{refused:?}");
+        // The writer releases the segment; this test holds it.
+        let held_once = |store: &Store| match &store.stats().deletions.held[..] {
             [held] => (held.id, held.unnamed, held.holders.len()) == (id(0, 0, 1), 1, 0),
             _ => false,
         };
@@ -322,7 +325,7 @@ fn a_pruned_segment_is_gone_at_once_and_stays_gone() {
 }
 
 #[test]
-fn a_pruned_segment_can_be_written_anew() {
+fn a_pruned_segment_can_be_written_again() {
     let dir = tempfile::tempdir().unwrap();
     let batches = {
         let store = open(dir.path());
@@ -371,6 +374,30 @@ fn a_clean_close_leaves_nothing_to_replay() {
     assert_eq!(store.control(7).as_deref(), Some(&b"kept"[..]));
 }
 
+/// An operator may delete a damaged write-ahead log; the new one numbers its groups from 1.
+#[test]
+fn a_control_record_replaces_one_that_is_older_than_the_write_ahead_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let put = |store: &Store, value: &'static [u8]| {
+        let (sender, outcome) = mpsc::channel();
+        let done = Box::new(move |result| sender.send(result).unwrap());
+        store.put_control(7, Bytes::from_static(value), done).unwrap();
+        outcome.recv().unwrap().unwrap();
+    };
+    let store = open(dir.path());
+    for _ in 0..20 {
+        put(&store, b"old");
+    }
+    store.close().unwrap();
+    fs::remove_dir_all(dir.path().join("wal")).unwrap();
+    let (store, _) = open_with(dir.path(), lazy_config());
+    assert_eq!(store.control(7).as_deref(), Some(&b"old"[..]));
+    put(&store, b"new");
+    // Without a close the next start replays the record.
+    drop(store);
+    assert_eq!(open(dir.path()).control(7).as_deref(), Some(&b"new"[..]));
+}
+
 #[test]
 fn an_acknowledged_batch_is_there_after_a_crash_whatever_was_flushed() {
     for config in [lazy_config(), config()] {
@@ -389,7 +416,7 @@ fn an_acknowledged_batch_is_there_after_a_crash_whatever_was_flushed() {
 }
 
 #[test]
-fn a_closed_store_refuses_what_comes_later() {
+fn a_closed_store_refuses_appends() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
     let segment = store.segment(id(0, 0, 1));
@@ -401,7 +428,7 @@ fn a_closed_store_refuses_what_comes_later() {
 }
 
 #[test]
-fn a_dropped_store_lets_go_of_its_folder() {
+fn a_dropped_store_releases_its_folder() {
     let dir = tempfile::tempdir().unwrap();
     let mut expected = 0;
     for _ in 0..10 {
@@ -413,7 +440,7 @@ fn a_dropped_store_lets_go_of_its_folder() {
             let batch = batch_of(segment.id(), expected, 1, 500, 0);
             expected = segment.append(batch, Box::new(|_| {})).unwrap().0;
         }
-        // Nothing was waited for: what was taken is made durable on the way out.
+        // The test does not wait: the store makes accepted batches durable when it is dropped.
     }
 }
 

@@ -1,4 +1,4 @@
-//! What opening says about files that are missing, cut, foreign, newer or rotten.
+//! How opening a WAL reports files that are truncated, foreign, newer or damaged.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -8,25 +8,25 @@ use crc_fast::crc32_iscsi;
 use wal_image::{open, valid};
 use walrus_storage::wal::{Lsn, WalOpened};
 
-/// Spoils a valid ring and compares what opening it says.
+/// Changes the files of a valid WAL, and compares the error of opening it.
 #[track_caller]
 fn refused(spoil: impl FnOnce(&mut Vec<Vec<u8>>), expected: &[&str]) {
     let mut files = valid();
     spoil(&mut files);
     let said = open(&files).unwrap_err().to_string();
     for part in expected {
-        assert!(said.contains(part), "{said:?} does not say {part:?}");
+        assert!(said.contains(part), "{said:?} lacks {part:?}");
     }
 }
 
-/// As [`refused`], for what must open.
+/// As [`refused`], for changes after which the WAL must open.
 fn opened(spoil: impl FnOnce(&mut Vec<Vec<u8>>)) -> WalOpened {
     let mut files = valid();
     spoil(&mut files);
     open(&files).unwrap()
 }
 
-/// The place of the group with this number: its file and offset.
+/// The file and position of the group with this number.
 fn place_of(files: &[Vec<u8>], lsn: Lsn) -> (usize, usize) {
     let places = files.iter().enumerate().flat_map(|(file, bytes)| {
         (4096..bytes.len()).step_by(4096).map(move |at| (file, at, bytes))
@@ -52,7 +52,7 @@ fn a_newer_version_is_refused_by_number() {
 fn a_foreign_file_is_refused_by_name() {
     refused(
         |files| files[2][0..8].fill(b'x'),
-        &["0002.wal", "does not begin as one", "move it away"],
+        &["0002.wal", "does not begin with the right bytes", "move it away"],
     );
 }
 
@@ -69,23 +69,23 @@ fn a_file_of_another_ring_is_refused() {
 
 #[test]
 fn a_renamed_file_is_refused() {
-    refused(|files| files.swap(0, 1), &["0000.wal", "file 1", "renamed"]);
+    refused(|files| files.swap(0, 1), &["0000.wal", "number 1", "renamed"]);
 }
 
 #[test]
-fn a_damaged_file_header_is_mended_from_the_others() {
+fn a_damaged_file_header_is_repaired_from_the_others() {
     let whole = opened(|_| {});
     let mended = opened(|files| files[0][100] ^= 1);
     assert_eq!((mended.entries, mended.damage.len()), (whole.entries, 0));
 }
 
 #[test]
-fn a_header_that_no_other_file_tells_is_refused() {
+fn a_log_whose_file_headers_are_all_damaged_is_refused() {
     refused(|files| files.iter_mut().for_each(|file| file[100] ^= 1), &["0000.wal", "damaged"]);
 }
 
 #[test]
-fn a_rotten_body_is_named_by_its_head_and_nothing_else_is_lost() {
+fn a_damaged_body_is_identified_by_its_head_and_nothing_else_is_lost() {
     let whole = opened(|_| {});
     let found = opened(|files| {
         let (file, at) = place_of(files, Lsn(whole.next.0 - 6));
@@ -99,7 +99,7 @@ fn a_rotten_body_is_named_by_its_head_and_nothing_else_is_lost() {
 }
 
 #[test]
-fn a_rotten_group_header_loses_no_entry_whose_head_is_whole() {
+fn a_damaged_group_header_loses_no_entry_with_an_intact_head() {
     let whole = opened(|_| {});
     let lsn = Lsn(whole.next.0 - 6);
     let found = opened(|files| {
@@ -113,7 +113,7 @@ fn a_rotten_group_header_loses_no_entry_whose_head_is_whole() {
 }
 
 #[test]
-fn rot_in_the_last_group_is_seen_because_an_idle_log_ends_with_a_mark() {
+fn damage_to_the_last_group_is_found_because_an_idle_log_ends_with_a_mark() {
     let whole = opened(|_| {});
     let lsn = Lsn(whole.next.0 - 2);
     let found = opened(|files| {
@@ -126,7 +126,7 @@ fn rot_in_the_last_group_is_seen_because_an_idle_log_ends_with_a_mark() {
 }
 
 #[test]
-fn a_group_that_no_later_one_calls_durable_is_cut() {
+fn a_damaged_group_that_no_later_one_records_as_durable_is_cut() {
     let whole = opened(|_| {});
     let found = opened(|files| {
         for lsn in [whole.next.0 - 1, whole.next.0 - 2] {

@@ -1,6 +1,6 @@
-//! Ring files that someone else wrote: recovery answers, whatever they hold.
+//! Recovery of files with any content returns a log or an error.
 //!
-//! `fuzz/` does the same with a fuzzer's guidance; this runs for a second with every test run.
+//! `fuzz/` does the same with a fuzzer; this runs for two seconds with every test run.
 
 mod wal_image;
 mod wal_mend;
@@ -49,8 +49,8 @@ fn index(at: u64) -> usize {
     usize::try_from(at).expect("it is small")
 }
 
-/// Opens spoilt copies of a valid ring for as long as `go_on` says; answers how many were opened
-/// and how many refused.
+/// Opens damaged copies of a valid WAL while `go_on` returns true; returns how many opened and how
+/// many failed.
 fn open_spoilt(seed: u64, mut go_on: impl FnMut(u32) -> bool) -> (u32, u32) {
     let mut random = Chance::seeded(seed);
     let valid = valid();
@@ -73,7 +73,7 @@ fn open_spoilt(seed: u64, mut go_on: impl FnMut(u32) -> bool) -> (u32, u32) {
 }
 
 #[test]
-fn recovery_answers_whatever_the_files_hold() {
+fn recovery_returns_whatever_the_files_hold() {
     let seed = std::time::UNIX_EPOCH.elapsed().expect("the clock is past 1970").as_secs();
     println!("seed {seed}");
     let begun = Instant::now();
@@ -83,14 +83,14 @@ fn recovery_answers_whatever_the_files_hold() {
 }
 
 #[test]
-fn a_group_that_claims_more_than_the_newest_one_is_not_believed() {
-    // With this seed a group in the middle, its checksum mended, says that more is released than
-    // the newest group does.
+fn a_group_that_records_more_than_the_newest_one_does_no_harm() {
+    // With this seed a group in the middle, with a corrected checksum, records more groups as
+    // released than the newest one does.
     open_spoilt(1_795_277_856, |images| images < 2_000);
 }
 
 #[test]
-fn files_without_any_sense_are_refused() {
+fn files_with_random_bytes_are_refused() {
     let mut random = Chance::seeded(5);
     for _ in 0..100 {
         let bytes = index(random.below(70_000));

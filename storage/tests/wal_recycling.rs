@@ -1,4 +1,4 @@
-//! When a file of the ring may be written again, step by step on a simulated disk.
+//! When a file of the WAL may be overwritten, step by step on a simulated disk.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -13,7 +13,7 @@ use walrus_storage::{
 const DIR: &str = "/node/wal";
 const PAGE: usize = 4096;
 
-/// Two files, of which each holds six pages of groups.
+/// Two files with six pages of groups each.
 fn open(disk: &SimDisk) -> (Wal, WalDriver, WalOpened) {
     let config = WalConfig {
         file_bytes: 32 << 10,
@@ -27,7 +27,7 @@ fn open(disk: &SimDisk) -> (Wal, WalDriver, WalOpened) {
     Wal::open_inline(disk, Path::new(DIR), config, &mut |_| Ok(())).unwrap()
 }
 
-/// Begins a group of so many pages.
+/// Begins a group of `pages` pages.
 fn begin(wal: &Wal, driver: &mut WalDriver, pages: usize) {
     let body = Bytes::from(vec![7; (pages - 1) * PAGE + 100]);
     wal.append(Entry { kind: 16, head: EntryHead::new(b"any"), body }, Box::new(drop)).unwrap();
@@ -38,10 +38,10 @@ fn content(disk: &SimDisk, file: u32) -> Vec<u8> {
     disk.content(Path::new(&format!("{DIR}/{file:04}.wal"))).unwrap()
 }
 
-/// Recovery may begin where a torn group says, for that was true. But with the group its word is
-/// gone from the disk, and the next recovery looks for what it called released.
+/// Recovery may begin where a torn group records it. But that group is then cut, and no other one
+/// has the record: the next recovery would need the released groups again.
 #[test]
-fn a_file_is_not_written_again_on_the_word_of_a_group_that_was_cut() {
+fn a_file_is_not_overwritten_because_of_a_group_that_was_cut() {
     let disk = SimDisk::new(1);
     let (wal, mut driver, _) = open(&disk);
     while driver.take(WalStep::Fill) {}
@@ -49,7 +49,7 @@ fn a_file_is_not_written_again_on_the_word_of_a_group_that_was_cut() {
         begin(&wal, &mut driver, 3);
         while driver.take(WalStep::Complete) {}
     }
-    // All that the first file holds.
+    // These are all groups of the first file.
     wal.release(Lsn(3));
     begin(&wal, &mut driver, 1);
     drop((wal, driver));
@@ -60,9 +60,9 @@ fn a_file_is_not_written_again_on_the_word_of_a_group_that_was_cut() {
     assert_eq!((opened.from, opened.cut.unwrap().lsn), (Lsn(3), Lsn(4)));
     let first_file = content(&disk, 0);
     begin(&wal, &mut driver, 4);
-    assert!(content(&disk, 0) == first_file, "nothing durable says that it is released");
+    assert!(content(&disk, 0) == first_file, "no durable group records that it is released");
     while driver.step() {}
-    assert!(content(&disk, 0) != first_file, "a mark says so now");
+    assert!(content(&disk, 0) != first_file, "now a mark records it");
     drop((wal, driver));
     let (_, _, opened) = open(&disk);
     assert_eq!((opened.from, opened.damage), (Lsn(3), Vec::new()));

@@ -1,4 +1,4 @@
-//! The WAL's promises over the machine's own file system, with its threads.
+//! The WAL's promises on the real file system, with its threads.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -11,10 +11,10 @@ use std::{
 
 use bytes::Bytes;
 use walrus_storage::{
-    disk::{Backend, RealDisk},
+    disk::{Backend, RealDisk, SimDisk},
     wal::{
         AppendRefused, Entry, EntryHead, Lsn, Replayed, ReplayedBody, Wal, WalConfig, WalFailed,
-        WalOpenError, WalOpened,
+        WalOpenError, WalOpened, WalStep,
     },
 };
 
@@ -36,7 +36,7 @@ fn entry(name: u32, body_bytes: usize) -> Entry {
     Entry { kind: 16, head: EntryHead::new(&name.to_le_bytes()), body }
 }
 
-/// Opens and answers the names that were replayed, having checked each body.
+/// Opens the WAL and returns the names of the replayed entries. Checks each body.
 fn open_with(
     dir: &Path,
     backend: Backend,
@@ -61,20 +61,20 @@ fn open(dir: &Path, backend: Backend) -> (Wal, WalOpened, Vec<u32>) {
 
 /// Appends `names` and waits until all are durable.
 fn append(wal: &Wal, names: std::ops::Range<u32>, body_bytes: usize) -> Vec<Lsn> {
-    let (told, done) = mpsc::channel::<(u32, Result<Lsn, WalFailed>)>();
+    let (sender, done) = mpsc::channel::<(u32, Result<Lsn, WalFailed>)>();
     for name in names.clone() {
-        let told = told.clone();
-        let done = Box::new(move |result| told.send((name, result)).unwrap());
+        let sender = sender.clone();
+        let done = Box::new(move |result| sender.send((name, result)).unwrap());
         wal.append(entry(name, body_bytes), done).unwrap();
     }
-    drop(told);
+    drop(sender);
     let done: Vec<_> = done.iter().map(|(name, lsn)| (name, lsn.unwrap())).collect();
     assert!(done.iter().map(|(name, _)| *name).eq(names), "done in the order of appends");
     assert!(done.is_sorted_by_key(|(_, lsn)| *lsn));
     done.into_iter().map(|(_, lsn)| lsn).collect()
 }
 
-/// Waits until `is_so`, for what happens in another thread.
+/// Waits until `is_so`, for something that another thread does.
 #[track_caller]
 fn wait_for(is_so: impl Fn() -> bool) {
     let begun = Instant::now();
@@ -116,10 +116,11 @@ fn an_append_without_a_wait_is_durable_after_close() {
 }
 
 #[test]
-fn a_ring_goes_round_when_it_is_released_and_replays_only_what_is_not() {
+fn released_files_are_overwritten_and_only_the_rest_is_replayed() {
     for backend in BACKENDS {
         let dir = tempfile::tempdir().unwrap();
         let (wal, ..) = open(dir.path(), backend);
+        wal.make_all_files();
         wait_for(|| wal.stats().files_ready == 4);
         let mut last = Lsn::ZERO;
         for round in 1..200 {
@@ -136,17 +137,18 @@ fn a_ring_goes_round_when_it_is_released_and_replays_only_what_is_not() {
 }
 
 #[test]
-fn a_full_ring_refuses_and_goes_on_once_something_is_released() {
+fn a_full_log_refuses_appends_until_groups_are_released() {
     let dir = tempfile::tempdir().unwrap();
     let config = WalConfig { queue_bytes_max: 20_000, ..config() };
     let (wal, ..) = open_with(dir.path(), Backend::Auto, config).unwrap();
-    let (told, done) = mpsc::channel();
+    let (sender, done) = mpsc::channel();
     let mut name = 0;
+    wal.make_all_files();
     wait_for(|| wal.stats().files_ready == 4);
     let mut full = 0;
     while full < 100 {
-        let told = told.clone();
-        match wal.append(entry(name, 3000), Box::new(move |done| told.send(done).unwrap())) {
+        let sender = sender.clone();
+        match wal.append(entry(name, 3000), Box::new(move |done| sender.send(done).unwrap())) {
             Ok(()) => {
                 name += 1;
                 full = 0;
@@ -180,7 +182,7 @@ fn an_entry_that_never_fits_is_refused_and_the_largest_that_fits_is_kept() {
 }
 
 #[test]
-fn an_idle_log_ends_with_a_group_that_calls_the_last_one_durable() {
+fn an_idle_log_ends_with_a_group_that_records_the_last_one_as_durable() {
     for backend in BACKENDS {
         let dir = tempfile::tempdir().unwrap();
         let (wal, ..) = open(dir.path(), backend);
@@ -192,14 +194,34 @@ fn an_idle_log_ends_with_a_group_that_calls_the_last_one_durable() {
 }
 
 #[test]
-fn a_new_ring_is_filled_without_being_asked() {
+fn a_log_that_is_used_creates_all_its_files() {
     let dir = tempfile::tempdir().unwrap();
     let (wal, ..) = open(dir.path(), Backend::Auto);
+    append(&wal, 0..1, 10);
+    assert_eq!(wal.stats().files_ready, 1);
+    append(&wal, 1..10, 4000);
     wait_for(|| wal.stats().files_ready == 4);
 }
 
 #[test]
-fn nothing_is_taken_after_close() {
+fn a_new_log_opens_before_a_megabyte_is_written() {
+    for config in [WalConfig::default(), WalConfig::small()] {
+        let disk = SimDisk::new(1);
+        let opened =
+            Wal::open_inline(Arc::new(disk.clone()), Path::new("/wal"), config, &mut |_| Ok(()));
+        let (wal, mut driver, _) = opened.unwrap();
+        // A new node has two of them and should write less than a megabyte.
+        assert!(disk.bytes_written() <= 300 << 10, "{} bytes: {config:?}", disk.bytes_written());
+        let (sender, done) = mpsc::channel();
+        let report = Box::new(move |result| sender.send(result).unwrap());
+        wal.append(entry(0, 100 << 10), report).unwrap();
+        while driver.take(WalStep::Begin) || driver.take(WalStep::Complete) {}
+        done.try_recv().expect("it is durable before more of the ring is made").unwrap();
+    }
+}
+
+#[test]
+fn appends_after_close_fail() {
     let dir = tempfile::tempdir().unwrap();
     let (wal, ..) = open(dir.path(), Backend::Auto);
     let other = wal.clone();
@@ -210,7 +232,7 @@ fn nothing_is_taken_after_close() {
 }
 
 #[test]
-fn a_ring_keeps_the_sizes_it_was_made_with() {
+fn a_log_keeps_the_sizes_it_was_created_with() {
     let dir = tempfile::tempdir().unwrap();
     let (wal, ..) = open(dir.path(), Backend::Auto);
     append(&wal, 0..10, 100);
@@ -222,7 +244,7 @@ fn a_ring_keeps_the_sizes_it_was_made_with() {
 }
 
 #[test]
-fn a_caller_that_refuses_an_entry_stops_the_opening() {
+fn an_error_of_the_replay_stops_the_opening() {
     let dir = tempfile::tempdir().unwrap();
     let (wal, ..) = open(dir.path(), Backend::Auto);
     append(&wal, 0..1, 1);

@@ -1,13 +1,14 @@
-//! The WAL against a disk that fails by a seed, held against what was promised.
+//! A seeded simulation of the WAL on a disk that fails.
 //!
-//! Each seed is one life of a log: appends, releases, steps of the driver in any order, failed
-//! writes and flushes, a full disk, kills, power cuts, power cuts during recovery, rot. After
-//! every restart the replay must be what the [`Model`] allows.
+//! Each seed is one history of a log: appends, releases, steps of the driver in any order, failed
+//! writes and flushes, a full disk, kills, power cuts, power cuts during recovery, and damage.
+//! After every restart the [`Model`] checks the replay.
 //!
-//! `WALRUS_SIM_SECONDS` sets how long to try seeds (15), `WALRUS_SIM_SEED` runs one.
+//! `WALRUS_SIM_SECONDS` (15) sets how long to run, `WALRUS_SIM_SEED` runs one seed and prints its
+//! steps.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
-#![expect(clippy::print_stdout, reason = "a seed that is looked at tells its life")]
+#![expect(clippy::print_stdout, reason = "prints the steps of one seed")]
 
 mod wal_model;
 
@@ -28,8 +29,8 @@ use walrus_types::chance::Chance;
 
 const DIR: &str = "/node/wal";
 
-/// Steps by how often they are drawn. A mark belongs to a log that is idle; it must do no harm
-/// to one that is not.
+/// The steps, repeated by how often they are chosen. A mark is for an idle log, but must do no harm
+/// to a busy one.
 const STEPS: [WalStep; 9] = [
     WalStep::Begin,
     WalStep::Begin,
@@ -42,7 +43,7 @@ const STEPS: [WalStep; 9] = [
     WalStep::Mark,
 ];
 
-/// One life of one log.
+/// The history of one log.
 struct Life {
     random: Chance,
     disk: SimDisk,
@@ -51,7 +52,7 @@ struct Life {
     wal: Option<(Wal, WalDriver)>,
     name_next: u64,
     full_disk: bool,
-    /// Tells everything: for one seed that is looked at.
+    /// Prints every step, for `WALRUS_SIM_SEED`.
     loud: bool,
 }
 
@@ -109,7 +110,7 @@ impl Life {
         self.close();
     }
 
-    /// Sometimes a write or a flush fails from now on, or the disk is slow, or full.
+    /// Sets random faults: a failing write or flush, a slow or a full disk.
     fn faults(&mut self) {
         let random = &mut self.random;
         let soon = |random: &mut Chance| random.one_in(4).then(|| 1 + random.below(20));
@@ -177,7 +178,7 @@ impl Life {
         }
     }
 
-    /// The process ends in the middle of whatever it did.
+    /// Kills the process.
     fn kill(&mut self) {
         self.wal = None;
         self.disk.set_faults(SimFaults::default());
@@ -188,7 +189,7 @@ impl Life {
         let after = self.disk.power_cut();
         self.wal = None;
         self.disk = after;
-        // Recovery itself may be cut short, any number of times.
+        // Recovery itself may fail, any number of times.
         while self.random.one_in(3) {
             let fails_at = Some(1 + self.random.below(4));
             let faults = if self.random.one_in(2) {
@@ -212,7 +213,8 @@ impl Life {
         self.open(Allowed::NONE);
     }
 
-    /// Ends in order, if nothing failed before and the ring has room. Answers whether it did.
+    /// Closes the log; returns whether that was clean: without a failure, and with room for the
+    /// last mark.
     fn close(&mut self) -> bool {
         self.disk.set_faults(SimFaults::default());
         while self.driver().step() {}
@@ -227,7 +229,7 @@ impl Life {
         clean
     }
 
-    /// Rots a byte of a closed log: what is lost must be named, and nothing else may be lost.
+    /// Flips a byte of a closed log: the damage must be reported, and nothing else may be lost.
     fn rot(&mut self) {
         self.wal = None;
         let names = self.disk.list(Path::new(DIR)).unwrap();
@@ -267,7 +269,7 @@ impl Life {
     }
 }
 
-/// Whether a seed holds. The panic's message is on stderr.
+/// Whether a seed passes. The panic's message is on stderr.
 fn holds(seed: u64) -> bool {
     catch_unwind(AssertUnwindSafe(|| Life::new(seed).run())).is_ok()
 }
@@ -291,7 +293,7 @@ fn a_log_keeps_its_promises_on_a_disk_that_fails() {
     println!("{seeds} seeds from {first}, {} s", begun.elapsed().as_secs());
 }
 
-/// Bugs that are planted on purpose, and the seeds within which each must be caught.
+/// Planted bugs, and the number of seeds within which each must be caught.
 #[cfg(feature = "planted")]
 const PLANTED: &[(&str, u64)] = &[
     ("flush-skipped", 100),
@@ -301,7 +303,7 @@ const PLANTED: &[(&str, u64)] = &[
     ("unsure-trusted", 5000),
 ];
 
-/// Each bug is planted in a process of its own, which runs the test below.
+/// Each bug runs in its own process, with the test below.
 #[cfg(feature = "planted")]
 #[test]
 fn every_planted_bug_is_caught() {
@@ -317,9 +319,9 @@ fn one_planted_bug_is_caught() {
     println!("{bug} caught by seed {}", caught.unwrap());
 }
 
-/// Seeds that once broke a promise.
+/// Seeds that have found a bug.
 #[test]
-fn seeds_that_once_failed_hold() {
+fn seeds_that_have_found_a_bug_pass() {
     let found_later = [30_119_697_915_577_606, 30_120_096_206_767_901];
     for seed in [1, 14, 28, 47, 316, 1137, 1269, 1323].into_iter().chain(found_later) {
         assert!(holds(seed), "seed {seed}");

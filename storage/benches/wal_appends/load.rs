@@ -23,14 +23,14 @@ use walrus_storage::{
 
 pub(crate) const ENTRY_BYTES: usize = 1024;
 
-/// What a run measured.
+/// The results of a run.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Measured {
     pub(crate) per_second: f64,
     pub(crate) p50_us: f64,
     pub(crate) p99_us: f64,
-    /// Processor time of the whole process for each append: it says more than the rate where
-    /// others use the machine too.
+    /// The processor time of the process for each append. It is more reliable than the rate on a
+    /// shared machine.
     pub(crate) cpu_us: f64,
 }
 
@@ -60,7 +60,7 @@ impl Case {
     }
 }
 
-/// Runs every case three times, in turn, so that a noisy minute hits all alike.
+/// Runs every case three times, in turn, so that noise affects all of them.
 pub(crate) fn run_rounds(cases: &mut [Case]) {
     let seconds = std::env::var("WALRUS_BENCH_SECONDS").map_or(1.0, |text| text.parse().unwrap());
     let base =
@@ -77,7 +77,8 @@ pub(crate) fn run_rounds(cases: &mut [Case]) {
     }
 }
 
-/// A table with each case's share of what `reference` reached, then the raw numbers as JSON.
+/// Prints a table with each case's share of the result of `reference`, then the raw numbers as
+/// JSON.
 pub(crate) fn print(cases: &[Case], reference: &str) {
     println!(
         "{:<24}{:>8}{:>12}{:>9}{:>9}{:>8}{:>8}",
@@ -179,6 +180,7 @@ fn open(backend: Backend, dir: &Path) -> Wal {
     let (wal, opened) =
         Wal::open(disk, &dir.join("wal"), WalConfig::default(), &mut |_| Ok(())).unwrap();
     assert_eq!(opened.entries, 0);
+    wal.make_all_files();
     while wal.stats().files_ready < WalConfig::default().files {
         thread::sleep(Duration::from_millis(5));
     }
@@ -270,7 +272,7 @@ fn bare_groups(dir: &Path, writers: usize, depth: usize, time: Duration) -> Meas
     }
     let disk = RealDisk::new(Backend::Auto);
     let path = dir.join("bare");
-    disk.fill(&path, FILE_BYTES).unwrap();
+    disk.fill(&path, FILE_BYTES, FILE_BYTES).unwrap();
     let mut writer = disk.group_writer(std::slice::from_ref(&path), depth).unwrap();
     let entries = writers / depth;
     let bytes = (entries * (ENTRY_BYTES + 76) + 72).next_multiple_of(ALIGN_BYTES);

@@ -1,9 +1,9 @@
 //! Durable 1 KiB appends per second: the WAL over io_uring, the WAL over pwrite + fdatasync, and
 //! a bare loop that writes groups of the same size and does nothing else.
 //!
-//! `cargo bench -p walrus-storage --bench wal_appends`; `WALRUS_BENCH_SECONDS` (1) is the time
-//! of one run, of which each case has three, in turn. `WALRUS_BENCH_DIR` says on which disk.
-//! `storage/compare` runs the same against the crate `walrus-rust`.
+//! `cargo bench -p walrus-storage --bench wal_appends`; `WALRUS_BENCH_SECONDS` (1) is the time of
+//! one run; each case has three. `WALRUS_BENCH_DIR` selects the disk. `storage/compare` runs the
+//! same against the crate `walrus-rust`.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 #![expect(clippy::print_stdout, reason = "a benchmark prints its results")]

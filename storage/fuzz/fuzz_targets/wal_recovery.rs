@@ -1,5 +1,5 @@
-//! Opens a ring of spoiled files: it must answer, with an error or with a ring that works, and
-//! never ask for much more memory than the files have.
+//! Opens a WAL with damaged files: this must return an error or a working log, and must not
+//! allocate much more memory than the files have.
 //!
 //! `cargo +nightly fuzz run wal_recovery -- -rss_limit_mb=256 -max_total_time=60`
 

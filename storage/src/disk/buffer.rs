@@ -1,7 +1,7 @@
-//! Memory that direct writes accept: it starts on a page.
+//! Memory for direct writes: it starts on a page.
 //!
-//! Owns nothing but its bytes. Safe code: a zeroed allocation that is one page too long, and the
-//! window of it that starts on a page.
+//! Without unsafe code: an allocation that is one page too long, and the part of it that starts on
+//! a page.
 
 use std::{
     fmt,
@@ -12,15 +12,14 @@ use super::ALIGN_BYTES;
 
 /// Bytes whose first one lies on a multiple of [`ALIGN_BYTES`].
 ///
-/// Allocated zeroed, so pages that were never written to cost no memory: a large buffer that
-/// only ever carries small groups stays small. The bytes may move between threads; they do not
-/// move in memory while the value lives.
+/// Pages that were never written take no memory, so a large buffer that carries only small groups
+/// stays small. The bytes keep their address when the value moves.
 pub struct AlignedBuffer {
-    /// Longer than the window by up to a page.
+    /// One page longer than the usable part.
     memory: Vec<u8>,
-    /// Where the window starts.
+    /// Where the usable part starts.
     start: usize,
-    /// How long the window is.
+    /// The length of the usable part.
     bytes: usize,
 }
 

@@ -1,7 +1,7 @@
 //! Group writes without io_uring: pwrite past the page cache, then one fdatasync for all.
 //!
-//! Owns the descriptors and the writes that wait for their flush. Where the file system refuses
-//! O_DIRECT, writes go through the page cache; the flush makes them as durable.
+//! Where the file system refuses O_DIRECT, writes go through the page cache and are as durable
+//! after the flush.
 
 use std::{
     fs::{File, OpenOptions},
@@ -17,11 +17,11 @@ use rustix::{fs::fdatasync, io::Errno};
 
 use super::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, real::open_direct};
 
-/// Opens for direct writes, or for ordinary ones where the file system has no others.
+/// Opens for direct writes, or for ordinary ones where the file system refuses O_DIRECT.
 pub(super) fn open(path: &Path) -> io::Result<File> {
     let refusal = Some(Errno::INVAL.raw_os_error());
     let direct = open_direct(path).and_then(|file| {
-        // Some file systems accept the flag and refuse its use.
+        // Some file systems accept the flag and fail at the first read.
         file.read_at(&mut AlignedBuffer::zeroed(ALIGN_BYTES), 0)?;
         Ok(file)
     });
@@ -33,12 +33,12 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     }
 }
 
-/// pwrite + fdatasync.
+/// Writes groups with pwrite and flushes them with fdatasync.
 #[derive(Debug)]
 pub(super) struct DirectWriter {
     files: Vec<File>,
     written: Vec<Written>,
-    bell: Arc<Bell>,
+    wake_flag: Arc<WakeFlag>,
 }
 
 /// A group that is written and not yet flushed.
@@ -51,7 +51,7 @@ struct Written {
 
 impl DirectWriter {
     pub(super) fn open(files: &[PathBuf]) -> io::Result<Self> {
-        let mut writer = Self { files: Vec::new(), written: Vec::new(), bell: Arc::default() };
+        let mut writer = Self { files: Vec::new(), written: Vec::new(), wake_flag: Arc::default() };
         files.iter().try_for_each(|path| writer.add_file(path))?;
         Ok(writer)
     }
@@ -82,10 +82,10 @@ impl GroupWriter for DirectWriter {
         at_most: Option<Duration>,
     ) -> io::Result<()> {
         if self.written.is_empty() {
-            self.bell.wait(at_most);
+            self.wake_flag.wait(at_most);
             return Ok(());
         }
-        // Groups go through the files in order, so all for one file stand together.
+        // Groups fill one file after the other, so those of one file are next to each other.
         let mut flushed: Option<(usize, Result<(), Errno>)> = None;
         for Written { ticket, file, buffer } in self.written.drain(..) {
             let result = match flushed {
@@ -99,7 +99,7 @@ impl GroupWriter for DirectWriter {
     }
 
     fn waker(&self) -> Arc<dyn Waker> {
-        Arc::<Bell>::clone(&self.bell)
+        Arc::<WakeFlag>::clone(&self.wake_flag)
     }
 
     fn name(&self) -> &'static str {
@@ -107,30 +107,30 @@ impl GroupWriter for DirectWriter {
     }
 }
 
-/// Rings once for any number of wake-ups.
+/// Ends one wait for any number of wake-ups.
 #[derive(Debug, Default)]
-pub(super) struct Bell {
-    rung: Mutex<bool>,
+pub(super) struct WakeFlag {
+    pending: Mutex<bool>,
     changed: Condvar,
 }
 
-impl Bell {
-    /// Returns when it was rung since the last wait, or after `at_most`.
+impl WakeFlag {
+    /// Returns when [`Waker::wake`] was called since the last wait, or after `at_most`.
     pub(super) fn wait(&self, at_most: Option<Duration>) {
-        let mut rung = self.rung.lock();
+        let mut pending = self.pending.lock();
         match at_most {
             Some(at_most) => {
-                self.changed.wait_while_for(&mut rung, |rung| !*rung, at_most);
+                self.changed.wait_while_for(&mut pending, |pending| !*pending, at_most);
             }
-            None => self.changed.wait_while(&mut rung, |rung| !*rung),
+            None => self.changed.wait_while(&mut pending, |pending| !*pending),
         }
-        *rung = false;
+        *pending = false;
     }
 }
 
-impl Waker for Bell {
+impl Waker for WakeFlag {
     fn wake(&self) {
-        *self.rung.lock() = true;
+        *self.pending.lock() = true;
         self.changed.notify_one();
     }
 }

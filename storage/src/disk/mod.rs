@@ -1,13 +1,16 @@
-//! The one seam between the engine and the machine: a tree of files, and what makes them durable.
+//! The only access of the engine to the machine: files, folders, and flushes.
 //!
-//! Two implementations: the real one over the file system (`real.rs`, with `uring.rs` for the
-//! WAL's writes) and a simulated one (`sim.rs`) that is seeded and can cut the power, fail a
-//! write or a flush, run full, be slow and flip bytes. Everything above sees only these traits.
+//! There are two implementations. `real.rs` uses the file system, and `uring.rs` for the writes of
+//! the WAL. `sim.rs` is a seeded simulation that loses power, fails writes and flushes, runs full,
+//! is slow and flips bytes. `faulty.rs` makes the real one slow, full or failing for tests of whole
+//! nodes.
 //!
-//! Owns no format: what the bytes mean is the business of `wal/` and `segment/`.
+//! The formats of the files are defined in `wal/` and `segment/`.
 
 mod buffer;
 mod direct;
+mod faulty;
+mod flush;
 mod real;
 mod sim;
 mod sim_file;
@@ -23,17 +26,19 @@ use std::{
 };
 
 pub use buffer::AlignedBuffer;
+pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
+pub use flush::sync_dir;
 pub use real::{Backend, RealDisk};
 pub use sim::{SimDisk, SimFaults};
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OpenMode {
-    /// Must be there; reads only.
+    /// The file must exist. Reads only.
     Read,
-    /// Must be there; reads and writes.
+    /// The file must exist. Reads and writes.
     ReadWrite,
-    /// Made when it is not there; reads and writes.
+    /// The file is created if it does not exist. Reads and writes.
     Create,
 }
 
@@ -48,65 +53,65 @@ pub struct DirEntry {
 
 /// A tree of files.
 ///
-/// Names (creations, renames, removals) are durable after [`Disk::sync_dir`] of their directory,
-/// bytes after a sync of their file; before that a power cut may keep, lose or tear them.
+/// Creations, renames and removals are durable after [`Disk::sync_dir`] of their directory, bytes
+/// after [`DiskFile::sync`] of their file. Before that a power cut may keep, lose or tear them.
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
-    /// Makes a directory and its missing parents.
+    /// Creates a directory and its missing parents.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
     /// The entries of a directory, sorted by name. Names that are not UTF-8 are left out.
     ///
     /// # Errors
-    /// `NotFound` when there is no such directory, else what the file system says.
+    /// `NotFound` when there is no such directory, else the error of the file system.
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>>;
 
     /// Opens a file for access through the page cache.
     ///
     /// # Errors
-    /// `NotFound` when it must be there and is not, else what the file system says.
+    /// `NotFound` when the file must exist and does not, else the error of the file system.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Opens a file for reads that bypass the page cache, where there are such: for what is read
-    /// once and is large. Reads must be of whole pages, into whole [`AlignedBuffer`]s.
+    /// Opens a large file that is read once, for reads that bypass the page cache where the file
+    /// system can. Reads must cover whole pages and fill whole [`AlignedBuffer`]s.
     ///
     /// # Errors
-    /// `NotFound` when there is no such file, else what the file system says.
+    /// `NotFound` when there is no such file, else the error of the file system.
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open(path, OpenMode::Read)
     }
 
-    /// Puts `from` in the place of `to`, which may exist.
+    /// Renames `from` to `to`, and replaces `to` if it exists.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Unlinks a file.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
 
-    /// Removes a directory with all that is in it.
+    /// Removes a directory with its content.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()>;
 
-    /// Makes the names in a directory durable.
+    /// Makes creations, renames and removals in a directory durable.
     ///
     /// # Errors
-    /// What the file system says; the names may or may not be durable then.
+    /// The error of the file system; the names may or may not be durable then.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// As [`Disk::sync_dir`] for many, in order, with as few flushes as the system allows. Those
-    /// that are not there any more are passed over.
+    /// As [`Disk::sync_dir`] for many directories, in order, with as few flushes as the system
+    /// allows. Directories that no longer exist are skipped.
     ///
     /// # Errors
-    /// What the file system says; any of the names may or may not be durable then.
+    /// The error of the file system; any of the names may or may not be durable then.
     fn sync_dirs(&self, dirs: &[PathBuf]) -> io::Result<()> {
         for dir in dirs {
             match self.sync_dir(dir) {
@@ -120,53 +125,61 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// Makes the bytes of many files durable with as few flushes as the system allows.
     ///
     /// # Errors
-    /// What the file system says; any of the files may or may not be durable then.
+    /// The error of the file system; any of the files may or may not be durable then.
     fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()>;
 
-    /// Bytes that may still be written below `dir`.
+    /// The free space of the file system that holds `dir`.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn free_bytes(&self, dir: &Path) -> io::Result<u64>;
 
-    /// Makes a file of `bytes` whose every block is allocated and written with zeros, and makes
-    /// them durable; an old file of that name is overwritten. The name is not made durable.
+    /// Creates a file of `bytes` zeros, or overwrites the old one, and makes its content durable
+    /// but not its name. All of it is allocated. Zeros are written to at least the first `zeroed`
+    /// bytes; returns to how many. On Btrfs the file is set to be updated in place.
     ///
     /// # Errors
-    /// What the file system says; a part of the file may be there then.
-    fn fill(&self, path: &Path, bytes: u64) -> io::Result<()>;
+    /// The error of the file system; a part of the file may exist then.
+    fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64>;
 
-    /// What writes the WAL's groups to `files`, each of which is there and filled already.
-    /// `depth` writes may be under way at once.
+    /// Writes zeros from `from` to `to` of a file that [`Disk::fill`] created, and makes them
+    /// durable. No other write may touch this range. Both are multiples of [`ALIGN_BYTES`], or `to`
+    /// is the file's end.
+    ///
+    /// # Errors
+    /// The error of the file system.
+    fn zero(&self, path: &Path, from: u64, to: u64) -> io::Result<()>;
+
+    /// Returns a writer for the WAL's groups in `files`, which [`Disk::fill`] created. At most
+    /// `depth` writes are in flight at once.
     ///
     /// # Errors
     /// When the files cannot be opened for durable writes.
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>>;
 }
 
-/// One open file. Offsets and lengths in bytes.
+/// One open file. Offsets and lengths are in bytes.
 pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
-    /// Reads at `at` until `buf` is full or the file ends; answers how many bytes were read.
+    /// Reads at `at` until `buf` is full or the file ends; returns the number of bytes.
     ///
     /// # Errors
-    /// What the file system says. An error is never "no data".
+    /// The error of the file system. A failed read never looks like an empty one.
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize>;
 
-    /// As [`DiskFile::read_at`], but `None` where the disk would have to be waited for.
+    /// As [`DiskFile::read_at`], but returns `None` instead of waiting for the disk.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn read_at_cached(&self, buf: &mut [u8], at: u64) -> io::Result<Option<usize>>;
 
     /// Writes all of `buf` at `at`; durable after [`DiskFile::sync`].
     ///
     /// # Errors
-    /// What the file system says; any part of `buf` may have been written then.
+    /// The error of the file system; any part of `buf` may have been written then.
     fn write_at(&self, buf: &[u8], at: u64) -> io::Result<()>;
 
-    /// As [`DiskFile::write_at`], for bytes that are not expected to be read soon: they are not
-    /// kept in the page cache where the file system can do without. What becomes of them is the
-    /// same.
+    /// As [`DiskFile::write_at`], for bytes that are unlikely to be read soon: where the file
+    /// system can, they do not stay in the page cache.
     ///
     /// # Errors
     /// As [`DiskFile::write_at`].
@@ -174,39 +187,39 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
         self.write_at(buf, at)
     }
 
-    /// Lets the disk begin with bytes that were written, so that the flush that comes finds less to
-    /// do. A hint: nothing is promised, and what fails is told by the flush.
+    /// Starts to write cached bytes back to the disk, so that the next flush has less to do. This
+    /// is a hint; errors are reported by the flush.
     fn begin_flush(&self, _at: u64, _bytes: u64) {}
 
     /// Makes the file's bytes and length durable.
     ///
     /// # Errors
-    /// Final: the file's unflushed bytes are of unknown fate and must not be called durable by
-    /// a second try.
+    /// Final: unflushed bytes may be lost, and a second call that succeeds does not prove that they
+    /// are durable.
     fn sync(&self) -> io::Result<()>;
 
-    /// The length now.
+    /// The file's current length.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn len_bytes(&self) -> io::Result<u64>;
 
-    /// Cuts or extends (with zeros) to `bytes`.
+    /// Truncates the file, or extends it with zeros, to `bytes`.
     ///
     /// # Errors
-    /// What the file system says.
+    /// The error of the file system.
     fn set_len_bytes(&self, bytes: u64) -> io::Result<()>;
 
-    /// The descriptor, for maps and for flushes of many files, where there is one.
+    /// The file descriptor, for flushes of many files. `None` for a simulated file.
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         None
     }
 }
 
-/// A finished group write: its ticket, its buffer back, and whether it is durable.
+/// A finished group write, with its buffer.
 #[derive(Debug)]
 pub struct GroupWritten {
-    /// As it was given to [`GroupWriter::submit`].
+    /// The number from [`GroupWriter::submit`].
     pub ticket: u64,
     /// The buffer, for the next group.
     pub buffer: AlignedBuffer,
@@ -214,22 +227,22 @@ pub struct GroupWritten {
     pub result: io::Result<()>,
 }
 
-/// Writes whole groups durably, several at a time, in no promised order of completion.
+/// Writes groups of the WAL durably, several at a time. They complete in any order.
 ///
-/// Owned by one thread. The real ones write past the page cache, through io_uring or with
-/// pwrite, and flush with fdatasync; the simulated one completes in a seeded order.
+/// One thread owns it. The real ones bypass the page cache, through io_uring or with pwrite, and
+/// flush with fdatasync. The simulated one completes in a seeded order.
 pub trait GroupWriter: fmt::Debug + Send {
-    /// Opens one more file, which is there and filled; its number is the next one.
+    /// Opens one more file that [`Disk::fill`] created; it gets the next number.
     ///
     /// # Errors
     /// When the file cannot be opened for durable writes.
     fn add_file(&mut self, path: &Path) -> io::Result<()>;
 
-    /// Starts writing `bytes` (a multiple of [`ALIGN_BYTES`]) from the start of `buffer` at `at`
-    /// of file number `file`. At most `depth` may be under way.
+    /// Starts writing `bytes` (a multiple of [`ALIGN_BYTES`]) from the start of `buffer` at `at` of
+    /// file number `file`. At most `depth` writes may be in flight.
     ///
     /// # Errors
-    /// When the write could not even be started; final for the log.
+    /// When the write could not be started; final for the log.
     fn submit(
         &mut self,
         ticket: u64,
@@ -239,29 +252,29 @@ pub trait GroupWriter: fmt::Debug + Send {
         at: u64,
     ) -> io::Result<()>;
 
-    /// Waits for at least one write that is under way, for [`Waker::wake`], or `at_most` so long,
-    /// and pushes what is finished. Returns at once when a wake-up is pending.
+    /// Waits until a write has finished, until [`Waker::wake`] is called, or for `at_most`, and
+    /// pushes the finished writes. Returns at once when a wake-up is pending.
     ///
     /// # Errors
-    /// When completions can no longer be had; final for the log.
+    /// When completions can no longer be received; final for the log.
     fn wait(
         &mut self,
         finished: &mut Vec<GroupWritten>,
         at_most: Option<Duration>,
     ) -> io::Result<()>;
 
-    /// What another thread calls to end a [`GroupWriter::wait`].
+    /// Lets another thread end a [`GroupWriter::wait`].
     fn waker(&self) -> Arc<dyn Waker>;
 
-    /// For the start-up line and the stats: `io_uring` or `pwrite+fdatasync`.
+    /// The method for logs and stats: `io_uring` or `pwrite+fdatasync`.
     fn name(&self) -> &'static str;
 }
 
 /// Ends the wait of the thread that owns a [`GroupWriter`].
 pub trait Waker: fmt::Debug + Send + Sync {
-    /// Cheap when nobody waits.
+    /// Ends the current wait, or the next one when the thread is not waiting.
     fn wake(&self);
 }
 
-/// What direct writes must be aligned to, in memory, length and offset.
+/// Direct writes must be aligned to this in memory address, length and offset.
 pub const ALIGN_BYTES: usize = 4096;

@@ -1,14 +1,14 @@
-//! The disk seam over the machine's file system.
+//! [`Disk`] on the machine's file system.
 //!
-//! Ordinary files go through the page cache. Only what writes the WAL's groups bypasses it:
-//! `uring.rs`, or `direct.rs` where io_uring is not to be had.
+//! Ordinary files use the page cache. Only the WAL's groups bypass it: with `uring.rs`, or with
+//! `direct.rs` where io_uring is not available.
 
 use std::{
     fs::{self, File, OpenOptions},
     io,
     os::{
         fd::{AsFd as _, BorrowedFd},
-        unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
+        unix::fs::{FileExt as _, OpenOptionsExt as _},
     },
     path::{Path, PathBuf},
     sync::{
@@ -18,36 +18,33 @@ use std::{
 };
 
 use rustix::{
-    fs::{FallocateFlags, fallocate, fdatasync, fstat, statvfs, syncfs},
+    fs::{FallocateFlags, IFlags, fallocate, fdatasync, ioctl_getflags, ioctl_setflags, statvfs},
     io::{Errno, ReadWriteFlags, preadv2, pwritev2},
 };
 
 use super::{
     ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, OpenMode,
     direct::{self, DirectWriter},
-    writeback,
+    flush, writeback,
 };
 
-/// What writes the WAL's groups.
+/// How the WAL's groups are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Backend {
-    /// io_uring, and pwrite + fdatasync where the kernel or a sandbox refuses it.
+    /// io_uring, or pwrite and fdatasync where the kernel or a sandbox refuses io_uring.
     Auto,
-    /// pwrite + fdatasync.
+    /// pwrite and fdatasync.
     Blocking,
 }
 
-/// From this many files on one flush of the whole file system is cheaper than one for each.
-const SYNCFS_FILES_MIN: usize = 4;
-
-/// What a file is filled with at once.
+/// The size of one write when a file is filled with zeros.
 const FILL_BYTES: usize = 1 << 20;
 
 /// The machine's file system.
 #[derive(Debug)]
 pub struct RealDisk {
     backend: Backend,
-    /// The fallback is told once, not for every WAL.
+    /// The fallback is logged once, not for every WAL.
     refusal_logged: AtomicBool,
 }
 
@@ -100,35 +97,15 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir)?.sync_all()
+        flush::sync_dir(dir)
     }
 
     fn sync_dirs(&self, dirs: &[PathBuf]) -> io::Result<()> {
-        let mut first: Option<(File, u64)> = None;
-        let (mut there, mut one_device) = (0, true);
-        for dir in dirs {
-            // Opened and not only looked at: what is open can be flushed even when its name goes.
-            let Some(opened) = open_if_there(dir)? else { continue };
-            there += 1;
-            let device = opened.metadata()?.dev();
-            one_device &= first.get_or_insert((opened, device)).1 == device;
-        }
-        match first {
-            Some((first, _)) if there >= SYNCFS_FILES_MIN && one_device => Ok(syncfs(&first)?),
-            _ => dirs.iter().try_for_each(|dir| match open_if_there(dir)? {
-                Some(opened) => opened.sync_all(),
-                None => Ok(()),
-            }),
-        }
+        flush::dirs(dirs)
     }
 
     fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
-        if files.len() >= SYNCFS_FILES_MIN
-            && let Some(fd) = on_one_file_system(files)?
-        {
-            return Ok(syncfs(fd)?);
-        }
-        files.iter().try_for_each(|file| file.sync())
+        flush::files(files)
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
@@ -136,25 +113,23 @@ impl Disk for RealDisk {
         Ok(found.f_bavail.saturating_mul(found.f_frsize))
     }
 
-    fn fill(&self, path: &Path, bytes: u64) -> io::Result<()> {
+    fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64> {
         let file = File::create(path)?;
-        match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
-            // Only a hint to the file system; the zeros below allocate as well.
-            Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => {}
+        update_in_place(&file);
+        let zeroed = match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
+            Ok(()) => zeroed.next_multiple_of(ALIGN_BYTES as u64).min(bytes),
+            // Without `fallocate` only writing allocates space.
+            Err(Errno::OPNOTSUPP | Errno::NOSYS) => bytes,
             Err(refused) => return Err(refused.into()),
-        }
-        let direct = direct::open(path)?;
-        let zeros = AlignedBuffer::zeroed(FILL_BYTES);
-        let aligned_end = bytes - bytes % ALIGN_BYTES as u64;
-        let mut at = 0;
-        while at < aligned_end {
-            let rest = usize::try_from(aligned_end - at).unwrap_or(FILL_BYTES);
-            let piece = &zeros[..rest.min(FILL_BYTES)];
-            direct.write_all_at(piece, at)?;
-            at += piece.len() as u64;
-        }
+        };
+        write_zeros(path, 0, zeroed)?;
         file.set_len(bytes)?;
-        file.sync_all()
+        file.sync_all()?;
+        Ok(zeroed)
+    }
+
+    fn zero(&self, path: &Path, from: u64, to: u64) -> io::Result<()> {
+        Ok(fdatasync(write_zeros(path, from, to)?)?)
     }
 
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
@@ -171,32 +146,35 @@ impl Disk for RealDisk {
     }
 }
 
-/// A directory that may be removed at any time; none when it is gone.
-fn open_if_there(dir: &Path) -> io::Result<Option<File>> {
-    match File::open(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        opened => opened.map(Some),
+/// Makes Btrfs update this file in place, which works only while the file is empty. Other file
+/// systems refuse the flag.
+fn update_in_place(file: &File) {
+    let set = ioctl_getflags(file).and_then(|flags| ioctl_setflags(file, flags | IFlags::NOCOW));
+    if let Err(refused) = set {
+        tracing::trace!(%refused, "the file system has no flag for updates in place");
     }
 }
 
-/// A descriptor for all of them, when they lie on one file system.
-fn on_one_file_system(files: &[Arc<dyn DiskFile>]) -> io::Result<Option<BorrowedFd<'_>>> {
-    let mut one = None;
-    for file in files {
-        let Some(fd) = file.fd() else { return Ok(None) };
-        let device = fstat(fd)?.st_dev;
-        if *one.get_or_insert(device) != device {
-            return Ok(None);
-        }
+/// Writes whole pages of zeros past the page cache, and returns the file to be flushed.
+fn write_zeros(path: &Path, from: u64, to: u64) -> io::Result<File> {
+    let direct = direct::open(path)?;
+    let zeros = AlignedBuffer::zeroed(FILL_BYTES);
+    let end = to - to % ALIGN_BYTES as u64;
+    let mut at = from;
+    while at < end {
+        let rest = usize::try_from(end - at).unwrap_or(FILL_BYTES);
+        let piece = &zeros[..rest.min(FILL_BYTES)];
+        direct.write_all_at(piece, at)?;
+        at += piece.len() as u64;
     }
-    Ok(files.first().and_then(|file| file.fd()))
+    Ok(direct)
 }
 
 /// `RWF_DONTCACHE` (Linux 6.14): pages that this write brings into the cache leave it as soon as
-/// they are on the disk. Without a name in the library yet.
+/// they are on the disk. The library has no name for it yet.
 const DONTCACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
 
-/// The start of `buf` that ends where a page of the file ends, if it is written at `at`.
+/// The part of `buf` that ends at a page boundary when it is written at `at`.
 fn whole_pages(buf: &[u8], at: u64) -> &[u8] {
     let past_page = (at + buf.len() as u64) % ALIGN_BYTES as u64;
     let past_page = usize::try_from(past_page).expect("less than a page");
@@ -207,7 +185,7 @@ fn whole_pages(buf: &[u8], at: u64) -> &[u8] {
 #[derive(Debug)]
 struct RealFile {
     file: File,
-    /// The kernel or the file system does not know of writes past the cache.
+    /// The kernel or the file system does not support writes past the cache.
     keeps_in_cache: AtomicBool,
 }
 
@@ -239,7 +217,7 @@ impl DiskFile for RealFile {
                 Ok(0) => break,
                 Ok(read) => filled += read,
                 Err(Errno::INTR) => {}
-                // A file system that cannot tell is taken as one that would wait.
+                // A file system that does not support this may have to wait.
                 Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(None),
                 Err(error) => return Err(error.into()),
             }
@@ -253,7 +231,7 @@ impl DiskFile for RealFile {
 
     fn write_past_cache_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
         let (mut rest, mut at) = (buf, at);
-        // A page that is not full yet is kept: the next write would have to read it back.
+        // A page that is not full stays in the cache: the next write would have to read it back.
         while let whole = whole_pages(rest, at)
             && !whole.is_empty()
             && !self.keeps_in_cache.load(Ordering::Relaxed)
@@ -272,7 +250,7 @@ impl DiskFile for RealFile {
     }
 
     fn begin_flush(&self, at: u64, bytes: u64) {
-        writeback::begin(&self.file, at, bytes);
+        writeback::begin(self.file.as_fd(), at, bytes);
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -292,7 +270,7 @@ impl DiskFile for RealFile {
     }
 }
 
-/// Opens for writes that bypass the page cache, where the file system has them.
+/// Opens for writes that bypass the page cache. Fails where the file system has none.
 pub(super) fn open_direct(path: &Path) -> io::Result<File> {
     let flags = rustix::fs::OFlags::DIRECT.bits().cast_signed();
     OpenOptions::new().read(true).write(true).custom_flags(flags).open(path)
@@ -361,10 +339,14 @@ mod tests {
     fn a_filled_file_is_as_long_as_asked_and_zero() {
         let dir = folder();
         let disk = RealDisk::new(Backend::Blocking);
-        for bytes in [4096, (1 << 20) + 4096, 5000] {
+        for (bytes, zeroed) in
+            [(4096, 4096), ((1 << 20) + 4096, 8192), (5000, 5000), (3 << 20, 0), (3 << 20, 1)]
+        {
             let path = dir.path().join("ring");
             fs::write(&path, b"old").unwrap();
-            disk.fill(&path, bytes).unwrap();
+            let done = disk.fill(&path, bytes, zeroed).unwrap();
+            assert!((zeroed..=bytes).contains(&done), "{done} of {bytes}, {zeroed} were asked for");
+            disk.zero(&path, done, bytes).unwrap();
             let content = fs::read(&path).unwrap();
             assert_eq!(content.len() as u64, bytes);
             assert!(content.iter().all(|byte| *byte == 0));
@@ -405,7 +387,7 @@ mod tests {
                     }
                 }
             });
-            // Few are flushed one by one, many by the file system.
+            // Few directories are flushed one by one, many with `syncfs`.
             for _ in 0..2000 {
                 for asked in [&goes[..1], &goes[..3], &goes[..]] {
                     let flushed = disk.sync_dirs(asked);

@@ -1,35 +1,33 @@
-//! A disk in memory that fails as real ones do, by a seed.
+//! A disk in memory that fails as real ones do. A seed decides when.
 //!
-//! A power cut loses, keeps or tears each 512-byte sector that was not flushed, and keeps or
-//! loses each name that was not synced. Writes and flushes can fail, the disk can be full or
-//! slow, group writes complete in any order, bytes can flip. The same seed and the same calls
-//! give the same disk.
+//! A power cut loses, keeps or tears each 512-byte sector that was not flushed, and keeps or loses
+//! each creation, rename and removal that was not synced. Writes and flushes can fail, the disk can
+//! be full or slow, group writes complete in any order, and bytes can flip. The same seed and the
+//! same calls give the same disk.
 //!
-//! Kinder than a real disk in one thing: directories are durable as soon as they are made.
+//! One thing is simpler than on a real disk: directories are durable at once.
 //!
-//! Owns the bytes and what of them is durable; `sim_file.rs` has the rules for one file.
+//! `sim_file.rs` has the rules for the bytes of one file, `sim/writer.rs` the group writes.
+
+mod writer;
 
 use std::{
     collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
 };
 
 use parking_lot::Mutex;
 use walrus_types::chance::Chance;
 
-use super::{
-    AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker,
-    direct::Bell, sim_file::SimFile,
-};
-use crate::planted;
+use self::writer::SimWriter;
+use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode, sim_file::SimFile};
 
-/// How a [`SimDisk`] misbehaves. Shares are of 1.0.
+/// The faults of a [`SimDisk`]. Shares are between 0.0 and 1.0.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct SimFaults {
-    /// The share of writes that fail; any part of them may be there afterwards.
+    /// The share of writes that fail after any part was written.
     pub write_fails: f64,
     /// The share of flushes that fail, those of group writes included.
     pub sync_fails: f64,
@@ -37,15 +35,15 @@ pub struct SimFaults {
     pub write_fails_at: Option<u64>,
     /// The flush that fails, counting from 1.
     pub sync_fails_at: Option<u64>,
-    /// What all files together may hold.
+    /// The capacity of the disk.
     pub bytes_max: Option<u64>,
-    /// A group write completes after up to so many waits more than it must.
+    /// A group write completes after up to this many additional waits.
     pub waits_max: u32,
-    /// The share of reads that a caller who does not want to wait is refused.
+    /// The share of [`DiskFile::read_at_cached`] calls that return `None`.
     pub cold_reads: f64,
 }
 
-/// A disk in memory. Clones share it.
+/// A simulated disk in memory. Clones share its files.
 #[derive(Clone)]
 pub struct SimDisk {
     state: Arc<Mutex<State>>,
@@ -55,18 +53,19 @@ struct State {
     random: Chance,
     faults: SimFaults,
     writes: u64,
+    bytes_written: u64,
     syncs: u64,
     dirs: BTreeMap<PathBuf, ()>,
-    /// What the running system sees.
+    /// The files that the running system sees.
     names: BTreeMap<PathBuf, usize>,
-    /// What is certain to be there after a power cut.
+    /// The files that certainly exist after a power cut.
     names_durable: BTreeMap<PathBuf, usize>,
-    /// Changes of names that were not synced, oldest first.
+    /// Creations, renames and removals that were not synced, oldest first.
     changes: Vec<Change>,
     files: Vec<SimFile>,
 }
 
-/// One change of a name.
+/// A creation, removal or rename.
 #[derive(Debug, Clone)]
 enum Change {
     Link(PathBuf, usize),
@@ -103,6 +102,7 @@ impl SimDisk {
             random: Chance::seeded(seed),
             faults: SimFaults::default(),
             writes: 0,
+            bytes_written: 0,
             syncs: 0,
             dirs: BTreeMap::new(),
             names: BTreeMap::new(),
@@ -113,28 +113,35 @@ impl SimDisk {
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// From now on it misbehaves like this. Counting of writes and flushes begins anew.
+    /// Sets the faults and resets the counters of writes and flushes.
     pub fn set_faults(&self, faults: SimFaults) {
         let mut state = self.state.lock();
         state.faults = faults;
         state.writes = 0;
+        state.bytes_written = 0;
         state.syncs = 0;
     }
 
-    /// Writes so far, group writes included, since the faults were set.
+    /// The number of writes since the faults were set, group writes included.
     #[must_use]
     pub fn writes(&self) -> u64 {
         self.state.lock().writes
     }
 
-    /// Flushes so far, those of group writes included, since the faults were set.
+    /// The number of bytes written since the faults were set, group writes included.
+    #[must_use]
+    pub fn bytes_written(&self) -> u64 {
+        self.state.lock().bytes_written
+    }
+
+    /// The number of flushes since the faults were set, those of group writes included.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.state.lock().syncs
     }
 
-    /// The power goes. Answers the disk as the next boot sees it, without faults; this one goes
-    /// on as if nothing had happened, for whatever still holds it.
+    /// Cuts the power. Returns the disk as the next boot finds it, without faults. This one goes on
+    /// working for those who still use it.
     #[must_use]
     pub fn power_cut(&self) -> Self {
         let mut state = self.state.lock();
@@ -151,6 +158,7 @@ impl SimDisk {
             random: Chance::seeded(seed),
             faults: SimFaults::default(),
             writes: 0,
+            bytes_written: 0,
             syncs: 0,
             dirs: state.dirs.clone(),
             names_durable: names.clone(),
@@ -161,10 +169,10 @@ impl SimDisk {
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Turns bits of a stored byte, on the disk and in every cache: rot.
+    /// Flips the bits `mask` of a stored byte, on the disk and in the cache.
     ///
     /// # Errors
-    /// `NotFound` when there is no such file, or it is shorter.
+    /// `NotFound` when the file does not exist or is shorter.
     pub fn flip(&self, path: &Path, at: u64, mask: u8) -> io::Result<()> {
         let mut state = self.state.lock();
         let file = state.find(path)?;
@@ -217,7 +225,7 @@ impl State {
         let end = at + bytes.len() as u64;
         let grows = end.saturating_sub(self.files[file].bytes().len() as u64);
         if grows > self.bytes_left() {
-            return Err(io::Error::new(io::ErrorKind::StorageFull, "the simulated disk is full"));
+            return Err(full());
         }
         if let Err(failed) = self.write_is_fine() {
             let written = self.random.below(bytes.len() as u64 + 1);
@@ -225,6 +233,7 @@ impl State {
             self.files[file].write(&bytes[..written], at);
             return Err(failed);
         }
+        self.bytes_written += bytes.len() as u64;
         self.files[file].write(bytes, at);
         Ok(())
     }
@@ -334,24 +343,32 @@ impl Disk for SimDisk {
         Ok(self.state.lock().bytes_left())
     }
 
-    fn fill(&self, path: &Path, bytes: u64) -> io::Result<()> {
+    fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64> {
         let file = self.open(path, OpenMode::Create)?;
         file.set_len_bytes(0)?;
-        let zeros = vec![0; usize::try_from(bytes).expect("a simulated file fits in memory")];
-        file.write_at(&zeros, 0)?;
-        file.sync()
+        if bytes > self.state.lock().bytes_left() {
+            return Err(full());
+        }
+        file.set_len_bytes(bytes)?;
+        file.write_at(&zeros(zeroed), 0)?;
+        file.sync()?;
+        Ok(zeroed)
+    }
+
+    fn zero(&self, path: &Path, from: u64, to: u64) -> io::Result<()> {
+        let mut state = self.state.lock();
+        let file = state.find(path)?;
+        state.write(file, &zeros(to - from), from)?;
+        let fine = state.sync_is_fine();
+        match &fine {
+            Ok(()) => state.files[file].flush(from, to - from),
+            Err(_) => state.files[file].forget(from, to - from),
+        }
+        fine
     }
 
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
-        let mut writer = SimWriter {
-            disk: self.clone(),
-            files: Vec::new(),
-            depth,
-            under_way: Vec::new(),
-            bell: Arc::default(),
-        };
-        files.iter().try_for_each(|path| writer.add_file(path))?;
-        Ok(Box::new(writer))
+        Ok(Box::new(SimWriter::open(self.clone(), files, depth)?))
     }
 }
 
@@ -361,7 +378,7 @@ impl fmt::Debug for SimDisk {
     }
 }
 
-/// An open file; it stays readable when its name is removed.
+/// An open file. It stays readable after it was removed.
 #[derive(Debug)]
 struct OpenFile {
     disk: SimDisk,
@@ -398,93 +415,16 @@ impl DiskFile for OpenFile {
     }
 }
 
-/// Group writes in a seeded order.
-#[derive(Debug)]
-struct SimWriter {
-    disk: SimDisk,
-    files: Vec<usize>,
-    depth: usize,
-    under_way: Vec<UnderWay>,
-    bell: Arc<Bell>,
-}
-
-#[derive(Debug)]
-struct UnderWay {
-    ticket: u64,
-    file: usize,
-    buffer: AlignedBuffer,
-    bytes: usize,
-    at: u64,
-    waits: u64,
-}
-
-impl GroupWriter for SimWriter {
-    fn add_file(&mut self, path: &Path) -> io::Result<()> {
-        self.files.push(self.disk.state.lock().find(path)?);
-        Ok(())
-    }
-
-    fn submit(
-        &mut self,
-        ticket: u64,
-        file: usize,
-        buffer: AlignedBuffer,
-        bytes: usize,
-        at: u64,
-    ) -> io::Result<()> {
-        assert!(self.under_way.len() < self.depth, "more than {} writes at once", self.depth);
-        let file = self.files[file];
-        let mut state = self.disk.state.lock();
-        // The bytes are on their way: any of the sectors may be there from now on.
-        state.files[file].write(&buffer[..bytes], at);
-        let waits_max = u64::from(state.faults.waits_max);
-        let waits = state.random.below(waits_max + 1);
-        self.under_way.push(UnderWay { ticket, file, buffer, bytes, at, waits });
-        Ok(())
-    }
-
-    fn wait(
-        &mut self,
-        finished: &mut Vec<GroupWritten>,
-        at_most: Option<Duration>,
-    ) -> io::Result<()> {
-        if self.under_way.is_empty() {
-            self.bell.wait(at_most);
-            return Ok(());
-        }
-        let mut state = self.disk.state.lock();
-        for group in &mut self.under_way {
-            group.waits = group.waits.saturating_sub(1);
-        }
-        let ready: Vec<_> =
-            (0..self.under_way.len()).filter(|place| self.under_way[*place].waits == 0).collect();
-        if ready.is_empty() {
-            return Ok(());
-        }
-        let place = usize::try_from(state.random.below(ready.len() as u64)).expect("it is small");
-        let UnderWay { ticket, file, buffer, bytes, at, .. } =
-            self.under_way.swap_remove(ready[place]);
-        let result = state.write_is_fine().and_then(|()| state.sync_is_fine());
-        match &result {
-            Ok(()) if planted::is("flush-skipped") => {}
-            Ok(()) => state.files[file].flush(at, bytes as u64),
-            Err(_) => state.files[file].forget(at, bytes as u64),
-        }
-        finished.push(GroupWritten { ticket, buffer, result });
-        Ok(())
-    }
-
-    fn waker(&self) -> Arc<dyn Waker> {
-        Arc::<Bell>::clone(&self.bell)
-    }
-
-    fn name(&self) -> &'static str {
-        "simulated"
-    }
-}
-
 fn not_found(path: &Path) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("{} is not there", path.display()))
+    io::Error::new(io::ErrorKind::NotFound, format!("{} does not exist", path.display()))
+}
+
+fn full() -> io::Error {
+    io::Error::new(io::ErrorKind::StorageFull, "the simulated disk is full")
+}
+
+fn zeros(bytes: u64) -> Vec<u8> {
+    vec![0; usize::try_from(bytes).expect("a simulated file fits in memory")]
 }
 
 fn broken(what: &str) -> io::Error {
@@ -492,141 +432,4 @@ fn broken(what: &str) -> io::Error {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DIR: &str = "/d";
-
-    fn disk(seed: u64) -> SimDisk {
-        let disk = SimDisk::new(seed);
-        disk.create_dir_all(Path::new(DIR)).unwrap();
-        disk
-    }
-
-    fn write(disk: &SimDisk, name: &str, bytes: &[u8]) -> io::Result<()> {
-        disk.open(&Path::new(DIR).join(name), OpenMode::Create)?.write_at(bytes, 0)
-    }
-
-    fn sync(disk: &SimDisk, name: &str) -> io::Result<()> {
-        disk.open(&Path::new(DIR).join(name), OpenMode::ReadWrite)?.sync()
-    }
-
-    fn names(disk: &SimDisk) -> Vec<String> {
-        disk.list(Path::new(DIR)).unwrap().into_iter().map(|entry| entry.name).collect()
-    }
-
-    #[test]
-    fn a_name_that_was_not_synced_may_be_lost_and_a_synced_one_is_not() {
-        let mut lost = 0;
-        for seed in 0..50 {
-            let disk = disk(seed);
-            write(&disk, "kept", b"1").unwrap();
-            disk.sync_dir(Path::new(DIR)).unwrap();
-            write(&disk, "new", b"1").unwrap();
-            let found = names(&disk.power_cut());
-            assert!(found.contains(&"kept".to_owned()), "seed {seed}");
-            lost += usize::from(!found.contains(&"new".to_owned()));
-        }
-        assert!((1..50).contains(&lost), "{lost} of 50");
-    }
-
-    #[test]
-    fn a_rename_happens_or_does_not() {
-        for seed in 0..50 {
-            let disk = disk(seed);
-            write(&disk, "old", b"1").unwrap();
-            disk.sync_dir(Path::new(DIR)).unwrap();
-            disk.rename(&Path::new(DIR).join("old"), &Path::new(DIR).join("new")).unwrap();
-            assert_eq!(names(&disk), ["new"]);
-            assert_eq!(names(&disk.power_cut()).len(), 1, "seed {seed}");
-        }
-    }
-
-    #[test]
-    fn the_write_or_flush_that_is_told_to_fail_fails() {
-        let disk = disk(1);
-        disk.set_faults(SimFaults {
-            write_fails_at: Some(2),
-            sync_fails_at: Some(1),
-            ..SimFaults::default()
-        });
-        write(&disk, "a", b"1").unwrap();
-        write(&disk, "a", b"2").unwrap_err();
-        write(&disk, "a", b"3").unwrap();
-        sync(&disk, "a").unwrap_err();
-        sync(&disk, "a").unwrap();
-        assert_eq!((disk.writes(), disk.syncs()), (3, 2));
-    }
-
-    #[test]
-    fn a_full_disk_takes_no_more_until_something_is_removed() {
-        let disk = disk(1);
-        disk.set_faults(SimFaults { bytes_max: Some(1000), ..SimFaults::default() });
-        write(&disk, "a", &[1; 900]).unwrap();
-        assert_eq!(write(&disk, "b", &[1; 200]).unwrap_err().kind(), io::ErrorKind::StorageFull);
-        write(&disk, "a", &[2; 900]).unwrap();
-        disk.remove_file(&Path::new(DIR).join("a")).unwrap();
-        write(&disk, "b", &[1; 200]).unwrap();
-        assert_eq!(disk.free_bytes(Path::new(DIR)).unwrap(), 800);
-    }
-
-    #[test]
-    fn the_same_seed_gives_the_same_disk() {
-        let run = |seed| {
-            let disk = disk(seed);
-            for name in ["a", "b", "c"] {
-                write(&disk, name, &[7; 5000]).unwrap();
-            }
-            let after = disk.power_cut();
-            names(&after)
-                .into_iter()
-                .map(|name| after.content(&Path::new(DIR).join(name)).unwrap())
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(run(3), run(3));
-        assert!((0..20).any(|seed| run(seed) != run(3)));
-    }
-
-    #[test]
-    fn group_writes_complete_in_any_order_and_are_durable_then() {
-        let mut orders = std::collections::BTreeSet::new();
-        for seed in 0..30 {
-            let disk = disk(seed);
-            let path = Path::new(DIR).join("ring");
-            disk.fill(&path, 3 * 4096).unwrap();
-            disk.sync_dir(Path::new(DIR)).unwrap();
-            disk.set_faults(SimFaults { waits_max: 3, ..SimFaults::default() });
-            let mut writer = disk.group_writer(std::slice::from_ref(&path), 3).unwrap();
-            for ticket in 0..3u8 {
-                let mut buffer = AlignedBuffer::zeroed(4096);
-                buffer.fill(ticket + 1);
-                writer.submit(ticket.into(), 0, buffer, 4096, u64::from(ticket) * 4096).unwrap();
-            }
-            let mut finished = Vec::new();
-            while finished.len() < 2 {
-                writer.wait(&mut finished, None).unwrap();
-            }
-            let after = disk.power_cut().content(&path).unwrap();
-            for GroupWritten { ticket, result, .. } in &finished {
-                result.as_ref().unwrap();
-                let ticket = usize::try_from(*ticket).unwrap();
-                let page = &after[ticket * 4096..][..4096];
-                assert!(page.iter().all(|byte| usize::from(*byte) == ticket + 1), "seed {seed}");
-            }
-            orders.insert(finished.iter().map(|group| group.ticket).collect::<Vec<_>>());
-        }
-        assert!(orders.len() > 3, "{orders:?}");
-    }
-
-    #[test]
-    fn a_flipped_byte_is_flipped_on_the_disk_too() {
-        let disk = disk(1);
-        write(&disk, "a", &[0; 10]).unwrap();
-        sync(&disk, "a").unwrap();
-        disk.sync_dir(Path::new(DIR)).unwrap();
-        disk.flip(&Path::new(DIR).join("a"), 3, 0x80).unwrap();
-        let expected = [0, 0, 0, 0x80, 0, 0, 0, 0, 0, 0];
-        assert_eq!(disk.power_cut().content(&Path::new(DIR).join("a")).unwrap(), expected);
-        disk.flip(&Path::new(DIR).join("a"), 10, 1).unwrap_err();
-    }
-}
+mod tests;

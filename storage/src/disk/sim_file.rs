@@ -1,23 +1,22 @@
-//! One file of the simulated disk: what the system sees of it and what is durable of it.
+//! One file of the simulated disk: the bytes that the system sees, and those that are durable.
 //!
-//! Owns the rule for every sector: written is not flushed, and what was not flushed may be
-//! anything between old and new after a power cut.
+//! After a power cut a sector that was not flushed is old, new, or new up to some byte.
 
 use std::{collections::BTreeSet, ops::Range};
 
 use walrus_types::chance::Chance;
 
-/// What a disk writes whole or tears.
+/// The unit that a power cut loses, keeps or tears.
 const SECTOR_BYTES: u64 = 512;
 
-/// The bytes of a file, twice.
+/// The bytes of a file as the system sees them, and as the disk has them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct SimFile {
-    /// What a read sees.
+    /// The bytes that a read returns.
     bytes: Vec<u8>,
-    /// What was flushed.
+    /// The flushed bytes.
     durable: Vec<u8>,
-    /// Sectors that were written since they were flushed.
+    /// Sectors that were written and not flushed.
     unflushed: BTreeSet<u64>,
 }
 
@@ -56,7 +55,7 @@ impl SimFile {
         self.unflushed.clear();
     }
 
-    /// Flushes one write. The file's length is not part of it: group writes never change it.
+    /// Flushes the range of one group write. Group writes never change the file's length.
     pub(super) fn flush(&mut self, at: u64, bytes: u64) {
         if self.durable.len() < self.bytes.len() {
             self.durable.resize(self.bytes.len(), 0);
@@ -68,8 +67,8 @@ impl SimFile {
         }
     }
 
-    /// After a failed flush the system takes the bytes for written: they can be read, no later
-    /// flush writes them, and a power cut loses them.
+    /// After a failed flush the kernel treats the pages as clean: they can be read, no later flush
+    /// writes them, and a power cut loses them.
     pub(super) fn forget(&mut self, at: u64, bytes: u64) {
         for sector in sectors(at..at + bytes) {
             self.unflushed.remove(&sector);
@@ -88,7 +87,7 @@ impl SimFile {
         Some(())
     }
 
-    /// What a boot after a power cut finds.
+    /// The file as it is after a power cut.
     pub(super) fn after_cut(&self, random: &mut Chance) -> Self {
         let mut found = self.durable.clone();
         if found.len() != self.bytes.len() && random.one_in(2) {
@@ -111,7 +110,7 @@ impl SimFile {
         Self { bytes: found.clone(), durable: found, unflushed: BTreeSet::new() }
     }
 
-    /// Where a sector lies in what a read sees; the last one may be short.
+    /// The range of a sector; the last one may be short.
     fn range(&self, sector: u64) -> Range<usize> {
         let end = index((sector + 1) * SECTOR_BYTES).min(self.bytes.len());
         index(sector * SECTOR_BYTES).min(end)..end
@@ -130,7 +129,7 @@ fn index(at: u64) -> usize {
 mod tests {
     use super::*;
 
-    /// What is left of 4 sectors of 1 that were flushed and then overwritten with 2.
+    /// Flushes 4 sectors of 1, overwrites them with 2, and cuts the power.
     fn cut(seed: u64) -> Vec<u8> {
         let mut file = SimFile::default();
         file.write(&[1; 2048], 0);

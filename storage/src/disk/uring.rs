@@ -1,15 +1,14 @@
-//! Group writes through io_uring: one thread, one ring, a few writes under way.
+//! Group writes through io_uring: one thread, one ring, a few writes in flight.
 //!
-//! Writes bypass the page cache (O_DIRECT). What has completed is made durable by one fdatasync
-//! of the thread itself, while the writes behind it go on. On two processors that were busy
-//! otherwise this acknowledged two to four times as much as RWF_DSYNC, whose flush is started by a
-//! kernel worker that has to be scheduled first; with less to do beside it the two were within
-//! noise. Drain flags, which hang on such rings, are never used.
+//! Writes bypass the page cache (O_DIRECT). The thread makes completed writes durable with one
+//! fdatasync, while later writes go on. On two busy processors this acknowledged two to four times
+//! as much as RWF_DSYNC, whose flush waits until a kernel worker is scheduled; on an idle machine
+//! both were equal. Drain flags can hang on such rings and are never used.
 //!
 //! Another thread ends a wait through an eventfd that the ring polls.
 //!
-//! The only file of the crate with unsafe code: the kernel is given pointers into buffers. Each
-//! such buffer is owned by a [`Lent`] until its completion has come back.
+//! The unsafe code passes pointers into buffers to the kernel. A [`Lent`] owns each such buffer
+//! until its completion has arrived.
 
 #![expect(unsafe_code, reason = "io_uring takes raw pointers; this file alone hands them out")]
 
@@ -35,13 +34,13 @@ use rustix::{
 
 use super::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, direct};
 
-/// Completions of writes carry their ticket; this one is the poll of the eventfd.
+/// The completion of a write carries its ticket; the poll of the eventfd carries this one.
 const WAKE: u64 = u64::MAX;
 
-/// A group of this size is handed to the kernel before the next one is packed.
+/// A group of at least this size is submitted before the next one is packed.
 const SUBMIT_AT_ONCE_BYTES: usize = 128 << 10;
 
-/// A ring and what is under way on it.
+/// A ring and the writes in flight on it.
 #[derive(Debug)]
 pub(super) struct UringWriter {
     ring: Ring,
@@ -49,7 +48,7 @@ pub(super) struct UringWriter {
     lent: Vec<Lent>,
     /// Written, and not flushed yet.
     written: Vec<Written>,
-    bell: Arc<EventBell>,
+    wake_flag: Arc<EventFlag>,
     /// A poll of the eventfd is on the ring.
     polling: bool,
 }
@@ -62,8 +61,8 @@ struct Written {
     buffer: AlignedBuffer,
 }
 
-/// The ring itself. Made disabled and enabled by the thread that uses it: such a ring takes
-/// requests from one thread only, and a log is opened on another one than it is written on.
+/// The ring itself. It is created disabled, and enabled by the thread that uses it: such a ring
+/// accepts requests from one thread only, and another thread opens the log.
 struct Ring {
     uring: IoUring,
     disabled: bool,
@@ -75,8 +74,8 @@ impl std::fmt::Debug for Ring {
     }
 }
 
-/// A buffer that the kernel may be reading from. Nothing can read, change or free it before
-/// [`Lent::reclaim`]; dropping it early leaks it, which is safe, unlike freeing it.
+/// A buffer that the kernel may be reading from. No code can read, change or free it before
+/// [`Lent::reclaim`]. Dropping it early leaks the buffer, which is safe; freeing it would not be.
 #[derive(Debug)]
 struct Lent {
     buffer: ManuallyDrop<AlignedBuffer>,
@@ -84,18 +83,18 @@ struct Lent {
     file: usize,
     at: u64,
     bytes: usize,
-    /// How much of it was written by completions so far.
+    /// The number of bytes that completions have reported as written.
     written: usize,
 }
 
 impl Lent {
-    /// Takes the buffer back on the strength of a completion.
+    /// Returns the buffer after its write has completed.
     fn reclaim(self, completed_ticket: u64) -> AlignedBuffer {
         assert_eq!(completed_ticket, self.ticket, "a completion for another write");
         ManuallyDrop::into_inner(self.buffer)
     }
 
-    /// Counts what a completion says was written; `None` when a part is still to be written.
+    /// Counts the bytes of a completion; `None` when a part is still to be written.
     fn completed(&mut self, result: i32) -> Option<io::Result<()>> {
         let Ok(written) = usize::try_from(result) else {
             return Some(Err(io::Error::from_raw_os_error(-result)));
@@ -104,14 +103,14 @@ impl Lent {
         if self.written == self.bytes {
             return Some(Ok(()));
         }
-        // Direct writes go on at whole pages only.
+        // A direct write can continue only at a page boundary.
         let goes_on = written > 0 && self.written.is_multiple_of(ALIGN_BYTES);
         let (written, bytes) = (self.written, self.bytes);
         let short = || io::Error::other(format!("{written} of {bytes} bytes were written"));
         (!goes_on).then(|| Err(short()))
     }
 
-    /// The request for what is not written yet.
+    /// The request for the rest of the bytes.
     fn request(&self, file: &File) -> squeue::Entry {
         let rest = &self.buffer[self.written..self.bytes];
         let length = u32::try_from(rest.len()).expect("a group is at most 1 GiB");
@@ -126,7 +125,7 @@ impl UringWriter {
     /// A ring for `depth` writes at once.
     ///
     /// # Errors
-    /// When the kernel has no io_uring for us, or too old a one.
+    /// When the kernel refuses io_uring, or its version has no timeouts.
     pub(super) fn start(files: &[PathBuf], depth: usize) -> io::Result<Self> {
         let entries = u32::try_from(depth + 2).expect("a depth is at most 16").next_power_of_two();
         let uring = IoUring::builder()
@@ -143,7 +142,7 @@ impl UringWriter {
             files: Vec::new(),
             lent: Vec::with_capacity(depth),
             written: Vec::with_capacity(depth),
-            bell: Arc::new(EventBell::new()?),
+            wake_flag: Arc::new(EventFlag::new()?),
             polling: false,
         };
         files.iter().try_for_each(|path| writer.add_file(path))?;
@@ -160,17 +159,17 @@ impl UringWriter {
         unsafe { self.ring.push(&request) }
     }
 
-    /// Takes all completions that are there.
+    /// Processes all completions that have arrived.
     fn take(&mut self, finished: &mut Vec<GroupWritten>) -> io::Result<()> {
         while let Some(completion) = self.ring.completion() {
             let ticket = completion.user_data();
             if ticket == WAKE {
                 self.polling = false;
-                self.bell.clear();
+                self.wake_flag.clear();
                 continue;
             }
             let place = self.lent.iter().position(|lent| lent.ticket == ticket);
-            let place = place.expect("a completion comes once, for a write that is under way");
+            let place = place.expect("a completion comes once, for a write in flight");
             match self.lent[place].completed(completion.result()) {
                 Some(result) => {
                     let lent = self.lent.swap_remove(place);
@@ -187,9 +186,9 @@ impl UringWriter {
         Ok(())
     }
 
-    /// Makes durable what was written, with one flush for each file, and pushes it.
+    /// Flushes each file with completed writes once, and pushes these writes.
     fn flush(&mut self, finished: &mut Vec<GroupWritten>) {
-        // Seldom more than one file: groups fill one after the other.
+        // This is rarely more than one file: groups fill one after the other.
         self.written.sort_unstable_by_key(|written| written.file);
         let mut flushed: Option<(usize, Result<(), Errno>)> = None;
         for Written { ticket, file, buffer } in self.written.drain(..) {
@@ -221,12 +220,12 @@ impl GroupWriter for UringWriter {
         let buffer = ManuallyDrop::new(buffer);
         self.lent.push(Lent { buffer, ticket, file, at, bytes, written: 0 });
         if let Err(refused) = self.push(self.lent.len() - 1) {
-            // It never reached the ring, so no completion will come for it.
+            // It never reached the ring, so it has no completion.
             self.lent.pop();
             return Err(refused);
         }
-        // A small group goes out with the wait that follows; a large one keeps the disk busy
-        // while the next is packed.
+        // A small group is submitted by the next wait; a large one keeps the disk busy while the
+        // next is packed.
         if bytes >= SUBMIT_AT_ONCE_BYTES { self.ring.submit() } else { Ok(()) }
     }
 
@@ -237,7 +236,7 @@ impl GroupWriter for UringWriter {
     ) -> io::Result<()> {
         if !self.polling {
             let poll = opcode::PollAdd::new(
-                types::Fd(self.bell.event.as_raw_fd()),
+                types::Fd(self.wake_flag.event.as_raw_fd()),
                 u32::try_from(libc::POLLIN).expect("it is 1"),
             );
             // SAFETY: a poll is given no memory. Its descriptor is closed with `self`, and a
@@ -252,7 +251,7 @@ impl GroupWriter for UringWriter {
     }
 
     fn waker(&self) -> Arc<dyn Waker> {
-        Arc::<EventBell>::clone(&self.bell)
+        Arc::<EventFlag>::clone(&self.wake_flag)
     }
 
     fn name(&self) -> &'static str {
@@ -261,8 +260,8 @@ impl GroupWriter for UringWriter {
 }
 
 impl Drop for UringWriter {
-    /// Waits for the writes that are under way: their buffers may not be freed before. Should
-    /// the kernel not answer, the buffers are leaked.
+    /// Waits for the writes in flight, because their buffers must not be freed before. If waiting
+    /// fails, the buffers are leaked.
     fn drop(&mut self) {
         let mut finished = Vec::new();
         while !self.lent.is_empty() {
@@ -275,7 +274,7 @@ impl Drop for UringWriter {
 }
 
 impl Ring {
-    /// Puts a request on the ring, making room if need be.
+    /// Puts a request on the ring. Submits the others first when the ring is full.
     ///
     /// # Safety
     /// What the request points to must stay valid, and unchanged if the kernel writes to it,
@@ -302,7 +301,7 @@ impl Ring {
         }
     }
 
-    /// Hands over what is on the ring and waits for one completion, at most so long.
+    /// Submits the requests on the ring and waits for one completion, at most `at_most`.
     fn wait(&mut self, at_most: Option<Duration>) -> io::Result<()> {
         self.enable()?;
         let entered = match at_most {
@@ -330,42 +329,42 @@ impl Ring {
     }
 }
 
-/// Whether to look at the completions and come again: the time was over, a signal came, or the
-/// kernel wants completions taken first.
+/// Whether the call can be repeated: the time was over, a signal arrived, or the kernel needs
+/// completions to be processed first.
 fn is_passing(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::ETIME | libc::EINTR | libc::EAGAIN | libc::EBUSY))
 }
 
-/// An eventfd that is rung once for any number of wake-ups.
+/// An eventfd that is written once for any number of wake-ups.
 #[derive(Debug)]
-struct EventBell {
+struct EventFlag {
     event: OwnedFd,
-    /// Rung and not yet heard: ringing again would only cost a call.
-    rung: AtomicBool,
+    /// A wake-up is pending: writing again would only cost a system call.
+    pending: AtomicBool,
 }
 
-impl EventBell {
+impl EventFlag {
     fn new() -> io::Result<Self> {
         let event = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        Ok(Self { event, rung: AtomicBool::new(false) })
+        Ok(Self { event, pending: AtomicBool::new(false) })
     }
 
-    /// Who rings from now on is heard by the next wait; who rang before is heard by this one's
-    /// caller, which looks at its queue after the wait.
+    /// A wake-up after this ends the next wait. One before it is served by the caller, which checks
+    /// its queue after the wait.
     ///
-    /// The eventfd is emptied first. The other way round, one who rings between the two steps
-    /// has its ring taken away while `rung` stays set, and nobody rings again.
+    /// The eventfd is read before the flag is cleared. In the other order a wake-up between the two
+    /// steps would be read away while its flag stays set, and no later one would write again.
     fn clear(&self) {
-        // An empty eventfd answers "again", which is as good.
+        // An empty eventfd returns EAGAIN, which is fine.
         rustix::io::read(&self.event, &mut [0; 8]).unwrap_or_default();
-        self.rung.store(false, Ordering::SeqCst);
+        self.pending.store(false, Ordering::SeqCst);
     }
 }
 
-impl Waker for EventBell {
+impl Waker for EventFlag {
     fn wake(&self) {
-        if !self.rung.swap(true, Ordering::SeqCst) {
-            // Fails only when the counter is full, and then it is rung already.
+        if !self.pending.swap(true, Ordering::SeqCst) {
+            // This fails only when the counter is full, and then a wake-up is pending.
             rustix::io::write(&self.event, &1u64.to_ne_bytes()).unwrap_or_default();
         }
     }
@@ -378,10 +377,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bell_that_counts_as_rung_can_be_heard() {
+    fn a_wake_up_that_counts_as_pending_can_be_read() {
         const ROUNDS: u32 = 50_000;
-        let (bell, round, answered) =
-            (EventBell::new().unwrap(), AtomicU32::new(0), AtomicU32::new(0));
+        let (flag, round, answered) =
+            (EventFlag::new().unwrap(), AtomicU32::new(0), AtomicU32::new(0));
         let mut lost = None;
         thread::scope(|scope| {
             scope.spawn(|| {
@@ -389,27 +388,27 @@ mod tests {
                     while round.load(Ordering::SeqCst) < at {
                         std::hint::spin_loop();
                     }
-                    bell.wake();
+                    flag.wake();
                     answered.store(at, Ordering::SeqCst);
                 }
             });
             for at in 1..=ROUNDS {
                 round.store(at, Ordering::SeqCst);
-                bell.clear();
+                flag.clear();
                 while answered.load(Ordering::SeqCst) < at {
                     std::hint::spin_loop();
                 }
-                let rung = bell.rung.load(Ordering::SeqCst);
-                let heard = rustix::io::read(&bell.event, &mut [0; 8]).is_ok();
-                if rung && !heard {
+                let pending = flag.pending.load(Ordering::SeqCst);
+                let readable = rustix::io::read(&flag.event, &mut [0; 8]).is_ok();
+                if pending && !readable {
                     lost = Some(at);
                     // Lets the other thread run to its end.
                     round.store(ROUNDS, Ordering::SeqCst);
                     break;
                 }
-                bell.rung.store(false, Ordering::SeqCst);
+                flag.pending.store(false, Ordering::SeqCst);
             }
         });
-        assert_eq!(lost, None, "in this round the bell was rung, and there was nothing to hear");
+        assert_eq!(lost, None, "in this round a wake-up was pending, and the eventfd was empty");
     }
 }

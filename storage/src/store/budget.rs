@@ -1,23 +1,26 @@
-//! How much of the hot tail may be in memory, and who waits for less of it to be there.
+//! Limits the memory of the hot tail. Appends wait for room with `budget/room.rs`.
+
+mod room;
 
 use std::{
-    pin::Pin,
     sync::atomic::{AtomicU64, Ordering},
-    task::{Context, Poll, Waker},
+    task::Waker,
 };
 
 use parking_lot::Mutex;
 
-/// The hot tail's accounts.
+pub use self::room::Room;
+
+/// The bytes of the hot tail of all segments.
 ///
-/// Invariant: `unwritten <= held`. Batches that are written can be dropped at any time, so only
-/// `unwritten` slows anyone down.
+/// Invariant: `unwritten <= held`. Written batches can be dropped at any time, so only `unwritten`
+/// delays appends.
 #[derive(Debug)]
 pub(crate) struct Budget {
     bytes_max: u64,
-    /// Bytes of all batches in memory.
+    /// The bytes of all batches in memory.
     held: AtomicU64,
-    /// Those of them that are not in a segment file yet.
+    /// The bytes of those that are not in a segment file yet.
     unwritten: AtomicU64,
     waiting: Mutex<Vec<Waker>>,
 }
@@ -40,15 +43,14 @@ impl Budget {
         self.unwritten.load(Ordering::Relaxed)
     }
 
-    /// Whether more written batches are kept than half the budget. The other half, and what may
-    /// come on top of it, is for what waits to be written: while the disk is slow nobody has the
-    /// time to drop anything.
+    /// Whether the written batches in memory take more than half of the budget. The rest is for
+    /// batches that wait to be written, which cannot be dropped while the disk is slow.
     pub(crate) fn keeps_too_much(&self) -> bool {
         self.held().saturating_sub(self.unwritten()) > self.bytes_max / 2
     }
 
-    /// Whether a batch of `bytes` may come on top, at the hard limit of twice the budget. One
-    /// batch may always come into an empty tail.
+    /// Whether a batch of `bytes` fits below the hard limit, twice the budget. When no batch waits
+    /// to be written, any batch fits.
     pub(crate) fn may_hold(&self, bytes: u64) -> bool {
         let unwritten = self.unwritten();
         unwritten == 0 || unwritten + bytes <= self.bytes_max.saturating_mul(2)
@@ -59,22 +61,24 @@ impl Budget {
         self.unwritten.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// So many bytes are in their file now.
+    /// Reports that `bytes` are in their segment file now.
     pub(crate) fn written(&self, bytes: u64) {
         self.forget(0, bytes);
     }
 
-    /// So many bytes left memory, and so many of the unwritten ones will not or need not be
-    /// written.
+    /// Subtracts `held` bytes that have left memory, and `unwritten` bytes that no longer wait to
+    /// be written.
     pub(crate) fn forget(&self, held: u64, unwritten: u64) {
-        self.held.fetch_sub(held, Ordering::Relaxed);
+        let held_before = self.held.fetch_sub(held, Ordering::Relaxed);
+        assert!(held <= held_before, "{held} of {held_before} bytes in memory are dropped");
         let before = self.unwritten.fetch_sub(unwritten, Ordering::Relaxed);
+        assert!(unwritten <= before, "{unwritten} of {before} waiting bytes are written");
         if before >= self.bytes_max && before - unwritten < self.bytes_max {
             self.wake_all();
         }
     }
 
-    /// Lets everybody look again: there is room, or the store has failed.
+    /// Wakes everyone who waits: there is room, or the store has failed.
     pub(crate) fn wake_all(&self) {
         let waiting = std::mem::take(&mut *self.waiting.lock());
         for waker in waiting {
@@ -84,28 +88,6 @@ impl Budget {
 
     fn has_room(&self) -> bool {
         self.unwritten() < self.bytes_max
-    }
-}
-
-/// Resolves when the hot tail is under its budget, or the store has failed. Needs no runtime.
-#[must_use = "a future does nothing unless it is awaited"]
-#[derive(Debug)]
-pub struct Room<'a> {
-    pub(super) store: &'a super::Store,
-}
-
-impl Future for Room<'_> {
-    type Output = ();
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let budget = &self.store.shared().budget;
-        let ready = || budget.has_room() || self.store.shared().failed().is_some();
-        if ready() {
-            return Poll::Ready(());
-        }
-        budget.waiting.lock().push(context.waker().clone());
-        // The writer may have made room between the look and the push, and seen nobody waiting.
-        if ready() { Poll::Ready(()) } else { Poll::Pending }
     }
 }
 

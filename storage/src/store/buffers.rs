@@ -1,26 +1,26 @@
-//! Buffers for reads of segment files, used again when the last slice of one is dropped.
+//! Buffers for reads of segment files. A buffer is reused when its last slice is dropped.
 //!
-//! A fresh buffer of a megabyte costs a quarter of a thousand page faults; a used one none.
+//! A new buffer of a megabyte costs 256 page faults, a reused one none.
 
 use std::{mem, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// The two lengths that are kept. Both have room for an index interval before what is wanted.
+/// The two lengths of buffers. Both have room for an index interval before the wanted batches.
 const LENGTHS: [usize; 2] = [(256 << 10) + (32 << 10), (1 << 20) + (64 << 10)];
-/// Reads below this take memory of their own.
+/// Smaller reads allocate their buffer.
 const POOLED_MIN: usize = 64 << 10;
-/// How many buffers of each length are kept for later.
-const KEPT_MAX: usize = 8;
+/// The number of idle buffers of each length.
+const RETAINED_MAX: usize = 8;
 
-/// The buffers that nobody uses now.
+/// The idle buffers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadBuffers {
     idle: Arc<[Mutex<Vec<Vec<u8>>>; 2]>,
 }
 
-/// A buffer in use. Goes back when it, or the last slice of what it was frozen to, is dropped.
+/// A buffer in use. It becomes idle when it is dropped, or the last slice of its frozen bytes.
 #[derive(Debug)]
 pub(crate) struct ReadBuffer {
     bytes: Vec<u8>,
@@ -28,7 +28,7 @@ pub(crate) struct ReadBuffer {
 }
 
 impl ReadBuffers {
-    /// A buffer of at least `length` bytes, of no particular content.
+    /// Returns a buffer of at least `length` bytes with any content.
     pub(crate) fn take(&self, length: usize) -> ReadBuffer {
         let class = LENGTHS.iter().position(|class| length <= *class);
         let Some(class) = class.filter(|_| length > POOLED_MIN) else {
@@ -36,12 +36,13 @@ impl ReadBuffers {
         };
         let idle = self.idle[class].lock().pop();
         let bytes = idle.unwrap_or_else(|| vec![0; LENGTHS[class]]);
+        assert!(length <= bytes.len(), "a buffer of {} bytes for {length}", bytes.len());
         ReadBuffer { bytes, pool: Some((self.clone(), class)) }
     }
 }
 
 impl ReadBuffer {
-    /// Its bytes, to be shared.
+    /// Returns the bytes as slices that can be shared.
     pub(crate) fn freeze(self) -> Bytes {
         Bytes::from_owner(self)
     }
@@ -63,7 +64,7 @@ impl Drop for ReadBuffer {
     fn drop(&mut self) {
         if let Some((pool, class)) = &self.pool {
             let mut idle = pool.idle[*class].lock();
-            if idle.len() < KEPT_MAX {
+            if idle.len() < RETAINED_MAX {
                 idle.push(mem::take(&mut self.bytes));
             }
         }

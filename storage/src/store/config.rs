@@ -1,32 +1,33 @@
-//! How much memory the store may take, how often it writes, and what it leaves of the disk.
+//! The store's settings: memory, disk, and when it writes.
 
 use crate::wal::WalConfig;
 
 /// The store's settings. [`StoreConfig::check`] names the bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoreConfig {
-    /// The ring in which everything becomes durable first.
+    /// The write-ahead log.
     pub wal: WalConfig,
-    /// Batches kept in memory, written or not. Past it producers are slowed; at twice this an
-    /// append is refused. At least 64 KiB.
+    /// The memory for batches. When as many bytes wait to be written, producers wait; at twice this
+    /// an append is refused. At least 64 KiB.
     pub tail_bytes_max: u64,
-    /// Batches are written to their segment's file when so many bytes wait. At least 4 KiB.
+    /// Batches are written to their segments' files when this many bytes wait. At least 4 KiB.
     pub flush_bytes: u64,
-    /// They are written when they have waited so long. 1 ..= 60,000.
+    /// Batches are written at the latest after this time. 1 ..= 60,000.
     pub flush_age_ms: u32,
-    /// Segment files are made durable, and the ring behind them free, after so many bytes. At
-    /// most a quarter of the ring.
+    /// Segment files are flushed, and the write-ahead log released, after this many written bytes.
+    /// At most a quarter of the write-ahead log.
     pub checkpoint_bytes: u64,
-    /// They are made durable after so long. 1 ..= 600,000.
+    /// Segment files are flushed at the latest after this time. 1 ..= 600,000.
     pub checkpoint_age_ms: u32,
-    /// Segment files held open for reading and writing. At least 4. During a checkpoint as many
-    /// again may be open.
+    /// The number of segment files that stay open. At least 4. During a checkpoint twice as many
+    /// may be open.
     pub open_files_max: usize,
-    /// The distance of index entries in a log. 1 KiB ..= 1 MiB.
+    /// The distance between index entries in a log. 1 KiB ..= 1 MiB.
     pub index_interval_bytes: u64,
-    /// From so many bytes a second on segment files are written past the page cache; 0 is always.
+    /// Segment files that grow faster than this, all together, are written past the page cache. 0
+    /// means always.
     pub past_cache_bytes_per_s: u64,
-    /// Free disk that appends do not touch, for pruning, seals and metadata.
+    /// Free disk space that appends leave for pruning, seals and metadata.
     pub reserve_bytes: u64,
 }
 
@@ -47,7 +48,7 @@ impl Default for StoreConfig {
     }
 }
 
-/// A setting that cannot work.
+/// A setting out of its bounds.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("store setting {key} = {value} {why}")]
 pub struct StoreConfigError {
@@ -55,12 +56,12 @@ pub struct StoreConfigError {
     pub key: &'static str,
     /// Its value.
     pub value: u64,
-    /// What it must be.
+    /// The bounds.
     pub why: &'static str,
 }
 
 impl StoreConfig {
-    /// Refuses what could not work, before a file is touched.
+    /// Checks the bounds of all settings.
     ///
     /// # Errors
     /// The first setting that is out of its bounds.
@@ -89,7 +90,8 @@ impl StoreConfig {
         }
         let ring = wal.file_bytes.saturating_mul(u64::from(wal.files));
         if checkpoint_bytes > ring / 4 {
-            let why = "must be at most a quarter of the ring: the ring is free only behind it";
+            let why =
+                "must be at most a quarter of the write-ahead log (wal.file_bytes * wal.files)";
             return refuse("checkpoint_bytes", checkpoint_bytes, why);
         }
         if !(1..=600_000).contains(&checkpoint_age_ms) {

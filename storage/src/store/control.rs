@@ -1,22 +1,22 @@
-//! Small facts that outlive turns of the ring: incarnation, fences, storage facts.
+//! Control records: small values of this node that must stay available, such as fences.
 //!
-//! A control record is durable with the WAL's next flush. Before the ring behind it is freed, a
-//! checkpoint saves all of them into two small files of the same content, so that a rotten one
-//! loses nothing. (Appending them to the WAL again instead could wait for ever: for room in a full
-//! ring that is full because the old copies hold it.)
+//! A control record is durable with the WAL's next flush. Before the WAL behind it is released, a
+//! checkpoint saves all records to two files with the same content, so that damage to one loses
+//! nothing. (Appending them to the WAL again could deadlock: the WAL could be full because of the
+//! old copies.)
 //!
-//! A save is flushed under another name before it takes a file's place. Written in place it would
-//! be torn on the disk when its flush fails, and whole in the page cache; a node that starts again
-//! would see two whole files, begin its next save with the other one, and a power cut then would
-//! leave none.
+//! A save is flushed under another name before it replaces a file. If it were written in place and
+//! its flush failed, the file would be torn on disk and intact in the page cache. After a restart
+//! both files would look intact, the next save would overwrite the good one first, and a power cut
+//! then would leave none.
 //!
 //! ```text
 //! 0 "WLCT" · 4 u16 version · 6 u16 0 · 8 u64 number of the save · 16 u32 records
 //! 20 n x (u32 key · u64 group · u32 bytes · value) · u32 CRC-32C of all before
 //! ```
 //!
-//! All numbers are little-endian. A record carries the WAL's group it was durable in: what replay
-//! brings from an older one does not replace it.
+//! All numbers are little-endian. A record has the number of the WAL's group that made it durable:
+//! a replay of older groups does not replace it.
 
 use std::{
     collections::BTreeMap,
@@ -29,17 +29,21 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use walrus_types::batch::crc32c;
 
-use super::{entry, shared::Shared, unsynced::failed};
+use super::{
+    entry,
+    segment::{StoreFailed, sizes::in_memory},
+    shared::Shared,
+    unsynced::failed,
+};
 use crate::{
     disk::{Disk, OpenMode},
     planted,
-    segment::{StoreFailed, sizes::in_memory},
     wal::{AppendRefused, Done, Lsn},
 };
 
-/// How many keys there may be.
+/// The greatest number of keys.
 pub const CONTROLS_MAX: usize = 4096;
-/// How long one value may be.
+/// The greatest length of a value.
 pub const CONTROL_BYTES_MAX: usize = 16 << 10;
 
 const MAGIC: [u8; 4] = *b"WLCT";
@@ -50,15 +54,15 @@ const RECORD_BYTES: usize = 16;
 const NAMES: [&str; 2] = ["controls.1", "controls.2"];
 const FILE_BYTES_MAX: u64 = 128 << 20;
 
-/// Why a control record was not taken. Nothing was written, and its `done` is not called.
+/// Why a control record was not stored. Nothing was written, and its `done` is not called.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
     /// The value is too long.
     #[error("control record {key} has {bytes} bytes, at most {CONTROL_BYTES_MAX} are allowed")]
     TooLarge {
-        /// Its key.
+        /// The key of the record.
         key: u32,
-        /// Its length.
+        /// The length of the value.
         bytes: usize,
     },
     /// There are too many keys.
@@ -70,12 +74,12 @@ pub enum ControlError {
     /// The WAL's queue is full; try again.
     #[error("the write-ahead log's queue is full; try again")]
     Busy,
-    /// Final.
+    /// The store has stopped for good.
     #[error(transparent)]
     Failed(#[from] StoreFailed),
 }
 
-/// A value and the group that it was durable in.
+/// A value and the WAL's group that made it durable.
 pub(super) type Durable = (Bytes, Lsn);
 
 /// The records by key.
@@ -86,15 +90,15 @@ pub(crate) struct Controls {
 
 #[derive(Debug, Default)]
 struct Records {
-    /// The newest value that was given for each key, durable or not.
+    /// The newest value of each key, durable or not.
     newest: BTreeMap<u32, Bytes>,
     durable: BTreeMap<u32, Durable>,
-    /// Something became durable since the last save.
+    /// A record became durable since the last save.
     changed: bool,
     saves: u64,
 }
 
-/// What the files hold.
+/// The content of a saved file.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     number: u64,
@@ -102,13 +106,21 @@ pub(super) struct Saved {
 }
 
 impl Controls {
-    /// The records as recovery found them.
-    pub(super) fn recovered(saved: Saved) -> Self {
+    /// The records after recovery, and whether they must be saved before the store is used.
+    ///
+    /// `next` is the number of the WAL's next group. Records of greater groups are from a WAL that
+    /// was deleted since. They get the lowest number: otherwise a replay of new records would take
+    /// the old ones for newer.
+    pub(super) fn recovered(mut saved: Saved, next: Lsn) -> (Self, bool) {
+        let mut is_new_wal = false;
+        for (_, lsn) in saved.records.values_mut().filter(|(_, lsn)| *lsn >= next) {
+            (*lsn, is_new_wal) = (Lsn::ZERO, true);
+        }
         let newest = saved.records.iter().map(|(key, (value, _))| (*key, value.clone())).collect();
-        // Saved again with the next checkpoint: replay may have brought newer ones.
+        // The next checkpoint saves them again, because the replay may have brought newer values.
         let records =
             Records { newest, durable: saved.records, changed: true, saves: saved.number };
-        Self { records: Mutex::new(records) }
+        (Self { records: Mutex::new(records) }, is_new_wal)
     }
 
     pub(super) fn get(&self, key: u32) -> Option<Bytes> {
@@ -117,16 +129,20 @@ impl Controls {
 
     fn made_durable(&self, key: u32, value: Bytes, lsn: Lsn) {
         let mut records = self.records.lock();
-        records.durable.insert(key, (value, lsn));
+        let before = records.durable.insert(key, (value, lsn));
+        assert!(
+            before.is_none_or(|(_, before)| before <= lsn),
+            "control record {key} becomes durable in the order of its values"
+        );
         records.changed = true;
     }
 
-    /// Whether the WAL holds a record that is not saved.
+    /// Whether a durable record is not saved yet.
     pub(super) fn has_changed(&self) -> bool {
         self.records.lock().changed
     }
 
-    /// The next save, if anything changed since the last.
+    /// Encodes the records if any has changed since the last save.
     fn to_save(&self) -> Option<Vec<u8>> {
         let mut records = self.records.lock();
         if !std::mem::take(&mut records.changed) || planted::is("control-record-lost") {
@@ -151,15 +167,16 @@ impl Shared {
         let (shared, kept) = (Arc::clone(self), value.clone());
         let on_done: Done = Box::new(move |result| {
             if let Ok(lsn) = &result {
-                // Before the group counts as durable: a checkpoint that frees it saves this.
+                // This comes before the group counts as durable: a checkpoint that releases the
+                // group must save this record.
                 shared.controls.made_durable(key, kept, *lsn);
                 shared.progress.durable_up_to(*lsn);
-                // A checkpoint is due some time, or the ring would fill with nothing but these.
+                // The writer has to take a checkpoint, or control records alone would fill the WAL.
                 shared.progress.nudge();
             }
             done(result);
         });
-        // Appended under the lock, so that the order in the WAL is the order of calls.
+        // The lock gives the WAL the order of the calls.
         let mut records = self.controls.records.lock();
         if records.newest.len() >= CONTROLS_MAX && !records.newest.contains_key(&key) {
             return Err(ControlError::TooMany { key });
@@ -174,7 +191,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Makes the records durable outside of the WAL, one file after the other.
+    /// Saves the records to both files, one after the other.
     pub(super) fn save_controls(&self) -> Result<(), StoreFailed> {
         let Some(bytes) = self.controls.to_save() else {
             return Ok(());
@@ -191,7 +208,7 @@ fn save(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> Result<(), StoreFailed> {
     disk.sync_dir(dir).map_err(|source| failed(dir, "flushed", source))
 }
 
-/// Puts new content in the place of a file's. The name is durable with its directory.
+/// Replaces a file's content atomically. The rename is durable when the directory is flushed.
 fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let fresh = path.with_added_extension("new");
     let file = disk.open(&fresh, OpenMode::Create)?;
@@ -201,8 +218,8 @@ fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     disk.rename(&fresh, path)
 }
 
-/// Reads the newer of the two files. One of them may be rotten; when both are, what they held is
-/// lost and the store must not open as if it had never been.
+/// Reads the newer of the two files. One may be damaged. When both are, the records are lost, and
+/// the store must not open as if there were none.
 pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
     let mut best: Option<Saved> = None;
     let mut damaged: Vec<PathBuf> = Vec::new();
@@ -222,11 +239,12 @@ pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
     match (best, damaged.len()) {
         (Some(saved), _) => Ok(saved),
         (None, 2) => {
-            let what = "both files of control records are damaged: what this node promised is \
-                        not known; restore one of them, or wipe the node";
+            let what = "both files of control records are damaged, so the fences that this node has \
+                        confirmed are not known; restore controls.1 or controls.2, or replace the \
+                        node";
             Err(io::Error::new(io::ErrorKind::InvalidData, what))
         }
-        // Until both are there for the first time nothing is freed behind them.
+        // The WAL is released only after the first save of both files.
         (None, _) => Ok(Saved::default()),
     }
 }
@@ -243,6 +261,7 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
 }
 
 fn encode(number: u64, records: &BTreeMap<u32, Durable>) -> Vec<u8> {
+    assert!(records.len() <= CONTROLS_MAX, "{} control records", records.len());
     let count = u32::try_from(records.len()).expect("there are at most CONTROLS_MAX");
     let mut bytes = Vec::new();
     bytes.extend_from_slice(&MAGIC);
@@ -289,8 +308,8 @@ mod tests {
     use super::*;
     use crate::disk::{SimDisk, SimFaults};
 
-    /// Whichever flush of a save fails, whichever of the next one after a restart, and whatever the
-    /// power cut behind that leaves.
+    /// Any flush of a save may fail, any flush of the next save after a restart, and then the
+    /// power.
     #[test]
     fn saves_that_fail_leave_one_that_is_whole() {
         let dir = Path::new("/data");

@@ -1,20 +1,18 @@
-//! A store without threads, for the seeded simulation: every step is taken by hand.
+//! Drives a store without threads, step by step, for the seeded simulation.
 
 use std::sync::Arc;
 
 use super::{
     Store, finish_writing,
+    segment::StoreFailed,
     shared::Shared,
     thread::refresh_reserve,
     writer::{Checkpoint, Writer},
 };
-use crate::{
-    segment::StoreFailed,
-    wal::{Wal, WalDriver, WalStep},
-};
+use crate::wal::{Wal, WalDriver, WalStep};
 
-/// Drives a store that was opened with [`Store::open_inline`]. The order of steps is the
-/// caller's; each may be left out as long as he likes.
+/// Drives a store that was opened with [`Store::open_inline`]. The caller decides the order of the
+/// steps, and may delay each.
 #[derive(Debug)]
 pub struct StoreDriver {
     writer: Writer,
@@ -23,8 +21,8 @@ pub struct StoreDriver {
     _end: End,
 }
 
-/// The WAL's driver. Entries that nobody will write hold segments, and those the WAL: at the end
-/// they are taken out of its queue, as if a crash came right after.
+/// The WAL's driver. Queued entries hold segments, and segments hold the WAL: dropping the driver
+/// empties the queue, as a crash would.
 #[derive(Debug)]
 struct InlineWal(WalDriver);
 
@@ -34,7 +32,7 @@ impl Drop for InlineWal {
     }
 }
 
-/// Dropped last: lets go of segments that nobody will write.
+/// Dropped last: releases the segments that wait to be written.
 #[derive(Debug)]
 struct End(Arc<Shared>);
 
@@ -50,30 +48,30 @@ impl StoreDriver {
         Self { writer, wal: InlineWal(wal), checkpoint: None, _end: end }
     }
 
-    /// Lets the WAL do whatever comes next; whether there was anything.
+    /// Lets the WAL take its next step; returns whether there was one.
     pub fn step_wal(&mut self) -> bool {
         self.wal.0.step()
     }
 
-    /// Lets the WAL do one thing; whether it could be done.
+    /// Lets the WAL take this step; returns whether it could.
     pub fn take_wal(&mut self, step: WalStep) -> bool {
         self.wal.0.take(step)
     }
 
-    /// Writes everything durable into segment files.
+    /// Writes everything that is durable in the WAL to the segment files.
     ///
     /// # Errors
-    /// The store has failed then.
+    /// [`StoreFailed`]; the store has stopped for good.
     pub fn flush(&mut self) -> Result<(), StoreFailed> {
         let flushed = self.writer.flush_all();
         self.judge(flushed)
     }
 
-    /// The first half of a checkpoint: writes everything, and notes what is to be flushed. The
-    /// one before is finished first.
+    /// The first half of a checkpoint: writes everything, and collects the files to be flushed.
+    /// Finishes the previous checkpoint first.
     ///
     /// # Errors
-    /// The store has failed then.
+    /// [`StoreFailed`]; the store has stopped for good.
     pub fn begin_checkpoint(&mut self) -> Result<(), StoreFailed> {
         self.finish_checkpoint()?;
         let begun = self.writer.begin_checkpoint();
@@ -81,10 +79,10 @@ impl StoreDriver {
         Ok(())
     }
 
-    /// The second half: flushes, and frees the WAL behind it.
+    /// The second half of a checkpoint: flushes the files and releases the WAL.
     ///
     /// # Errors
-    /// The store has failed then.
+    /// [`StoreFailed`]; the store has stopped for good.
     pub fn finish_checkpoint(&mut self) -> Result<(), StoreFailed> {
         let Some(checkpoint) = self.checkpoint.take() else {
             return Ok(());
@@ -93,16 +91,16 @@ impl StoreDriver {
         self.judge(finished)
     }
 
-    /// Gives memory of unused segments back.
+    /// Frees the memory of unused segments.
     ///
     /// # Errors
-    /// The store has failed then.
+    /// [`StoreFailed`]; the store has stopped for good.
     pub fn sweep(&mut self) -> Result<(), StoreFailed> {
         let swept = self.writer.sweep();
         self.judge(swept)
     }
 
-    /// Looks how much disk is free.
+    /// Reads the free disk space.
     pub fn refresh_reserve(&mut self) {
         refresh_reserve(self.writer.shared());
     }
@@ -114,7 +112,7 @@ impl StoreDriver {
     pub fn close(mut self, store: Store) -> Result<(), StoreFailed> {
         let shared = Arc::clone(store.shared());
         shared.closed.store(true, std::sync::atomic::Ordering::Release);
-        // A full ring takes what is queued only behind a checkpoint.
+        // A full WAL accepts queued entries only after a checkpoint.
         while !drain(&shared.wal, &mut self.wal.0) && shared.wal.failed().is_none() {
             self.begin_checkpoint()?;
             self.finish_checkpoint()?;
@@ -134,8 +132,8 @@ impl StoreDriver {
     }
 }
 
-/// Steps until nothing is queued or under way. A step may do nothing while the disk is slow.
-/// Answers whether it came so far.
+/// Takes steps until nothing is queued or in flight; returns whether it succeeded. A step may do
+/// nothing while the simulated disk is slow.
 fn drain(wal: &Wal, driver: &mut WalDriver) -> bool {
     let mut waits = 0;
     while waits < 1000 {

@@ -1,4 +1,4 @@
-//! What the store puts into the WAL: the heads of its entries, to bytes and back.
+//! The format of the store's entries in the WAL.
 //!
 //! ```text
 //! kinds 16 append · 17 truncate · 18 seal · 19 state · 20 prune · 21 remove partition
@@ -11,8 +11,8 @@
 //! ```
 //!
 //! All numbers are little-endian. The body is the batch, the state or the control record's value.
-//! An append says where its batch goes, so replay knows that everything in front of a segment's
-//! first retained entry is durable in the segment's file.
+//! An append has the position of its batch, so a replay knows that everything before a segment's
+//! first entry is durable in the segment's file.
 
 use bytes::Bytes;
 use uuid::Uuid;
@@ -20,10 +20,8 @@ use walrus_types::{
     Epoch, Offset, PartitionIndex, SegmentId, TimestampMs, TopicId, TopicPartition,
 };
 
-use crate::{
-    segment::index::Spot,
-    wal::{Entry, EntryHead, HEAD_BYTES_MAX, KIND_FIRST},
-};
+use super::segment::index::Spot;
+use crate::wal::{Entry, EntryHead, HEAD_BYTES_MAX, KIND_FIRST};
 
 const APPEND: u8 = 16;
 const TRUNCATE: u8 = 17;
@@ -40,74 +38,74 @@ const APPEND_BYTES: usize = 64;
 
 const _: () = assert!(APPEND >= KIND_FIRST && APPEND_BYTES <= HEAD_BYTES_MAX);
 
-/// What an entry of the WAL says.
+/// The decoded head of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Head {
-    /// The body is the batch of `[spot.offset, end)` and lies at `spot`.
+    /// The body is the batch of `[spot.offset, end)` at `spot`.
     Append { segment: SegmentId, spot: Spot, end: Offset },
-    /// The segment was cut at `spot`.
+    /// The segment was truncated at `spot`.
     Truncate { segment: SegmentId, spot: Spot },
-    /// The segment was cut at `spot` for good.
+    /// The segment was sealed at `spot`.
     Seal { segment: SegmentId, spot: Spot },
-    /// The body is kept beside the segment.
+    /// The body is the segment's state.
     State { segment: SegmentId },
-    /// The segment's files were unlinked.
+    /// The segment was pruned.
     Prune { segment: SegmentId },
-    /// All segments of the partition were unlinked.
+    /// All segments of the partition were deleted.
     RemovePartition(TopicPartition),
-    /// All segments of the topic were unlinked.
+    /// All segments of the topic were deleted.
     RemoveTopic(TopicId),
     /// The body is the value of this key.
     Control { key: u32 },
-    /// Nothing: whoever appended it waits for all that came before.
+    /// No content: when it is durable, all entries before it are.
     Mark,
 }
 
-/// An append's entry.
+/// Encodes an append.
 pub(crate) fn append(segment: SegmentId, spot: Spot, end: Offset, batch: Bytes) -> Entry {
     let mut head = place(segment, spot);
     head.extend_from_slice(&end.0.to_le_bytes());
     entry(APPEND, &head, batch)
 }
 
-/// A truncation's entry.
+/// Encodes a truncation.
 pub(crate) fn truncate(segment: SegmentId, spot: Spot) -> Entry {
     entry(TRUNCATE, &place(segment, spot), Bytes::new())
 }
 
-/// A seal's entry.
+/// Encodes a seal.
 pub(crate) fn seal(segment: SegmentId, spot: Spot) -> Entry {
     entry(SEAL, &place(segment, spot), Bytes::new())
 }
 
-/// The entry of a state that is kept beside a segment.
+/// Encodes a new state of a segment.
 pub(crate) fn state(segment: SegmentId, bytes: Bytes) -> Entry {
     entry(STATE, &place(segment, nowhere(segment)), bytes)
 }
 
-/// A prune's entry.
+/// Encodes the pruning of a segment.
 pub(crate) fn prune(segment: SegmentId) -> Entry {
     entry(PRUNE, &place(segment, nowhere(segment)), Bytes::new())
 }
 
-/// The entry of a partition's removal.
+/// Encodes the deletion of a partition.
 pub(crate) fn remove_partition(partition: TopicPartition) -> Entry {
     let mut head = partition.topic.0.as_bytes().to_vec();
     head.extend_from_slice(&partition.partition.0.to_le_bytes());
     entry(REMOVE_PARTITION, &head, Bytes::new())
 }
 
-/// The entry of a topic's removal.
+/// Encodes the deletion of a topic.
 pub(crate) fn remove_topic(topic: TopicId) -> Entry {
     entry(REMOVE_TOPIC, topic.0.as_bytes(), Bytes::new())
 }
 
-/// A control record's entry.
+/// Encodes a control record.
 pub(crate) fn control(key: u32, value: Bytes) -> Entry {
     entry(CONTROL, &key.to_le_bytes(), value)
 }
 
-/// An entry that says nothing.
+/// Encodes a mark.
 pub(crate) fn mark() -> Entry {
     entry(MARK, &[], Bytes::new())
 }
@@ -129,10 +127,11 @@ fn place(segment: SegmentId, spot: Spot) -> Vec<u8> {
     head.extend_from_slice(&spot.position.to_le_bytes());
     head.extend_from_slice(&spot.offset.0.to_le_bytes());
     head.extend_from_slice(&spot.max_before.0.to_le_bytes());
+    debug_assert_eq!(head.len(), PLACE_BYTES);
     head
 }
 
-/// Reads a head back; nothing when it is none of ours.
+/// Decodes a head; `None` when it is not one of these.
 pub(crate) fn decode(kind: u8, head: &[u8]) -> Option<Head> {
     match kind {
         APPEND => {

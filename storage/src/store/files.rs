@@ -1,4 +1,4 @@
-//! The logs that are open: a bounded number, the longest unused is closed first.
+//! The open log files. Their number is limited; the least recently used one is closed first.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -10,12 +10,10 @@ use std::{
 use parking_lot::Mutex;
 use walrus_types::SegmentId;
 
-use crate::{
-    disk::{Disk, DiskFile, OpenMode},
-    segment::path::{self, FileKind},
-};
+use super::segment::path::{self, FileKind};
+use crate::disk::{Disk, DiskFile, OpenMode};
 
-/// Open logs by segment. A file that was handed out stays open as long as its user holds it.
+/// The open logs by segment. A file stays open while a caller holds it.
 #[derive(Debug)]
 pub(crate) struct OpenFiles {
     disk: Arc<dyn Disk>,
@@ -27,7 +25,7 @@ pub(crate) struct OpenFiles {
 #[derive(Debug, Default)]
 struct Open {
     files: HashMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
-    /// When each was used last, as a count of uses.
+    /// The last use of each, as a number that increases with every use.
     used: BTreeMap<u64, SegmentId>,
     uses: u64,
 }
@@ -37,12 +35,12 @@ impl OpenFiles {
         Self { disk, dir, files_max, open: Mutex::default() }
     }
 
-    /// The log of a segment if it is open.
+    /// Returns the log of a segment if it is open.
     pub(crate) fn get_open(&self, id: SegmentId) -> Option<Arc<dyn DiskFile>> {
         self.open.lock().touch(id)
     }
 
-    /// The log of a segment, opened when it must be; nothing when there is none.
+    /// Returns the log of a segment, and opens it if it is not open; `None` when it does not exist.
     pub(crate) fn get(&self, id: SegmentId) -> io::Result<Option<Arc<dyn DiskFile>>> {
         if let Some(file) = self.get_open(id) {
             return Ok(Some(file));
@@ -55,7 +53,7 @@ impl OpenFiles {
         }
     }
 
-    /// Keeps a log that was just made.
+    /// Adds an open log. Returns the other one if the segment has one already.
     pub(crate) fn keep(&self, id: SegmentId, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
         let mut open = self.open.lock();
         if let Some(there) = open.touch(id) {
@@ -71,13 +69,15 @@ impl OpenFiles {
         let use_number = open.uses;
         open.used.insert(use_number, id);
         open.files.insert(id, (Arc::clone(&file), use_number));
+        assert_eq!(open.files.len(), open.used.len(), "each open log has one last use");
+        assert!(open.files.len() <= self.files_max, "{} logs are open", open.files.len());
         drop(open);
-        // Closing may take a while: not under the lock.
+        // Closing may take a while, so it comes after the lock.
         drop(closed);
         file
     }
 
-    /// Closes a segment's log, for it was unlinked.
+    /// Closes a segment's log, which was deleted.
     pub(crate) fn forget(&self, id: SegmentId) {
         let mut open = self.open.lock();
         if let Some((_, used)) = open.files.remove(&id) {
@@ -85,8 +85,8 @@ impl OpenFiles {
         }
     }
 
-    /// Closes the logs of the segments that `which` picks; tells which were open. Who was handed
-    /// one has it still.
+    /// Closes the logs of the segments that `which` selects; returns those that were open. Callers
+    /// that hold one keep it.
     pub(crate) fn forget_where(
         &self,
         which: impl Fn(&SegmentId) -> bool,
@@ -105,7 +105,7 @@ impl OpenFiles {
         closed
     }
 
-    /// How many are open.
+    /// The number of open logs.
     pub(crate) fn count(&self) -> usize {
         self.open.lock().files.len()
     }

@@ -1,12 +1,15 @@
 //! The record store: segments on one disk behind one write-ahead log.
 //!
-//! An append is durable with the WAL's next flush, whatever its segment; the segment's file is
-//! written later, in large pieces, by the background writer (`writer.rs`, `thread.rs`), and the
-//! WAL is freed behind it. `recovery.rs` is the way back. Memory is bounded by `budget.rs`, the
-//! disk by `reserve.rs`, open files by `files.rs`; `control.rs` keeps small facts in the WAL.
-//! `remove.rs` unlinks, `gone.rs` says what somebody holds of that.
+//! `segment/` has the handle of one segment, which uses the store's shared state (`shared.rs`).
 //!
-//! Knows nothing of leases, quorums or who may write: whoever holds a segment may append to it.
+//! An append to any segment is durable with the WAL's next flush. Later the background writer
+//! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
+//! behind it. `recovery.rs` replays the WAL at a start. `budget.rs` limits memory, `reserve.rs` the
+//! use of the disk, `files.rs` the open files. `control.rs` stores small control records.
+//! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
+//! the files of pruned segments for a grace time.
+//!
+//! The store does not know leaders or quorums: any caller with a segment's handle may append to it.
 
 mod budget;
 mod buffers;
@@ -15,17 +18,19 @@ mod control;
 mod driver;
 pub(crate) mod entry;
 mod files;
-mod gone;
 mod open;
-mod pace;
 mod progress;
+mod pruned;
 mod recovery;
 mod remove;
-mod reserve;
+pub(crate) mod reserve;
+mod retained;
+pub mod segment;
 pub(crate) mod shared;
 mod stats;
 mod thread;
 mod unsynced;
+mod write_rate;
 mod writer;
 
 use std::{
@@ -35,23 +40,28 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, TopicId};
 
 pub use self::{
     budget::Room,
     config::{StoreConfig, StoreConfigError},
     control::{CONTROL_BYTES_MAX, CONTROLS_MAX, ControlError},
     driver::StoreDriver,
-    gone::{GoneStats, LEFTOVERS_MAX, Leftover, PrunedHeld, Removal},
     open::{StoreOpenError, StoreOpened},
+    pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld, Removal},
     recovery::Damage,
     remove::RemoveError,
+    retained::{RETAINED_MAX, RetainedLimit, RetainedStats},
     stats::StoreStats,
 };
-use self::{shared::Shared, thread::Threads, writer::Writer};
+use self::{
+    segment::{Held, HeldFor, Purpose, Segment, StoreFailed},
+    shared::Shared,
+    thread::Threads,
+    writer::Writer,
+};
 use crate::{
     disk::Disk,
-    segment::{Held, Purpose, Segment, StoreFailed, Whose},
     wal::{Done, Lsn},
 };
 
@@ -64,17 +74,18 @@ pub struct Store {
 #[derive(Debug)]
 struct Inner {
     shared: Arc<Shared>,
-    /// None when it is driven by hand, or closed.
+    /// `None` when a [`StoreDriver`] drives the store, or when it is closed.
     threads: Mutex<Option<Threads>>,
 }
 
 impl Store {
-    /// Opens the store in `dir` and brings its segment files up to what the WAL holds.
+    /// Opens the store in `dir` and writes what the WAL holds to the segment files.
     ///
-    /// Damage is reported and is no error. Looks only at segments that have entries in the WAL.
+    /// Damage is reported in [`StoreOpened`] and is not an error. Only segments with entries in the
+    /// WAL are read. The caller must make sure that no other process uses `dir`.
     ///
     /// # Errors
-    /// [`StoreOpenError`], when the settings or the disk do not allow it.
+    /// [`StoreOpenError`], when a setting or the disk prevents it.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -90,8 +101,8 @@ impl Store {
         Ok((Self::new(shared, Some(threads)), opened))
     }
 
-    /// As [`Store::open`], without threads: everything happens when the driver is told to. For
-    /// the seeded simulation.
+    /// As [`Store::open`], but without threads: the returned driver takes every step. For the
+    /// seeded simulation.
     ///
     /// # Errors
     /// As [`Store::open`].
@@ -113,53 +124,66 @@ impl Store {
         &self.inner.shared
     }
 
-    /// The handle of a segment. Does not touch the disk: a segment that was never written to has
-    /// no files, and what is there of one is found out at its first use.
+    /// The handle of a segment, which may be new. Does not access the disk: a segment is loaded at
+    /// its first use.
     #[must_use]
     pub fn segment(&self, id: SegmentId) -> Arc<Segment> {
         self.shared().segment(id)
     }
 
-    /// As [`Store::segment`], held by name: who prunes it can say whom it waits for.
+    /// As [`Store::segment`], with a named holder, which the status of deletions shows.
     #[must_use]
-    pub fn segment_for(&self, id: SegmentId, purpose: Purpose, whose: Option<Whose>) -> Held {
+    pub fn segment_for(&self, id: SegmentId, purpose: Purpose, whose: Option<HeldFor>) -> Held {
         self.segment(id).held_for(purpose, whose)
     }
 
-    /// Resolves when the hot tail is under its budget: whoever appends waits for this first.
+    /// Resolves when fewer bytes than [`StoreConfig::tail_bytes_max`] wait to be written. Appends
+    /// should wait for this first.
     pub const fn room(&self) -> Room<'_> {
         Room { store: self }
     }
 
-    /// Keeps a small fact under `key`, in the place of what was there; `done` is called when it
-    /// is durable. It stays however often the ring turns.
+    /// Stores a control record, a small value under `key`, and replaces the old one. `done` is
+    /// called when it is durable.
     ///
     /// # Errors
-    /// [`ControlError`]; nothing was changed then.
+    /// [`ControlError`]; the record has not changed.
     pub fn put_control(&self, key: u32, value: Bytes, done: Done) -> Result<(), ControlError> {
         self.shared().put_control(key, value, done)
     }
 
-    /// The newest value that was put under `key`, durable or not.
+    /// The newest value of [`Store::put_control`] for `key`, durable or not.
     #[must_use]
     pub fn control(&self, key: u32) -> Option<Bytes> {
         self.shared().controls.get(key)
     }
 
-    /// Why the store takes nothing any more, if it does not.
+    /// Why the store has stopped, if it has.
     #[must_use]
     pub fn failed(&self) -> Option<StoreFailed> {
         let wal = || self.shared().wal.failed().map(StoreFailed::Wal);
         self.shared().failed().or_else(wal)
     }
 
-    /// Whether appends are refused because the disk is full up to its reserve.
+    /// Whether appends are refused because only the disk's reserve is left.
     #[must_use]
     pub fn disk_full(&self) -> bool {
         self.shared().reserve.is_used_up()
     }
 
-    /// Where the store stands.
+    /// Creates all files of the write-ahead log now. A new store has only the start of the first
+    /// one, and creates the rest when it is used.
+    pub fn make_all_files(&self) {
+        self.shared().wal.make_all_files();
+    }
+
+    /// Sets the internal topics. Appends to them may use the reserve down to a quarter of it (64
+    /// MiB at most).
+    pub fn set_internal_topics(&self, topics: impl IntoIterator<Item = TopicId>) {
+        *self.shared().internal.write() = topics.into_iter().collect();
+    }
+
+    /// The store's current figures.
     #[must_use]
     pub fn stats(&self) -> StoreStats {
         let shared = self.shared();
@@ -170,15 +194,16 @@ impl Store {
             open_files: shared.files.count(),
             handles: shared.handles(),
             disk_full: self.disk_full(),
-            gone: shared.gone.stats(),
+            room_bytes: shared.reserve.room(),
+            deletions: shared.deletions.stats(),
         }
     }
 
-    /// Ends cleanly: takes nothing any more, writes and flushes what there is, and leaves a WAL
-    /// of which the next start replays nothing. Other clones find a closed store.
+    /// Closes the store: refuses new appends, writes and flushes everything, and leaves a WAL from
+    /// which the next start replays nothing. Other clones return [`StoreFailed::Closed`].
     ///
     /// # Errors
-    /// Why not everything could be written. The next start recovers the rest from the WAL.
+    /// Why the store could not write everything. The next start recovers the rest from the WAL.
     pub fn close(self) -> Result<(), StoreFailed> {
         let Some(threads) = self.inner.threads.lock().take() else {
             return Err(StoreFailed::Closed);
@@ -200,23 +225,24 @@ impl Store {
 
 /// Waits until everything that was appended is durable.
 fn wait_for_wal(shared: &Shared) -> Result<Lsn, StoreFailed> {
-    let (tell, told) = mpsc::sync_channel(1);
+    let (sender, outcome) = mpsc::sync_channel(1);
     shared.append_mark(|| {
-        let tell = tell.clone();
+        let sender = sender.clone();
         Box::new(move |result| {
-            // Nobody waits any more when the receiver is gone.
-            let _sent = tell.send(result);
+            // The receiver is gone when an earlier mark has answered already.
+            let _sent = sender.send(result);
         })
     })?;
-    drop(tell);
-    // The WAL calls `done`, or drops it when its thread ends.
-    let result = told.recv().map_err(|_dropped| StoreFailed::Closed)?;
+    drop(sender);
+    // The WAL calls `done`, or drops it if its thread panics.
+    let result = outcome.recv().map_err(|_dropped| StoreFailed::Closed)?;
     let lsn = result?;
     shared.progress.durable_up_to(lsn);
     Ok(lsn)
 }
 
-/// The last checkpoint of a store that takes nothing any more and whose WAL has told all it has.
+/// Takes the last checkpoint. The store is closed for appends, and everything in the WAL is
+/// durable.
 fn finish_writing(writer: &mut Writer) -> Result<(), StoreFailed> {
     writer.flush_all()?;
     writer.store_indexes()?;
@@ -229,10 +255,10 @@ impl Drop for Inner {
         if let Some(threads) = self.threads.get_mut().take() {
             self.shared.closed.store(true, Ordering::Release);
             self.shared.progress.stop();
-            // Not closed cleanly: what the writer still had comes from the WAL at the next start.
+            // Without a clean close the next start recovers from the WAL what was not written.
             drop(threads.join());
-            // Entries on their way hold segments, and those the WAL: it would never end by itself,
-            // and whoever opens the folder next must be alone with it.
+            // Queued entries hold segments, and segments hold the WAL, so it would never end by
+            // itself. It must end before the folder is opened again.
             self.shared.wal.clone().close();
         }
         self.shared.progress.forget_all();

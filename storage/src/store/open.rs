@@ -1,4 +1,4 @@
-//! Opening a store: the WAL, the replay, and what is built on it.
+//! Opens a store: recovers the WAL, replays it, and creates the store's parts.
 
 use std::{
     io,
@@ -13,50 +13,50 @@ use super::{
     files::OpenFiles,
     progress::Progress,
     recovery::{Finished, Recovered, Replay},
+    segment::{ReadError, Segment},
     shared::{Parts, Shared},
     thread::refresh_reserve,
     writer::Writer,
 };
 use crate::{
     disk::Disk,
-    segment::{ReadError, Segment},
     wal::{Replayed, Wal, WalDriver, WalOpenError, WalOpened},
 };
 
-/// What opening a store found.
+/// What [`Store::open`](super::Store::open) found.
 #[derive(Debug)]
 pub struct StoreOpened {
-    /// What the WAL found.
+    /// What the WAL's recovery found.
     pub wal: WalOpened,
-    /// Segments that had entries in the WAL.
+    /// The number of segments that had entries in the WAL.
     pub segments: usize,
-    /// Bytes that were written into segment files again.
+    /// The bytes that were written to segment files again.
     pub bytes: u64,
-    /// Offsets that were durable and are lost on this disk; a replica has them. When
-    /// `wal.damage` counts entries that are lost without a name, other segments may have lost
-    /// their last batches too, and this node should not vote for any end by itself.
+    /// Offsets that were durable and are damaged on this disk; other replicas have them. When
+    /// `wal.damage` has entries whose segment is not known, any segment may have lost its last
+    /// batches, and this node must not report a segment's end.
     pub damage: Vec<Damage>,
-    /// How long it took.
+    /// The duration of the start.
     pub took: Duration,
 }
 
-/// Why a store was not opened.
+/// Why a store could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreOpenError {
-    /// A setting cannot work.
+    /// A setting is out of its bounds.
     #[error(transparent)]
     Config(#[from] StoreConfigError),
     /// The WAL could not be opened or replayed.
     #[error(transparent)]
     Wal(#[from] WalOpenError),
-    /// The disk said no.
+    /// The disk failed.
     #[error("{doing} {}: {source}", path.display())]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// To what.
+        /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The error of the system.
         source: io::Error,
     },
 }
@@ -114,11 +114,19 @@ fn open_with<D>(
     let (wal, driver, wal_opened) =
         open_wal(Arc::clone(&disk), &dir.join("wal"), &mut |entry| replay.take(&entry))?;
     let mut finished = replay.finish().map_err(io_error)?;
-    let controls = Controls::recovered(std::mem::take(&mut finished.controls));
+    let (controls, is_new_wal) =
+        Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
     let dir = dir.to_path_buf();
     let shared =
         Arc::new(Shared::new(Parts { disk, dir, config, wal, files, progress, controls, inline }));
+    if is_new_wal {
+        shared.save_controls().map_err(|failed| StoreOpenError::Io {
+            doing: "saving the control records in",
+            path: shared.dir.clone(),
+            source: io::Error::other(failed),
+        })?;
+    }
     let (segments, bytes) = (finished.recovered.len(), finished.written);
     let (writer, damage) = build(&shared, finished).map_err(|error| StoreOpenError::Io {
         doing: "recovering the segments in",
@@ -130,7 +138,7 @@ fn open_with<D>(
     Ok((writer, driver, opened))
 }
 
-/// Makes handles of what was recovered, and the writer that makes it durable.
+/// Creates the handles of the recovered segments, and the writer that makes them durable.
 fn build(shared: &Arc<Shared>, finished: Finished) -> Result<(Writer, Vec<Damage>), ReadError> {
     let Finished { recovered, controls: _, states, unsynced, last: _, written: _ } = finished;
     let mut handles: Vec<Arc<Segment>> = Vec::with_capacity(recovered.len());

@@ -1,7 +1,7 @@
-//! What the WAL has made durable and the writer has not written, and how the writer hears of it.
+//! Counts what is durable in the WAL and not written yet, and wakes the background writer.
 //!
-//! The WAL's thread comes here for every entry, so the common case is two atomic additions; the
-//! writer is woken when there is enough to write, or when the first of anything comes.
+//! The WAL's thread calls this for every entry, so the common case is two atomic additions. The
+//! writer wakes when there is enough to write, or when its inbox gets its first item.
 
 use std::{
     path::PathBuf,
@@ -15,15 +15,16 @@ use std::{
 use parking_lot::{Condvar, Mutex};
 use walrus_types::SegmentId;
 
-use crate::{segment::Segment, wal::Lsn};
+use super::segment::Segment;
+use crate::wal::Lsn;
 
-/// Between the WAL's thread, the writer and the users.
+/// The state that the WAL's thread, the writer and the store's users share.
 #[derive(Debug)]
 pub(crate) struct Progress {
     flush_bytes: u64,
-    /// Everything in groups below this one was reported durable.
+    /// All entries in groups below this one were reported as durable.
     durable: AtomicU64,
-    /// Bytes that are durable in the WAL and not in their segment files.
+    /// The bytes that are durable in the WAL and not in their segment files.
     durable_bytes: AtomicU64,
     inbox: Mutex<Inbox>,
     wake: Condvar,
@@ -34,23 +35,23 @@ struct Inbox {
     dirty: Vec<Arc<Segment>>,
     loaded: Vec<SegmentId>,
     dirs: Vec<PathBuf>,
-    /// The writer is asked to look at once.
+    /// The writer should check its work now.
     nudged: bool,
-    /// The writer is asked to write all that there is.
+    /// The writer should write everything now.
     flush: bool,
     stop: bool,
 }
 
-/// What the writer finds when it looks.
+/// New work for the writer.
 #[derive(Debug, Default)]
-pub(crate) struct News {
-    /// Segments that have something to be written.
+pub(crate) struct NewWork {
+    /// Segments with something to write.
     pub(crate) dirty: Vec<Arc<Segment>>,
-    /// Segments that took memory.
+    /// Segments that were loaded into memory.
     pub(crate) loaded: Vec<SegmentId>,
-    /// Directories in which names went away.
+    /// Directories in which files were deleted.
     pub(crate) dirs: Vec<PathBuf>,
-    /// Somebody waits for all that there is to be written.
+    /// A caller waits until everything is written.
     pub(crate) flush: bool,
     pub(crate) stop: bool,
 }
@@ -66,12 +67,12 @@ impl Progress {
         }
     }
 
-    /// An entry of this group is durable, and so is everything in the groups before it.
+    /// Reports that an entry of group `lsn` is durable, and so all groups before it.
     pub(crate) fn durable_up_to(&self, lsn: Lsn) {
         self.durable.store(lsn.0, Ordering::Release);
     }
 
-    /// Every entry below this group was reported durable before this call.
+    /// All entries in groups below this one were reported as durable before this call.
     pub(crate) fn durable(&self) -> Lsn {
         Lsn(self.durable.load(Ordering::Acquire))
     }
@@ -82,17 +83,18 @@ impl Progress {
 
     pub(crate) fn add_durable(&self, bytes: u64) {
         let before = self.durable_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // Once for each `flush_bytes` that come together.
+        // Wakes the writer once for each `flush_bytes`.
         if before / self.flush_bytes != (before + bytes) / self.flush_bytes {
             self.nudge();
         }
     }
 
     pub(crate) fn sub_durable(&self, bytes: u64) {
-        self.durable_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let before = self.durable_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        assert!(bytes <= before, "{bytes} of {before} durable bytes are written");
     }
 
-    /// A segment has something to be written and did not before.
+    /// Adds a segment that has something to write.
     pub(crate) fn dirty(&self, segment: Arc<Segment>) {
         let mut inbox = self.inbox.lock();
         inbox.dirty.push(segment);
@@ -101,29 +103,24 @@ impl Progress {
         }
     }
 
-    /// A segment took memory that it should give back some day.
+    /// Adds a segment that was loaded into memory, to be freed by a sweep.
     pub(crate) fn loaded(&self, id: SegmentId) {
-        let mut inbox = self.inbox.lock();
-        inbox.loaded.push(id);
-        // A writer with nothing to do waits for ever: then it has to set its clock.
-        if inbox.loaded.len() == 1 {
-            self.wake.notify_all();
-        }
+        self.inbox.lock().loaded.push(id);
     }
 
-    /// A name in this directory went away.
+    /// Adds a directory in which a file was deleted.
     pub(crate) fn unlinked_in(&self, dir: PathBuf) {
         self.inbox.lock().dirs.push(dir);
         self.wake.notify_all();
     }
 
-    /// Asks the writer to look at once.
+    /// Wakes the writer.
     pub(crate) fn nudge(&self) {
         self.inbox.lock().nudged = true;
         self.wake.notify_all();
     }
 
-    /// Asks the writer to write all that there is.
+    /// Makes the writer write everything now.
     pub(crate) fn flush(&self) {
         self.inbox.lock().flush = true;
         self.nudge();
@@ -134,31 +131,25 @@ impl Progress {
         self.wake.notify_all();
     }
 
-    /// Lets go of the segments that nobody will write any more.
+    /// Releases the segments that wait to be written. The store has ended.
     pub(crate) fn forget_all(&self) {
         let inbox = std::mem::take(&mut *self.inbox.lock());
-        // A segment's end looks at the store: not under the lock.
+        // Dropping a segment uses the store, so it comes after the lock.
         drop(inbox);
     }
 
-    /// What is new; waits for something up to `patience`, for ever when there is none.
-    pub(crate) fn news(&self, patience: Option<Duration>) -> News {
+    /// Takes the new work; waits up to `patience` until there is some.
+    pub(crate) fn wait_for_work(&self, patience: Duration) -> NewWork {
         let mut inbox = self.inbox.lock();
         let quiet = |inbox: &mut Inbox| {
-            let nothing = inbox.dirty.is_empty() && inbox.dirs.is_empty();
-            let nothing = nothing && (inbox.loaded.is_empty() || patience.is_some());
-            nothing && !inbox.nudged && !inbox.stop
+            inbox.dirty.is_empty() && inbox.dirs.is_empty() && !inbox.nudged && !inbox.stop
         };
-        match patience {
-            Some(patience) if patience.is_zero() => {}
-            Some(patience) => {
-                // The time-out is an answer like any other: there is no news.
-                let _timed_out = self.wake.wait_while_for(&mut inbox, quiet, patience);
-            }
-            None => self.wake.wait_while(&mut inbox, quiet),
+        if !patience.is_zero() {
+            // After the time-out there is no new work.
+            let _timed_out = self.wake.wait_while_for(&mut inbox, quiet, patience);
         }
         inbox.nudged = false;
-        News {
+        NewWork {
             dirty: std::mem::take(&mut inbox.dirty),
             loaded: std::mem::take(&mut inbox.loaded),
             dirs: std::mem::take(&mut inbox.dirs),

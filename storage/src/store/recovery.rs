@@ -1,13 +1,13 @@
-//! Opening: what the WAL still holds goes into the segment files again.
+//! Replays the WAL into the segment files when the store opens.
 //!
-//! The first retained entry of a segment says where its batch lies in the file: everything
-//! before is durable there, for the WAL is released only behind a flush of the file. So only
-//! segments with retained entries are looked at, however many there are on the disk. Their
-//! batches are written again at their places (a page cache that lied about an earlier write is
-//! overruled), and what the file has behind the last is cut off.
+//! The first entry of a segment in the WAL has the position of its batch in the file. Everything
+//! before is durable in the file, because the WAL is released only after the file was flushed. So
+//! only segments with entries in the WAL are read. Their batches are written again at their
+//! positions, in case an earlier write reached only the page cache, and the file is truncated after
+//! the last one.
 //!
-//! A hole in what the WAL gives back, or a file that is too short for it, is damage: it is
-//! reported with its offsets, and reads of it fail. It is no reason not to start.
+//! Missing entries in the WAL, or a file that is too short, are damage: the store reports the
+//! offsets, and reads of them fail. The store starts all the same.
 
 use std::{
     collections::BTreeMap,
@@ -24,10 +24,6 @@ use super::{
     control::Saved,
     entry::{self, Head},
     files::OpenFiles,
-    unsynced::Unsynced,
-};
-use crate::{
-    disk::Disk,
     segment::{
         StoreFailed,
         index::{Index, Spot},
@@ -36,27 +32,31 @@ use crate::{
         sizes::in_file,
         state::{IndexFile, Known, State, Work},
     },
+    unsynced::Unsynced,
+};
+use crate::{
+    disk::Disk,
     wal::{Lsn, Replayed, ReplayedBody},
 };
 
-/// Batches held before they are written out.
+/// The memory for batches before they are written.
 const BUFFERED_BYTES_MAX: u64 = 8 << 20;
 
-/// Offsets of a segment that were durable and are lost on this disk.
+/// Offsets of a segment that were durable and are damaged on this disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Damage {
-    /// Whose.
+    /// The segment.
     pub segment: SegmentId,
-    /// The first one.
+    /// The first damaged offset.
     pub from: Offset,
-    /// The first one behind that is good again. Equal to `from` when it is not known how far the
-    /// damage goes.
+    /// The first readable offset after it. Equal to `from` when the extent of the damage is not
+    /// known.
     pub to: Offset,
-    /// How it shows.
+    /// The cause.
     pub why: &'static str,
 }
 
-/// What replay gathers, entry by entry.
+/// The state of a replay.
 pub(super) struct Replay<'a> {
     disk: &'a Arc<dyn Disk>,
     dir: &'a Path,
@@ -64,42 +64,42 @@ pub(super) struct Replay<'a> {
     files: &'a OpenFiles,
     segments: BTreeMap<SegmentId, Recovering>,
     controls: Saved,
-    /// The newest state of each segment that has one here.
+    /// The newest state of each segment that has one in the WAL.
     states: BTreeMap<SegmentId, Bytes>,
     unsynced: Unsynced,
     last: Lsn,
     buffered: u64,
-    /// Bytes written into segment files.
+    /// The bytes written to segment files.
     written: u64,
 }
 
 /// A segment that has entries in the WAL.
 #[derive(Debug)]
 struct Recovering {
-    /// How long its log was when recovery first opened it.
+    /// The length of the log file when recovery first opened it.
     file_bytes: Option<u64>,
-    /// Its first retained entry's place: the log was durable up to here.
+    /// The position of its first entry in the WAL: the file is durable up to here.
     first: Spot,
     end: Spot,
     index: Index,
     sealed: bool,
     was_cut: bool,
-    /// Batches that are to be written at `batches_at`, back to back.
+    /// Consecutive batches to be written at `batches_at`.
     batches: Vec<Bytes>,
     batches_at: u64,
     gaps: Vec<Gap>,
 }
 
-/// Entries that should be there and are not.
+/// A part of the log whose entries are missing.
 #[derive(Debug, Clone, Copy)]
 struct Gap {
-    /// Nothing when the file ends somewhere before `to`.
+    /// `None` when the file ends before `to`.
     from: Option<Spot>,
     to: Spot,
     why: &'static str,
 }
 
-/// A segment as recovery leaves it.
+/// A recovered segment.
 pub(super) struct Recovered {
     pub(super) id: SegmentId,
     pub(super) state: State,
@@ -129,7 +129,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Takes one entry.
+    /// Replays one entry.
     pub(super) fn take(&mut self, replayed: &Replayed<'_>) -> io::Result<()> {
         self.last = replayed.lsn;
         let Some(head) = entry::decode(replayed.kind, replayed.head) else {
@@ -165,7 +165,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// The segment's gathering, begun with an entry that lies at `spot`.
+    /// The segment's state in this replay, created for its first entry at `spot`.
     fn segment(&mut self, id: SegmentId, spot: Spot) -> &mut Recovering {
         let interval = self.config.index_interval_bytes;
         self.segments.entry(id).or_insert_with(|| Recovering {
@@ -190,6 +190,7 @@ impl<'a> Replay<'a> {
     ) -> io::Result<()> {
         self.arrive(id, spot)?;
         let segment = self.segment(id, spot);
+        assert_eq!(segment.end.position, spot.position, "{id}: a batch goes to the end");
         segment.index.note(spot);
         segment.end = match body {
             ReplayedBody::Intact(batch) => {
@@ -222,7 +223,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// An entry lies at `spot`: notes what is missing when that is not where the last one ended.
+    /// Checks that an entry at `spot` continues the segment. If not, records the gap.
     fn arrive(&mut self, id: SegmentId, spot: Spot) -> io::Result<()> {
         let end = self.segment(id, spot).end;
         if end.position == spot.position && end.offset == spot.offset {
@@ -231,7 +232,7 @@ impl<'a> Replay<'a> {
         self.write_out(id)?;
         let segment = self.segment(id, spot);
         if spot.position < end.position {
-            // The entry of a cut was lost.
+            // The entry of a truncation was lost.
             segment.index.cut(spot.position);
             segment.was_cut = true;
         } else {
@@ -257,7 +258,7 @@ impl<'a> Replay<'a> {
         if spot.position < segment.first.position {
             segment.first = spot;
         }
-        // What was missing behind the cut is not missed.
+        // Entries that are missing after the cut do not matter.
         segment.gaps.retain(|gap| gap.to.position <= spot.position);
         segment.was_cut = true;
         segment.sealed |= sealed;
@@ -265,7 +266,7 @@ impl<'a> Replay<'a> {
     }
 
     fn state(&mut self, id: SegmentId, body: &ReplayedBody<'_>) {
-        // One that is damaged leaves the segment with the one before, in its file.
+        // If it is damaged, the segment keeps the previous state in its file.
         let ReplayedBody::Intact(bytes) = body else {
             return;
         };
@@ -306,7 +307,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Writes the batches of one segment that are waiting.
+    /// Writes the buffered batches of one segment.
     fn write_out(&mut self, id: SegmentId) -> io::Result<()> {
         let Some(segment) = self.segments.get_mut(&id) else {
             return Ok(());
@@ -333,7 +334,7 @@ impl<'a> Replay<'a> {
         self.unsynced.log(&**self.disk, self.files, (self.dir, id)).map_err(io_error)
     }
 
-    /// After the last entry: brings every log to its length and says what each segment is.
+    /// Ends the replay: truncates the files, and creates the state of each segment.
     pub(super) fn finish(mut self) -> io::Result<Finished> {
         self.write_all_out()?;
         let mut recovered = Vec::new();
@@ -348,21 +349,21 @@ impl<'a> Replay<'a> {
         let Recovering { file_bytes, first, end, index, sealed, was_cut, .. } = segment;
         let mut gaps = segment.gaps;
         let mut damage = Vec::new();
-        // Most files are as long as they should be with what was written to them.
+        // Most files need no further check.
         let as_it_should = file_bytes
             .is_some_and(|bytes| first.position <= bytes && bytes <= end.position)
             && !was_cut
             && gaps.is_empty();
         if first.position == 0 {
-            // No checkpoint has covered the file's first byte: nor its name, then, which the
-            // process that ended may have made.
+            // No checkpoint has flushed the file's first byte, so its name may not be durable
+            // either.
             self.unsynced.add_dirs(self.dir, &path::partition_dir(self.dir, id.partition));
         }
         if !as_it_should && (end.position > 0 || was_cut) {
             let file = self.log(id)?;
             let bytes = file.len_bytes()?;
             if file_bytes.unwrap_or(bytes) < first.position {
-                let why = "the log is shorter than the write-ahead log says it was made durable";
+                let why = "the segment's file is shorter than the part that was flushed";
                 gaps.push(Gap { from: None, to: first, why });
             }
             if bytes != end.position {
@@ -387,17 +388,12 @@ impl<'a> Replay<'a> {
             work.index_file = IndexFile::Stale;
         }
         let known = Known { end, sealed, end_damaged: false, digest: None };
-        let state = State {
-            known: Some(known),
-            work: Some(Box::new(work)),
-            gone: false,
-            ..State::default()
-        };
+        let state = State { known: Some(known), work: Some(Box::new(work)), ..State::default() };
         Ok(Recovered { id, state, damage })
     }
 }
 
-/// What a whole replay gave.
+/// The result of a replay.
 pub(super) struct Finished {
     pub(super) recovered: Vec<Recovered>,
     pub(super) controls: Saved,

@@ -1,4 +1,4 @@
-//! Unlinking: what metadata has pruned goes at once, and what is on disk can be listed.
+//! Deletes segments, partitions and topics, and lists those on disk.
 
 use std::{
     collections::HashMap,
@@ -8,83 +8,122 @@ use std::{
     time::Instant,
 };
 
-use walrus_types::{SegmentId, TopicId, TopicPartition};
+use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
 
 use super::{
     Store, entry,
-    gone::{Pruned, Removal},
+    pruned::{Pruned, Removal},
+    retained::{self, RetainedLimit, RetainedStats},
+    segment::{
+        Segment, StoreFailed,
+        path::{self, FileKind},
+    },
     shared::Shared,
     writer::parent,
 };
 use crate::{
     disk::{DiskFile, OpenMode},
-    segment::{
-        Segment, StoreFailed,
-        path::{self, FileKind},
-    },
     wal::{AppendRefused, Done, Entry},
 };
 
-/// Why files were not removed, or not all of them.
+/// Why files were not deleted, or not all of them.
 #[derive(Debug, thiserror::Error)]
 pub enum RemoveError {
-    /// The files are gone, but the WAL's queue was full: a crash now may bring some back. Try
+    /// The files are deleted, but the WAL's queue was full, and a crash may bring some back. Try
     /// again.
     #[error("the write-ahead log's queue is full; try again")]
     Busy,
-    /// The disk said no.
-    #[error("removing {what}: {source}")]
+    /// A file could not be deleted.
+    #[error("deleting the files of {what} failed: {source}")]
     Io {
-        /// Of what.
+        /// The segment, partition or topic.
         what: String,
-        /// What the system said.
+        /// The error of the system.
         source: io::Error,
     },
-    /// The files are gone, but the store is stopped: a restart may bring some back.
+    /// The files are deleted, but the store has stopped, and a restart may bring some back.
     #[error(transparent)]
     Failed(#[from] StoreFailed),
 }
 
 impl Store {
-    /// Unlinks a segment's files. A reader that is in the middle of a chunk finishes it. Blocks
-    /// on the disk. Doing it again is fine.
+    /// Deletes a segment's files. A read in progress finishes. Blocks on the disk. Repeating it
+    /// does no harm.
     ///
     /// # Errors
-    /// [`RemoveError`]; it is one of the [`Leftover`](super::Leftover)s then.
+    /// [`RemoveError`]; [`StoreStats::deletions`](super::StoreStats::deletions) lists what is left.
     pub fn prune(&self, id: SegmentId) -> Result<(), RemoveError> {
-        self.remove(Removal::Segment(id))
+        self.remove(Removal::Segment(id), None)
     }
 
-    /// Unlinks all segments of a partition. Blocks on the disk.
+    /// As [`Store::prune`] at the time `at`, but the log file stays on disk until
+    /// [`Store::delete_retained`] deletes it. It lacks batches that the background writer had not
+    /// written yet.
+    ///
+    /// # Errors
+    /// As [`Store::prune`].
+    pub fn prune_and_retain(&self, id: SegmentId, at: TimestampMs) -> Result<(), RemoveError> {
+        self.remove(Removal::Segment(id), Some(at))
+    }
+
+    /// Deletes all segments of a partition. Blocks on the disk.
     ///
     /// # Errors
     /// As [`Store::prune`].
     pub fn remove_partition(&self, partition: TopicPartition) -> Result<(), RemoveError> {
-        self.remove(Removal::Partition(partition))
+        self.remove(Removal::Partition(partition), None)
     }
 
-    /// Unlinks all segments of a topic. Blocks on the disk.
+    /// Deletes all segments of a topic. Blocks on the disk.
     ///
     /// # Errors
     /// As [`Store::prune`].
     pub fn remove_topic(&self, topic: TopicId) -> Result<(), RemoveError> {
-        self.remove(Removal::Topic(topic))
+        self.remove(Removal::Topic(topic), None)
     }
 
-    fn remove(&self, what: Removal) -> Result<(), RemoveError> {
+    fn remove(&self, what: Removal, keep_at: Option<TimestampMs>) -> Result<(), RemoveError> {
         let shared = self.shared();
-        shared.let_go(|there| what.covers(*there));
+        shared.mark_pruned_where(|there| what.covers(*there));
         let recorded = shared.record(what.entry());
-        let removed = shared.unlink_all_of(what).and(recorded);
-        shared.gone.outcome(what, removed.as_ref().err().map(ToString::to_string));
+        let kept = match (what, keep_at) {
+            (Removal::Segment(id), Some(at)) => shared.keep_log(id, at),
+            _ => Ok(()),
+        };
+        let kept = kept.map_err(|source| RemoveError::Io { what: what.to_string(), source });
+        let removed = kept.and_then(|()| shared.unlink_all_of(what)).and(recorded);
+        shared.deletions.outcome(what, removed.as_ref().err().map(ToString::to_string));
         removed
     }
 
-    /// The topics that have a directory, to find those that metadata does not know. Blocks on the
-    /// disk.
+    /// The number and size of the log files of pruned segments. May wait for the disk.
     ///
     /// # Errors
-    /// What the disk says.
+    /// The error of the disk.
+    pub fn retained(&self) -> io::Result<RetainedStats> {
+        let shared = self.shared();
+        shared.retained.stats((&shared.disk, &shared.dir))
+    }
+
+    /// Deletes the files that exceed a limit, and returns how many. Waits for the disk.
+    ///
+    /// # Errors
+    /// The error of the disk; the next call tries the rest again.
+    pub fn delete_retained(&self, limit: RetainedLimit) -> io::Result<usize> {
+        let shared = self.shared();
+        let freed = |bytes| shared.deletions.freed(1, bytes);
+        let count = shared.retained.delete((&shared.disk, &shared.dir), limit, &freed)?;
+        if count > 0 {
+            shared.progress.unlinked_in(retained::folder(&shared.dir));
+        }
+        Ok(count)
+    }
+
+    /// The topics that have a directory. The broker deletes those that are not in the metadata.
+    /// Blocks on the disk.
+    ///
+    /// # Errors
+    /// The error of the disk.
     pub fn topics_on_disk(&self) -> io::Result<Vec<TopicId>> {
         let entries = self.shared().disk.list(&self.shared().dir)?;
         let dirs = entries.iter().filter(|entry| entry.is_dir);
@@ -94,18 +133,18 @@ impl Store {
     /// The partitions of a topic that have a directory. Blocks on the disk.
     ///
     /// # Errors
-    /// What the disk says; a topic without a directory has none.
+    /// The error of the disk. A topic without a directory has no partitions and is no error.
     pub fn partitions_on_disk(&self, topic: TopicId) -> io::Result<Vec<TopicPartition>> {
         let mut partitions = self.shared().partitions_of(topic)?;
         partitions.sort_unstable();
         Ok(partitions)
     }
 
-    /// The segments of a partition that have a log file, oldest first. One that was not written
-    /// to yet, or whose batches are all in the hot tail, has none. Blocks on the disk.
+    /// The segments of a partition that have a log file, oldest first. A segment whose batches are
+    /// all in the hot tail has none yet. Blocks on the disk.
     ///
     /// # Errors
-    /// What the disk says; a partition without a directory has none.
+    /// The error of the disk. A partition without a directory has no segments and is no error.
     pub fn segments_on_disk(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
         let mut segments = self.shared().logs_on_disk(partition)?;
         segments.sort_unstable();
@@ -121,21 +160,21 @@ fn list_or_none(shared: &Shared, dir: &Path) -> io::Result<Vec<crate::disk::DirE
 }
 
 impl Shared {
-    /// Takes segments out of everybody's hands: nothing of them is written from here on.
-    fn let_go(&self, which: impl Fn(&SegmentId) -> bool) {
+    /// Marks segments as pruned and closes their files. From now on nothing of them is written.
+    fn mark_pruned_where(&self, which: impl Fn(&SegmentId) -> bool) {
         let segments = self.segments_in_use(&which);
         for segment in &segments {
-            segment.make_gone();
-            self.take_out(segment);
+            segment.mark_pruned();
+            self.forget_pruned(segment);
         }
         let mut logs = self.files.forget_where(&which);
-        // The writer may be in the middle of one of them; once through here it is not.
+        // Waits until the writer has finished a file that it may be writing.
         drop(self.writing.lock());
         logs.extend(self.files.forget_where(&which));
-        self.gone.pruned(pruned(&segments, logs));
+        self.deletions.pruned(pruned(&segments, logs));
     }
 
-    /// Tells the WAL, so that a replay does not bring the files back.
+    /// Records the deletion in the WAL, so that a replay does not create the files again.
     fn record(self: &Arc<Self>, entry: Entry) -> Result<(), RemoveError> {
         let shared = Arc::clone(self);
         let done: Done = Box::new(move |result| {
@@ -149,18 +188,26 @@ impl Shared {
         })
     }
 
-    /// Appends an entry that says nothing; the done is told when all before it is durable.
+    /// Appends a mark; its `done` is called when all entries before it are durable.
     pub(super) fn append_mark(&self, done: impl Fn() -> Done) -> Result<(), StoreFailed> {
         loop {
             match self.wal.append(entry::mark(), done()) {
                 Ok(()) => return Ok(()),
                 Err(AppendRefused::Failed(failed)) => return Err(failed.into()),
-                // The queue empties by itself, and nobody else fills it any more.
+                // The store is closing: the queue empties and gets no other entries.
                 Err(AppendRefused::Full | AppendRefused::TooLarge { .. }) => {
                     std::thread::sleep(std::time::Duration::from_millis(1));
                 }
             }
         }
+    }
+
+    /// Moves the log of a segment that was pruned at `at` to the retained files, if it exists.
+    fn keep_log(&self, id: SegmentId, at: TimestampMs) -> io::Result<()> {
+        if self.retained.keep((&self.disk, &self.dir), id, at)? {
+            self.progress.unlinked_in(retained::folder(&self.dir));
+        }
+        Ok(())
     }
 
     fn unlink_all_of(&self, what: Removal) -> Result<(), RemoveError> {
@@ -188,7 +235,7 @@ impl Shared {
                 removed => {
                     removed?;
                     if kind == FileKind::Log {
-                        self.gone.freed(1, bytes.unwrap_or(0));
+                        self.deletions.freed(1, bytes.unwrap_or(0));
                     }
                 }
             }
@@ -203,20 +250,20 @@ impl Shared {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             removed => removed?,
         }
-        self.gone.freed(u64::try_from(logs.len()).unwrap_or(u64::MAX), bytes);
+        self.deletions.freed(u64::try_from(logs.len()).unwrap_or(u64::MAX), bytes);
         self.progress.unlinked_in(parent(dir));
         Ok(())
     }
 
-    /// The length of a log that is about to go. Only for the account: what cannot be told is not.
+    /// The length of a log that will be deleted, for the statistics; `None` when it cannot be read.
     fn measure(&self, id: SegmentId) -> Option<u64> {
         let log = self.disk.open(&path::file(&self.dir, id, FileKind::Log), OpenMode::Read).ok()?;
         let bytes = log.len_bytes().ok()?;
-        self.gone.measured(id, bytes);
+        self.deletions.measured(id, bytes);
         Some(bytes)
     }
 
-    /// The logs of a partition, as far as the disk says.
+    /// The logs of a partition, for the statistics; none when they cannot be listed.
     fn logs_of(&self, partition: TopicPartition) -> Vec<SegmentId> {
         self.logs_on_disk(partition).unwrap_or_default()
     }
@@ -236,7 +283,7 @@ impl Shared {
     }
 }
 
-/// What was taken out of everybody's hands: handles, and logs that were open.
+/// The pruned segments that had a handle or an open log.
 fn pruned(segments: &[Arc<Segment>], logs: Vec<(SegmentId, Weak<dyn DiskFile>)>) -> Vec<Pruned> {
     let at = Instant::now();
     let mut logs: HashMap<SegmentId, Weak<dyn DiskFile>> = logs.into_iter().collect();

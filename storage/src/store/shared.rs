@@ -1,7 +1,7 @@
-//! What the store, its segments and its threads have in common.
+//! The state that the store, its segments and its threads share.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     fmt, io,
     path::{Path, PathBuf},
     sync::{
@@ -11,20 +11,27 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::Mutex;
-use walrus_types::SegmentId;
+use parking_lot::{Mutex, RwLock};
+use walrus_types::{SegmentId, TopicId};
 
 use super::{
-    StoreConfig, budget::Budget, buffers::ReadBuffers, control::Controls, files::OpenFiles,
-    gone::Gone, progress::Progress, reserve::Reserve,
+    StoreConfig,
+    budget::Budget,
+    buffers::ReadBuffers,
+    control::Controls,
+    files::OpenFiles,
+    progress::Progress,
+    pruned::Deletions,
+    reserve::Reserve,
+    retained::Retained,
+    segment::{CutError, Segment, StoreFailed, sizes::in_memory, state::State},
 };
 use crate::{
     disk::{Disk, OpenMode},
-    segment::{CutError, Segment, StoreFailed, sizes::in_memory, state::State},
     wal::Wal,
 };
 
-/// See the file's header.
+/// The shared state of a store.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
@@ -34,21 +41,24 @@ pub(crate) struct Shared {
     pub(crate) buffers: ReadBuffers,
     pub(crate) budget: Budget,
     pub(crate) reserve: Reserve,
+    /// Topics that may use a part of the reserve.
+    pub(crate) internal: RwLock<HashSet<TopicId>>,
     pub(crate) progress: Progress,
     pub(super) controls: Controls,
-    /// Held by the writer while it writes a segment's files: whoever unlinks them passes through
-    /// it once after saying so.
+    /// Held by the writer while it writes a segment's files. A deletion takes it once after it has
+    /// marked the segments, to wait for the writer.
     pub(super) writing: Mutex<()>,
     pub(super) closed: AtomicBool,
-    /// Nothing happens by itself: see `driver.rs`.
+    /// The store has no threads: `driver.rs` takes every step.
     pub(super) inline: bool,
     failed: OnceLock<StoreFailed>,
-    pub(super) gone: Gone,
-    /// Handles in use. A segment takes itself out when its last handle is dropped.
+    pub(super) deletions: Deletions,
+    pub(super) retained: Retained,
+    /// The segments in use. A segment removes itself when its last handle is dropped.
     segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }
 
-/// The parts that are there before the store is.
+/// The parts that exist before the store does.
 pub(super) struct Parts {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
@@ -72,18 +82,20 @@ impl Shared {
             buffers: ReadBuffers::default(),
             budget: Budget::new(config.tail_bytes_max),
             reserve: Reserve::new(),
+            internal: RwLock::default(),
             progress,
             controls,
             writing: Mutex::new(()),
             closed: AtomicBool::new(false),
             inline,
             failed: OnceLock::new(),
-            gone: Gone::default(),
+            deletions: Deletions::default(),
+            retained: Retained::default(),
             segments: Mutex::default(),
         }
     }
 
-    /// The handle of a segment, made when there is none.
+    /// The handle of a segment, created if there is none.
     pub(super) fn segment(self: &Arc<Self>, id: SegmentId) -> Arc<Segment> {
         self.segment_with(id, State::default)
     }
@@ -107,7 +119,7 @@ impl Shared {
         self.segments.lock().get(&id).and_then(Weak::upgrade)
     }
 
-    /// The handles in use that `which` picks, in order.
+    /// The handles in use that `which` selects, sorted by id.
     pub(super) fn segments_in_use(&self, which: impl Fn(&SegmentId) -> bool) -> Vec<Arc<Segment>> {
         let mut found: Vec<Arc<Segment>> = {
             let segments = self.segments.lock();
@@ -117,7 +129,7 @@ impl Shared {
         found
     }
 
-    /// The last handle of a segment is gone, unless another was made since.
+    /// Removes a segment whose last handle was dropped, unless a new one exists.
     pub(crate) fn forget(&self, id: SegmentId) {
         let mut segments = self.segments.lock();
         if segments.get(&id).is_some_and(|segment| segment.strong_count() == 0) {
@@ -125,8 +137,8 @@ impl Shared {
         }
     }
 
-    /// Takes a pruned segment's handle out, so that the next one starts afresh.
-    pub(super) fn take_out(&self, segment: &Arc<Segment>) {
+    /// Removes a pruned segment, so that the next handle of this id is a new one.
+    pub(super) fn forget_pruned(&self, segment: &Arc<Segment>) {
         let mut segments = self.segments.lock();
         let same = |there: &Weak<Segment>| std::ptr::eq(there.as_ptr(), Arc::as_ptr(segment));
         if segments.get(&segment.id()).is_some_and(same) {
@@ -138,7 +150,7 @@ impl Shared {
         self.segments.lock().len()
     }
 
-    /// Refuses when the store takes nothing any more.
+    /// Fails when the store has stopped.
     pub(crate) fn check(&self) -> Result<(), StoreFailed> {
         match self.failed() {
             None => Ok(()),
@@ -146,7 +158,7 @@ impl Shared {
         }
     }
 
-    /// Gives the writer a moment to write all that there is; whoever needs it looks again.
+    /// Wakes the writer and waits a moment; the caller checks again whether everything is written.
     pub(crate) fn wait_for_writer(&self) -> Result<(), CutError> {
         self.check()?;
         if let Some(failed) = self.wal.failed() {
@@ -160,7 +172,7 @@ impl Shared {
         Ok(())
     }
 
-    /// As [`Shared::check`], for the writer, which goes on while the store is being closed.
+    /// As [`Shared::check`], for the writer, which still works while the store is closing.
     pub(super) fn check_files(&self) -> Result<(), StoreFailed> {
         self.failed.get().cloned().map_or(Ok(()), Err)
     }
@@ -172,15 +184,17 @@ impl Shared {
         self.closed.load(Ordering::Acquire).then_some(StoreFailed::Closed)
     }
 
-    /// Stops the store for good. The first reason is kept.
+    /// Stops the store for good. Only the first reason is stored.
     pub(super) fn fail(&self, failed: StoreFailed) {
-        tracing::error!(%failed, "the store takes nothing any more");
-        // A second failure is a consequence of the first.
+        tracing::error!(
+            %failed, "the store has stopped and accepts nothing until the process restarts"
+        );
+        // A later failure is a consequence of the first.
         let _first = self.failed.set(failed);
         self.budget.wake_all();
     }
 
-    /// A whole small file; nothing when it is not there or is longer than it can be.
+    /// Reads a small file; `None` when it does not exist or is longer than `bytes_max`.
     pub(crate) fn read_whole(&self, path: &Path, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
         let file = match self.disk.open(path, OpenMode::Read) {
             Ok(file) => file,

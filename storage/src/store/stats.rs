@@ -1,23 +1,26 @@
-//! What the store tells about itself.
+//! The store's figures for metrics and status.
 
-use super::gone::GoneStats;
+use super::pruned::DeletionStats;
 use crate::wal::WalStats;
 
-/// Where the store stands.
+/// The store's current figures.
 #[derive(Debug, Clone, Default)]
 pub struct StoreStats {
-    /// The ring.
+    /// The write-ahead log.
     pub wal: WalStats,
-    /// Bytes of the hot tail.
+    /// The bytes of all batches in memory.
     pub tail_bytes: u64,
-    /// Those of them that are not in a segment file yet; producers are slowed by these.
+    /// The bytes of batches in memory that are not in a segment file yet. Too many of them delay
+    /// producers.
     pub unwritten_bytes: u64,
-    /// Segment files that are open for reading and writing.
+    /// The number of open segment files.
     pub open_files: usize,
-    /// Segment handles in use.
+    /// The number of segments in use.
     pub handles: usize,
-    /// Appends are refused because the disk is full up to its reserve.
+    /// Appends are refused because only the disk's reserve is left.
     pub disk_full: bool,
-    /// What was pruned, and what somebody holds of it.
-    pub gone: GoneStats,
+    /// The bytes that producers may append before that.
+    pub room_bytes: u64,
+    /// The status of deletions.
+    pub deletions: DeletionStats,
 }

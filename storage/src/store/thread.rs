@@ -1,4 +1,5 @@
-//! When the background writer does what: its thread, and the one that waits for flushes.
+//! The store's threads: the background writer with its schedule, and the one that waits for
+//! flushes.
 
 use std::{
     sync::{
@@ -11,15 +12,19 @@ use std::{
 };
 
 use super::{
+    reserve::{DiskSpace, RoomChange},
+    segment::StoreFailed,
     shared::Shared,
     writer::{Checkpoint, Flush, Writer},
 };
-use crate::segment::StoreFailed;
 
-/// How often memory of unused segments is looked for.
+/// The time between two sweeps, which free the memory of unused segments.
 const SWEEP_EVERY: Duration = Duration::from_secs(5);
-/// How often a full disk is asked whether it still is.
+/// The time between two reads of the free space while the disk is full.
 const FULL_EVERY: Duration = Duration::from_millis(250);
+/// The time between two reads of the free space while nothing is appended: other programs may use
+/// the disk.
+const FREE_EVERY: Duration = Duration::from_secs(1);
 
 /// The two threads of a store.
 #[derive(Debug)]
@@ -33,12 +38,13 @@ impl Threads {
     pub(super) fn start(writer: Writer) -> std::io::Result<Self> {
         let shared = Arc::clone(writer.shared());
         let flushing = Arc::new(AtomicBool::new(false));
-        // One checkpoint is being flushed, none waits: the writer looks at `flushing` first.
+        // At most one checkpoint is in the channel: the writer checks `flushing` first.
         let (to_flusher, checkpoints) = sync_channel(1);
         let done = Arc::clone(&flushing);
-        let flusher = thread::Builder::new()
-            .name("walrus-flush".into())
-            .spawn(move || flush_checkpoints(&shared, &checkpoints, &done))?;
+        let flusher = thread::Builder::new().name("walrus-flush".into()).spawn(move || {
+            let _stop = StopOnPanic(Arc::clone(&shared));
+            flush_checkpoints(&shared, &checkpoints, &done);
+        })?;
         let schedule = Schedule {
             flushing,
             to_flusher,
@@ -46,18 +52,30 @@ impl Threads {
             unsynced_since: None,
             swept: Instant::now(),
         };
-        let writer = thread::Builder::new()
-            .name("walrus-write".into())
-            .spawn(move || schedule.run(writer))?;
+        let writer = thread::Builder::new().name("walrus-write".into()).spawn(move || {
+            let _stop = StopOnPanic(Arc::clone(writer.shared()));
+            schedule.run(writer)
+        })?;
         Ok(Self { writer, flusher })
     }
 
-    /// Waits for both to end, after the store has told them to. The writer comes back for what
-    /// is left to do at a clean end, unless it panicked.
+    /// Waits for both threads, which the store has stopped. Returns the writer, which a clean close
+    /// still needs, unless a thread panicked.
     pub(super) fn join(self) -> Option<Writer> {
         let writer = self.writer.join();
         let flusher = self.flusher.join();
         flusher.ok().and(writer.ok())
+    }
+}
+
+/// Stops the store if its thread panics. Otherwise appends would wait for the thread without end.
+struct StopOnPanic(Arc<Shared>);
+
+impl Drop for StopOnPanic {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            self.0.fail(StoreFailed::Panicked);
+        }
     }
 }
 
@@ -72,14 +90,14 @@ fn flush_checkpoints(shared: &Shared, checkpoints: &Receiver<Checkpoint>, flushi
     }
 }
 
-/// The writer's clock.
+/// The schedule of the writer's thread.
 struct Schedule {
     /// A checkpoint is being flushed.
     flushing: Arc<AtomicBool>,
     to_flusher: SyncSender<Checkpoint>,
-    /// When the first of what waits to be written came.
+    /// The time since when a segment waits to be written.
     waiting_since: Option<Instant>,
-    /// When the first of what waits to be flushed was written.
+    /// The time since when a written file waits to be flushed.
     unsynced_since: Option<Instant>,
     swept: Instant,
 }
@@ -88,9 +106,9 @@ impl Schedule {
     fn run(mut self, mut writer: Writer) -> Writer {
         loop {
             let patience = self.patience(&writer);
-            let news = writer.shared().progress.news(patience);
-            let (stop, flush) = (news.stop, news.flush);
-            writer.take(news);
+            let work = writer.shared().progress.wait_for_work(patience);
+            let (stop, flush) = (work.stop, work.flush);
+            writer.take(work);
             if stop {
                 return writer;
             }
@@ -102,8 +120,8 @@ impl Schedule {
         }
     }
 
-    /// How long nothing can become due.
-    fn patience(&self, writer: &Writer) -> Option<Duration> {
+    /// The time until the next task is due.
+    fn patience(&self, writer: &Writer) -> Duration {
         let config = &writer.shared().config;
         let left = |since: Option<Instant>, age: Duration| {
             since.map(|since| age.saturating_sub(since.elapsed()))
@@ -112,11 +130,11 @@ impl Schedule {
         let flushing = self.flushing.load(Ordering::Acquire);
         let checkpoint = left(self.unsynced_since, millis(config.checkpoint_age_ms));
         let sweep = writer.holds_memory().then(|| SWEEP_EVERY.saturating_sub(self.swept.elapsed()));
-        let full = writer.shared().reserve.is_used_up().then_some(FULL_EVERY);
-        let least =
-            [flush, checkpoint.filter(|_| !flushing), sweep, full].into_iter().flatten().min();
-        // A wait of nothing would only look; a moment's wait also lets more come together.
-        least.map(|least| least.max(Duration::from_millis(1)))
+        let is_full = writer.shared().reserve.is_used_up();
+        let free = if is_full { FULL_EVERY } else { FREE_EVERY };
+        let due = [flush, checkpoint.filter(|_| !flushing), sweep].into_iter().flatten();
+        // A short wait collects more work than none.
+        due.fold(free, Duration::min).max(Duration::from_millis(1))
     }
 
     fn work(&mut self, writer: &mut Writer) -> Result<(), StoreFailed> {
@@ -138,9 +156,10 @@ impl Schedule {
         if due && !self.flushing.load(Ordering::Acquire) {
             let checkpoint = writer.begin_checkpoint()?;
             (self.waiting_since, self.unsynced_since) = (None, None);
-            self.flushing.store(true, Ordering::Release);
+            let is_flushing = self.flushing.swap(true, Ordering::AcqRel);
+            assert!(!is_flushing, "one checkpoint is flushed at a time");
             if self.to_flusher.send(checkpoint).is_err() {
-                // It panicked: nothing can be made durable any more.
+                // The flushing thread panicked.
                 return Err(StoreFailed::Closed);
             }
         }
@@ -163,30 +182,57 @@ impl Schedule {
     }
 }
 
-/// Asks the disk how much is free, and lets appends go so far.
+/// Reads the free space and sets the room for appends.
 pub(super) fn refresh_reserve(shared: &Shared) {
-    match shared.disk.free_bytes(&shared.dir) {
-        Ok(free) => {
-            let was_full = shared.reserve.is_used_up();
-            let unwritten = shared.budget.unwritten();
-            shared.reserve.refresh(free, shared.config.reserve_bytes, unwritten);
-            let is_full = shared.reserve.is_used_up();
-            if is_full && !was_full {
-                let reserve = shared.config.reserve_bytes;
-                tracing::warn!(
-                    free,
-                    reserve,
-                    "disk is full up to its reserve; appends are refused"
-                );
-            } else if was_full && !is_full {
-                tracing::info!(free, "appends are taken");
-            }
+    let free = match shared.disk.free_bytes(&shared.dir) {
+        Ok(free) => free,
+        // The old value stays in use, and appends stop when it is used up.
+        Err(error) => {
+            return tracing::warn!(
+                %error, "cannot read the free disk space; the last known value stays in use"
+            );
         }
-        // What was known before goes on to hold: appends stop when it is used up.
-        Err(error) => tracing::warn!(%error, "cannot tell how much disk is free"),
+    };
+    let reserve = shared.config.reserve_bytes;
+    let pending = shared.budget.unwritten().saturating_add(shared.wal.unmade_bytes());
+    shared.reserve.refresh(DiskSpace { free, reserve, pending });
+    match shared.reserve.room_change() {
+        Some(RoomChange::Full) => tracing::warn!(
+            dir = %shared.dir.display(), free, reserve,
+            "the disk is full up to its reserve: producers are refused until there is room; add \
+             space, delete topics, or shorten their retention"
+        ),
+        Some(RoomChange::Room) => {
+            tracing::info!(free, "the disk has room again: producers are served");
+        }
+        None => {}
     }
 }
 
 fn millis(ms: u32) -> Duration {
     Duration::from_millis(u64::from(ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        disk::{Backend, RealDisk},
+        store::{Store, StoreConfig},
+    };
+
+    #[test]
+    fn a_panic_of_a_thread_stops_the_store() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = Arc::new(RealDisk::new(Backend::Blocking));
+        let (store, _) = Store::open(disk, dir.path(), StoreConfig::default()).unwrap();
+        assert!(store.failed().is_none());
+        let stop = StopOnPanic(Arc::clone(store.shared()));
+        let panicked = thread::spawn(move || {
+            let _stop = stop;
+            panic!("as in a fault of the writer");
+        });
+        panicked.join().unwrap_err();
+        assert!(matches!(store.failed(), Some(StoreFailed::Panicked)));
+    }
 }

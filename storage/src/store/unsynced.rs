@@ -1,4 +1,4 @@
-//! Files and names that were written and are not durable yet.
+//! Files and directories that were changed and not flushed yet.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,22 +9,23 @@ use std::{
 
 use walrus_types::SegmentId;
 
-use crate::{
-    disk::{Disk, DiskFile, OpenMode},
+use super::{
+    files::OpenFiles,
     segment::{
         StoreFailed,
         path::{self, FileKind},
     },
-    store::files::OpenFiles,
 };
+use crate::disk::{Disk, DiskFile, OpenMode};
 
-/// How many files are flushed together.
+/// The number of files that are flushed together.
 const FILES_AT_ONCE: usize = 512;
 
-/// What the next checkpoint makes durable.
+/// The files and directories that the next checkpoint flushes.
 #[derive(Debug, Default)]
 pub(super) struct Unsynced {
-    /// Without a handle where too many would be open: opened again when it is flushed.
+    /// `None` for a file that was closed because too many were open; it is opened again for the
+    /// flush.
     files: BTreeMap<PathBuf, Option<Arc<dyn DiskFile>>>,
     dirs: BTreeSet<PathBuf>,
     open: usize,
@@ -35,22 +36,24 @@ impl Unsynced {
         self.files.is_empty() && self.dirs.is_empty()
     }
 
-    /// How many files it holds.
+    /// The number of files.
     pub(super) fn files(&self) -> usize {
         self.files.len()
     }
 
-    /// Closes files when more than `files_max` are open. Only recovery, which may come to very
-    /// many and must not wait for flushes, does so: the kernel tells an error that nobody has
-    /// seen to whoever opens the file next.
+    /// Closes all files when more than `files_max` are open. Only recovery does this, because it
+    /// may write very many files and must not wait for flushes. It is safe because the kernel
+    /// reports an unseen error to the next one who opens the file.
     pub(super) fn close_some(&mut self, files_max: usize) {
+        assert!(self.open <= self.files.len(), "{} files are open", self.open);
         if self.open > files_max {
             self.files.values_mut().for_each(|file| *file = None);
             self.open = 0;
         }
     }
 
-    /// The log of a segment, to be written to; made with its directories when it is not there.
+    /// Returns the log of a segment for writing, and creates it with its directories if it does not
+    /// exist.
     pub(super) fn log(
         &mut self,
         disk: &dyn Disk,
@@ -58,7 +61,8 @@ impl Unsynced {
         (dir, id): (&Path, SegmentId),
     ) -> Result<Arc<dyn DiskFile>, StoreFailed> {
         let path = path::file(dir, id, FileKind::Log);
-        // Not from what is kept here: that may be of a segment that was pruned and is made anew.
+        // The file in `self.files` may belong to a pruned segment with the same id, so it is not
+        // used.
         let opened = files.get(id).map_err(|source| failed(&path, "opened", source))?;
         let file = match opened {
             Some(file) => file,
@@ -68,7 +72,7 @@ impl Unsynced {
         Ok(file)
     }
 
-    /// Makes a file, and its directories when they are not there.
+    /// Opens a file, and creates it with its directories if it does not exist.
     pub(super) fn make(
         &mut self,
         disk: &dyn Disk,
@@ -88,25 +92,25 @@ impl Unsynced {
         file.map_err(|source| failed(path, "opened", source))
     }
 
-    /// A file beside a log was written.
+    /// Adds a file that was written.
     pub(super) fn add(&mut self, path: PathBuf, file: Arc<dyn DiskFile>) {
         if !matches!(self.files.insert(path, Some(file)), Some(Some(_))) {
             self.open += 1;
         }
     }
 
-    /// Names in `lowest`, and its own and those above it up to `dir`, may be new.
+    /// Adds `lowest` and all directories above it up to `dir`, whose names may be new.
     pub(super) fn add_dirs(&mut self, dir: &Path, lowest: &Path) {
         let above = lowest.ancestors().take_while(|above| above.starts_with(dir));
         self.dirs.extend(above.map(Path::to_path_buf));
     }
 
-    /// A name in this directory came or went.
+    /// Adds a directory in which a file was created or deleted.
     pub(super) fn add_dir(&mut self, dir: PathBuf) {
         self.dirs.insert(dir);
     }
 
-    /// Makes all of it durable.
+    /// Flushes all files, then all directories.
     pub(super) fn sync(self, disk: &dyn Disk) -> Result<(), StoreFailed> {
         let Self { files, dirs, open: _ } = self;
         let files: Vec<_> = files.into_iter().collect();
@@ -116,7 +120,7 @@ impl Unsynced {
                 match file {
                     Some(file) => opened.push(Arc::clone(file)),
                     None => match disk.open(path, OpenMode::ReadWrite) {
-                        // It was pruned since.
+                        // The segment was pruned in the meantime.
                         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                         file => opened.push(file.map_err(|source| failed(path, "opened", source))?),
                     },
@@ -125,14 +129,14 @@ impl Unsynced {
             let synced = if opened.is_empty() { Ok(()) } else { disk.sync_files(&opened) };
             synced.map_err(|source| failed(&some[0].0, "flushed", source))?;
         }
-        // From the top: a directory's name before the names in it.
+        // From the top: the name of a directory before the names in it.
         let dirs: Vec<PathBuf> = dirs.into_iter().collect();
         let first = dirs.first().cloned().unwrap_or_default();
         disk.sync_dirs(&dirs).map_err(|source| failed(&first, "flushed", source))
     }
 }
 
-/// A file or directory that failed the store.
+/// The error for a file or directory that could not be written or flushed.
 pub(super) fn failed(file: &Path, doing: &'static str, source: io::Error) -> StoreFailed {
     StoreFailed::File { file: Arc::new(file.to_path_buf()), doing, source: Arc::new(source) }
 }

@@ -1,74 +1,80 @@
-//! The background writer: from the hot tail into segment files, and the checkpoint that makes
-//! them durable and frees the ring behind them.
+//! The background writer writes the hot tail to segment files, and takes checkpoints, which flush
+//! the files and release the WAL.
 //!
-//! One thread writes; a second one waits for the flush of a checkpoint, so that writing goes on
-//! meanwhile and the hot tail stays small. A checkpoint is: note how far the WAL is durable,
-//! write everything up to there, flush the files that were written, release the WAL below the
-//! noted place. `thread.rs` decides when; here is how. A failed write or flush is final.
+//! A checkpoint notes how far the WAL is durable, writes everything up to there, flushes the
+//! written files, and releases the WAL below the noted group. One thread writes, a second one waits
+//! for the flush, so that writing goes on and the hot tail stays small. `thread.rs` decides when. A
+//! failed write or flush is final.
 
-use std::{collections::VecDeque, mem, path::PathBuf, sync::Arc, time::Instant};
+use std::{
+    collections::VecDeque,
+    mem,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use walrus_types::SegmentId;
 
 use super::{
-    pace::Pace,
-    progress::News,
-    shared::Shared,
-    unsynced::{Unsynced, failed},
-};
-use crate::{
-    planted,
+    progress::NewWork,
     segment::{
         IndexWhen, Piece, Segment, StoreFailed, Swept,
         path::{self, FileKind},
         sizes::in_file,
         state_file,
     },
-    wal::Lsn,
+    shared::Shared,
+    unsynced::{Unsynced, failed},
+    write_rate::WriteRate,
 };
+use crate::{planted, wal::Lsn};
 
-/// What is written to one segment at once, about.
+/// About the size of the piece that is written to one segment at once.
 const PIECE_BYTES: u64 = 1 << 20;
-/// A segment with less than this waits for its age when others have more.
+/// When enough bytes wait in all, segments with less than this are not written yet.
 const PIECE_BYTES_MIN: u64 = 128 << 10;
-/// Batches below this are copied together; larger ones are written as they are.
+/// Batches up to this size are copied into one buffer; larger ones are written directly.
 const COPIED_BYTES_MAX: usize = 64 << 10;
-/// The most that is hashed and written at once, and that is copied together.
+/// The size of the buffer, and of one write.
 const STEP_BYTES: usize = 256 << 10;
+
+const _: () = assert!(PIECE_BYTES_MIN < PIECE_BYTES && COPIED_BYTES_MAX <= STEP_BYTES);
 
 /// Which segments are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Flush {
-    /// Those with a large piece.
+    /// Segments with many bytes, or with something small that is not delayed.
     Large,
-    /// All that have anything.
+    /// All segments with anything to write.
     All,
 }
 
-/// What must be flushed before the WAL is free below a place.
+/// The files to be flushed before the WAL is released below a group.
 #[derive(Debug)]
 pub(super) struct Checkpoint {
     below: Lsn,
     unsynced: Unsynced,
 }
 
-/// See the file's header. Belongs to one thread.
+/// The background writer. One thread owns it.
 #[derive(Debug)]
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    /// Segments that have something to be written.
+    /// Segments with something to write.
     list: Vec<Arc<Segment>>,
-    /// What of the hot tail may be dropped, oldest first: a segment's batches before a position.
+    /// Written batches that the hot tail may drop, oldest first: those of a segment before a
+    /// position.
     evictable: VecDeque<(Arc<Segment>, u64)>,
-    /// Segments that hold memory, to be looked at when it is swept.
+    /// Segments in memory, for the next sweep.
     loaded: Vec<SegmentId>,
-    /// Handles that recovery made, kept until their users have asked for them.
+    /// The segments from recovery, which stay in memory until the first sweep.
     recovered: Vec<Arc<Segment>>,
     unsynced: Unsynced,
-    /// Written since the last checkpoint.
+    /// The bytes written since the last checkpoint.
     written: u64,
-    pace: Pace,
+    write_rate: WriteRate,
     began: Instant,
     scratch: Vec<u8>,
 }
@@ -81,25 +87,36 @@ impl Writer {
     ) -> Self {
         let (list, evictable, loaded) = (Vec::new(), VecDeque::new(), Vec::new());
         let (written, scratch) = (0, Vec::new());
-        let pace = Pace::new(shared.config.past_cache_bytes_per_s);
+        let write_rate = WriteRate::new(shared.config.past_cache_bytes_per_s);
         let began = Instant::now();
-        Self { shared, list, evictable, loaded, recovered, unsynced, written, pace, began, scratch }
+        Self {
+            shared,
+            list,
+            evictable,
+            loaded,
+            recovered,
+            unsynced,
+            written,
+            write_rate,
+            began,
+            scratch,
+        }
     }
 
     pub(super) fn shared(&self) -> &Arc<Shared> {
         &self.shared
     }
 
-    /// Takes over what is new.
-    pub(super) fn take(&mut self, news: News) {
-        self.list.extend(news.dirty);
-        self.loaded.extend(news.loaded);
-        if !news.dirs.is_empty() {
-            // Segments were pruned: their handles are not to be held from here.
+    /// Takes over new work.
+    pub(super) fn take(&mut self, work: NewWork) {
+        self.list.extend(work.dirty);
+        self.loaded.extend(work.loaded);
+        if !work.dirs.is_empty() {
+            // Segments were pruned: the writer must not hold their handles.
             self.evictable.retain(|(segment, to)| segment.has_tail_before(*to));
-            self.recovered.retain(|segment| !segment.is_gone());
+            self.recovered.retain(|segment| !segment.is_pruned());
         }
-        for dir in news.dirs {
+        for dir in work.dirs {
             self.unsynced.add_dir(dir);
         }
     }
@@ -108,12 +125,12 @@ impl Writer {
         !self.list.is_empty()
     }
 
-    /// Whether a checkpoint would have something to make durable: bytes, names, control records.
+    /// Whether a checkpoint has something to make durable: files, directories or control records.
     pub(super) fn has_unsynced(&self) -> bool {
         !self.unsynced.is_empty() || self.shared.controls.has_changed()
     }
 
-    /// Whether so much was written that a checkpoint is due whatever the time.
+    /// Whether a checkpoint is due because of the written bytes or files.
     pub(super) fn is_checkpoint_full(&self) -> bool {
         let config = &self.shared.config;
         self.written >= config.checkpoint_bytes || self.unsynced.files() >= config.open_files_max
@@ -123,7 +140,7 @@ impl Writer {
         !self.loaded.is_empty() || !self.recovered.is_empty()
     }
 
-    /// Writes what the WAL has of the segments in the list.
+    /// Writes what is durable in the WAL of the segments in the list.
     pub(super) fn flush(&mut self, which: Flush) -> Result<(), StoreFailed> {
         self.shared.check_files()?;
         let list = mem::take(&mut self.list);
@@ -140,7 +157,8 @@ impl Writer {
     }
 
     fn write_segment(&mut self, segment: &Arc<Segment>) -> Result<(), StoreFailed> {
-        // Held so that the files are not unlinked under the writer's hands and made again.
+        // The lock prevents that files are deleted while they are written, which would create them
+        // again.
         let shared = Arc::clone(&self.shared);
         while {
             let _writing = shared.writing.lock();
@@ -151,7 +169,7 @@ impl Writer {
         self.write_index(segment, IndexWhen::Worthwhile)
     }
 
-    /// Writes the next piece; false when there is none.
+    /// Writes the next piece; returns false when there is none.
     fn write_piece(&mut self, segment: &Arc<Segment>) -> Result<bool, StoreFailed> {
         let Some(mut piece) = segment.take_piece(PIECE_BYTES) else {
             return Ok(false);
@@ -180,16 +198,16 @@ impl Writer {
         Ok(true)
     }
 
-    /// Writes batches back to back, small ones copied together, and hashes each step just before
-    /// it is written: the write then finds it in the processor's cache.
+    /// Writes the batches of a piece. Each part is hashed just before it is written, while it is in
+    /// the processor's cache.
     fn write_batches(
         &mut self,
         file: &dyn crate::disk::DiskFile,
         piece: &mut Piece,
     ) -> std::io::Result<()> {
         let mut at = piece.at;
-        let bytes = piece.batches.iter().map(|batch| in_file(batch.len())).sum();
-        let past_cache = self.pace.write(bytes, self.began.elapsed());
+        let bytes: u64 = piece.batches.iter().map(|batch| in_file(batch.len())).sum();
+        let past_cache = self.write_rate.write(bytes, self.began.elapsed());
         let mut write = |piece: &mut Piece, bytes: &[u8]| {
             for step in bytes.chunks(STEP_BYTES) {
                 piece.hash(step);
@@ -216,7 +234,9 @@ impl Writer {
                 scratch.extend_from_slice(&batch);
             }
         }
-        write(piece, scratch)
+        write(piece, scratch)?;
+        assert_eq!(at, piece.at + bytes, "all batches of a piece are written");
+        Ok(())
     }
 
     fn write_state(&mut self, segment: &Arc<Segment>) -> Result<(), StoreFailed> {
@@ -228,7 +248,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Puts a new state file in the place of the old one.
+    /// Replaces the state file.
     fn replace_state(&mut self, id: SegmentId, bytes: &Bytes) -> Result<(), StoreFailed> {
         let shared = Arc::clone(&self.shared);
         let path = path::file(&shared.dir, id, FileKind::State);
@@ -239,7 +259,7 @@ impl Writer {
             .and_then(|()| file.write_at(&state_file::encode(bytes), 0))
             .and_then(|()| shared.disk.rename(&fresh, &path));
         written.map_err(|source| failed(&path, "written", source))?;
-        // Should the power go before the checkpoint, the WAL still has it.
+        // Until the checkpoint the WAL has the state too.
         self.unsynced.add(path, file);
         Ok(())
     }
@@ -248,7 +268,10 @@ impl Writer {
         if segment.lacks_index()
             && let Err(error) = segment.load()
         {
-            tracing::warn!(segment = %segment.id(), %error, "a sealed segment stays without index");
+            tracing::warn!(
+                segment = %segment.id(), %error,
+                "cannot write the index of a sealed segment; reads scan its log instead"
+            );
             segment.give_up_footer();
         }
         let Some(write) = segment.take_index(when) else {
@@ -257,7 +280,7 @@ impl Writer {
         let shared = Arc::clone(&self.shared);
         let path = path::file(&shared.dir, segment.id(), FileKind::Index);
         let file = self.unsynced.make(&*shared.disk, &shared.dir, &path)?;
-        // Whatever stands behind the whole blocks is not ours.
+        // Bytes after the intact blocks are left from a torn write.
         let written =
             file.set_len_bytes(write.at).and_then(|()| file.write_at(&write.bytes, write.at));
         written.map_err(|source| failed(&path, "written", source))?;
@@ -266,7 +289,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Drops written batches from the hot tail, oldest first, until few enough are kept.
+    /// Drops written batches from the hot tail, oldest first, until it is small enough.
     fn evict(&mut self) {
         while self.shared.budget.keeps_too_much()
             && let Some((segment, to)) = self.evictable.pop_front()
@@ -275,7 +298,8 @@ impl Writer {
         }
     }
 
-    /// Writes everything that is durable in the WAL now, and says what is to be flushed for it.
+    /// Writes everything that is durable in the WAL now, and returns the files to be flushed for
+    /// it.
     pub(super) fn begin_checkpoint(&mut self) -> Result<Checkpoint, StoreFailed> {
         let below = self.shared.progress.durable();
         self.flush_all()?;
@@ -286,7 +310,7 @@ impl Writer {
         Ok(Checkpoint { below, unsynced: mem::take(&mut self.unsynced) })
     }
 
-    /// Gives back the memory of segments that were not used since the last time.
+    /// Frees the memory of segments that were not used since the last sweep.
     pub(super) fn sweep(&mut self) -> Result<(), StoreFailed> {
         self.recovered.clear();
         self.loaded.sort_unstable();
@@ -311,14 +335,14 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes everything that the WAL has told of.
+    /// Writes everything that the WAL has reported as durable.
     pub(super) fn flush_all(&mut self) -> Result<(), StoreFailed> {
-        let news = self.shared.progress.news(Some(std::time::Duration::ZERO));
-        self.take(news);
+        let work = self.shared.progress.wait_for_work(Duration::ZERO);
+        self.take(work);
         self.flush(Flush::All)
     }
 
-    /// Stores what is worth it of every index in memory, for a quick start.
+    /// Stores the indexes in memory that make the next start quicker.
     pub(super) fn store_indexes(&mut self) -> Result<(), StoreFailed> {
         for segment in self.shared.segments_in_use(|_| true) {
             if segment.has_index_worth_storing() {
@@ -330,7 +354,7 @@ impl Writer {
 }
 
 impl Checkpoint {
-    /// Flushes, then frees the ring.
+    /// Flushes the files, then releases the WAL.
     pub(super) fn finish(self, shared: &Shared) -> Result<(), StoreFailed> {
         let Self { below, unsynced } = self;
         unsynced.sync(&*shared.disk)?;
@@ -339,14 +363,14 @@ impl Checkpoint {
         Ok(())
     }
 
-    /// As a checkpoint that frees everything: nothing may be appended any more.
+    /// Makes the checkpoint release the whole WAL. Nothing may be appended any more.
     pub(super) fn free_all(mut self) -> Self {
         self.below = self.below.next();
         self
     }
 }
 
-/// The directory of a file that was unlinked, for the next checkpoint.
+/// The directory of a file that was deleted, for the next checkpoint.
 pub(super) fn parent(path: &std::path::Path) -> PathBuf {
     path.parent().map(PathBuf::from).unwrap_or_default()
 }

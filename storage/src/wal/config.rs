@@ -1,28 +1,30 @@
-//! How large a WAL is and how much it does at once.
+//! The settings of a WAL.
 
 use super::WalOpenError;
 
-/// The size and the pace of a WAL. [`WalConfig::check`] names the bounds.
+/// The settings of a WAL. [`WalConfig::check`] checks their bounds.
 ///
-/// `file_bytes` and `files` are taken when the ring is made; a ring that is there keeps its own.
+/// `file_bytes` and `files` apply when the WAL is created; an existing WAL keeps its sizes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WalConfig {
-    /// One ring file. A multiple of 4 KiB, 32 KiB ..= 1 GiB.
+    /// The size of one file. A multiple of 4 KiB, 32 KiB ..= 1 GiB.
     pub file_bytes: u64,
-    /// How many ring files. 2 ..= 1000.
+    /// The number of files. 2 ..= 1000.
     pub files: u32,
-    /// A group takes entries up to this size; one entry alone may be larger. 4 KiB ..= 64 MiB.
+    /// The greatest size of a group, unless it has a single larger entry. 4 KiB ..= 64 MiB.
     pub group_bytes_max: usize,
-    /// Groups that are being written at once. 1 ..= 16.
+    /// The number of groups that are written at once. 1 ..= 16.
     pub groups_in_flight: usize,
-    /// Bytes that may wait for their group; at the limit an append is refused as full.
+    /// The bytes that may wait for a group. At the limit appends return
+    /// [`AppendRefused::Full`](super::AppendRefused::Full).
     pub queue_bytes_max: usize,
-    /// How long nothing must happen before a group is written that calls the last one durable.
+    /// The idle time after which a mark is written: a group that confirms that the last one is
+    /// durable.
     pub idle_mark_ms: u32,
 }
 
 impl Default for WalConfig {
-    /// A ring of 512 MiB, for a node's records.
+    /// 512 MiB, for a node's records.
     fn default() -> Self {
         Self {
             file_bytes: 32 << 20,
@@ -36,7 +38,7 @@ impl Default for WalConfig {
 }
 
 impl WalConfig {
-    /// A ring of 16 MiB, for Raft's log.
+    /// 16 MiB, for the Raft log.
     #[must_use]
     pub fn small() -> Self {
         Self {
@@ -49,10 +51,10 @@ impl WalConfig {
         }
     }
 
-    /// Refuses what could not work, before a file is touched.
+    /// Checks the bounds of all settings.
     ///
     /// # Errors
-    /// [`WalOpenError::Config`], with the setting and its bounds.
+    /// [`WalOpenError::Config`] with the first setting out of its bounds.
     pub fn check(&self) -> Result<(), WalOpenError> {
         let Self {
             file_bytes,
@@ -64,7 +66,11 @@ impl WalConfig {
         } = *self;
         let refuse = |key, value, why| Err(WalOpenError::Config { key, value, why });
         if !file_bytes.is_multiple_of(4096) || !((32 << 10)..=(1 << 30)).contains(&file_bytes) {
-            return refuse("file_bytes", file_bytes, "must be whole 4 KiB in 32 KiB ..= 1 GiB");
+            return refuse(
+                "file_bytes",
+                file_bytes,
+                "must be a multiple of 4 KiB in 32 KiB ..= 1 GiB",
+            );
         }
         if !(2..=1000).contains(&files) {
             return refuse("files", u64::from(files), "must be in 2 ..= 1000");

@@ -1,7 +1,8 @@
-//! What the WAL decides: which group comes next, where it goes, what it may claim, when its
-//! entries are durable, and when a file may be written again.
+//! The decisions of the WAL: the entries and place of the next group, when entries are durable, and
+//! when a file may be overwritten.
 //!
-//! Owns no bytes, files, threads or clocks: `driver.rs` asks, carries out, and reports.
+//! There are no bytes, files, threads or clocks here: `driver.rs` carries the decisions out and
+//! reports the results.
 //!
 //! ```text
 //!  turn 5 (file 1)             turn 6 (file 2)          turn 7 (file 3)
@@ -9,12 +10,12 @@
 //!                                        ^ next            predecessors there are released
 //! ```
 //!
-//! Groups are numbered without gaps and written one behind the other. A *turn* is one pass over
-//! one file; turn `t` writes file `t % files`. A group that does not fit begins the next turn.
+//! Groups are numbered without gaps and written one after the other. A *turn* is one pass over one
+//! file; turn `t` writes file `t % files`. A group that does not fit begins the next turn.
 //!
-//! A file is written again only when a **durable** group says that all it held is released:
-//! otherwise a crash could leave a log that still asks for what was overwritten. The last page
-//! of each file is kept for a mark, a group without entries, that says so.
+//! A file is overwritten only when a **durable** group records that all its groups are released:
+//! otherwise a recovery could need a group that was overwritten. The last page of each file is
+//! reserved for a mark, a group without entries, that records this.
 
 use std::collections::VecDeque;
 
@@ -27,38 +28,40 @@ use crate::disk::ALIGN_BYTES;
 
 const PAGE: u64 = ALIGN_BYTES as u64;
 
-/// Where the log stands when it is opened.
+/// The state of the log after recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Start {
     pub(crate) shape: Shape,
-    /// Greater than that of any group that is still in the ring.
+    /// The number of this run: greater than the run of any group in the ring.
     pub(crate) run: u32,
     pub(crate) next: Lsn,
     pub(crate) turn: u64,
-    /// Where in the turn's file the next group goes.
+    /// The position of the next group in the turn's file.
     pub(crate) at: u64,
-    /// The greatest number that a durable group calls durable.
+    /// The last group that a durable group records as durable.
     pub(crate) marked: Lsn,
     /// The last group that has entries.
     pub(crate) last_full: Lsn,
     pub(crate) released: Lsn,
-    /// How much of that a durable group says.
+    /// The part of `released` that a durable group records.
     pub(crate) released_durable: Lsn,
-    /// The turns that the ring holds, needed or not, with the first group of each, oldest first;
-    /// the current turn is the last.
+    /// The turns in the ring with the first group of each, oldest first; the current turn is the
+    /// last.
     pub(crate) turns: VecDeque<(u64, Lsn)>,
-    /// Files `0..files_ready` are filled.
+    /// Files `0..files_ready` exist.
     pub(crate) files_ready: u32,
+    /// The part of the first file that is filled with zeros. The other files are created after it.
+    pub(crate) first_ready: u64,
 }
 
-/// How much the log does at once.
+/// The limits of groups.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pace {
+pub(crate) struct Limits {
     pub(crate) group_bytes_max: usize,
     pub(crate) groups_in_flight: usize,
 }
 
-/// A group that is being written.
+/// A group in flight.
 #[derive(Debug, Clone, Copy)]
 struct Flight {
     lsn: Lsn,
@@ -67,33 +70,33 @@ struct Flight {
     written: bool,
 }
 
-/// The next group, as [`Core::plan`] decided it.
+/// The decision of [`Core::plan`] about the next group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Plan {
-    /// How many of the waiting entries go in, from the front; none in a mark.
+    /// The number of waiting entries in the group, from the front; 0 in a mark.
     pub(crate) entries: usize,
-    /// How long it will be.
+    /// The length of the group.
     pub(crate) bytes: u64,
-    /// Whether it is the first of a new turn.
+    /// Whether the group begins a new turn.
     next_turn: bool,
 }
 
-/// Why no group can be started now.
+/// Why no group can begin now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Held {
-    /// Nothing waits.
+pub(crate) enum Blocked {
+    /// No entry waits.
     Idle,
-    /// As many groups are being written as may be, or one of them must be durable first.
+    /// A group in flight must complete first.
     Flights,
-    /// The next file is not made yet.
+    /// The next file, or the rest of the first one, is not created yet.
     Filling,
-    /// The next file still holds what is not released.
+    /// The next file has groups that are not released.
     RingFull,
     /// A write failed.
     Failed,
 }
 
-/// A group that was begun: its header without lengths, and its place.
+/// The header of a group that has begun, without lengths, and its position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Begun {
     pub(crate) header: Header,
@@ -109,7 +112,7 @@ pub(crate) struct Begun {
 #[derive(Debug)]
 pub(crate) struct Core {
     shape: Shape,
-    pace: Pace,
+    limits: Limits,
     run: u32,
     next: Lsn,
     turn: u64,
@@ -122,15 +125,16 @@ pub(crate) struct Core {
     released_durable: Lsn,
     turns: VecDeque<(u64, Lsn)>,
     files_ready: u32,
+    first_ready: u64,
     failed: bool,
 }
 
 impl Core {
-    /// A log that goes on where `start` says. Everything before is durable.
-    pub(crate) fn new(start: Start, pace: Pace) -> Self {
+    /// A log that continues at `start`. Everything before is durable.
+    pub(crate) fn new(start: Start, limits: Limits) -> Self {
         let core = Self {
             shape: start.shape,
-            pace,
+            limits,
             run: start.run,
             next: start.next,
             turn: start.turn,
@@ -143,16 +147,17 @@ impl Core {
             released_durable: start.released_durable,
             turns: start.turns,
             files_ready: start.files_ready,
+            first_ready: start.first_ready,
             failed: false,
         };
         core.check();
         core
     }
 
-    /// Decides on the next group, given the sizes of the waiting entries.
-    pub(crate) fn plan(&self, waiting: impl Iterator<Item = usize>) -> Result<Plan, Held> {
+    /// Decides the next group from the sizes of the waiting entries.
+    pub(crate) fn plan(&self, waiting: impl Iterator<Item = usize>) -> Result<Plan, Blocked> {
         let mut waiting = waiting.peekable();
-        let Some(first) = waiting.peek().copied() else { return Err(Held::Idle) };
+        let Some(first) = waiting.peek().copied() else { return Err(Blocked::Idle) };
         self.may_begin()?;
         let smallest = pages((HEADER_BYTES + first) as u64);
         assert!(
@@ -164,13 +169,16 @@ impl Core {
             match self.may_turn() {
                 Ok(()) => GROUPS_START,
                 Err(Turn::NeedsMark) => return Ok(self.mark_here()),
-                Err(Turn::Held(held)) => return Err(held),
+                Err(Turn::Blocked(held)) => return Err(held),
             }
+        } else if self.at + smallest > self.ready_end() {
+            return Err(Blocked::Filling);
         } else {
             self.at
         };
-        let room = self.shape.groups_end() - start;
-        let limit = room.min((self.pace.group_bytes_max as u64).max(smallest));
+        let end = if next_turn { self.shape.groups_end() } else { self.ready_end() };
+        let room = end - start;
+        let limit = room.min((self.limits.group_bytes_max as u64).max(smallest));
         let mut used = HEADER_BYTES as u64;
         let mut entries = 0;
         while let Some(bytes) = waiting.next_if(|bytes| used + *bytes as u64 <= limit) {
@@ -183,23 +191,35 @@ impl Core {
         Ok(Plan { entries, bytes: pages(used), next_turn })
     }
 
-    /// Decides on a mark, a group without entries, if one would say anything new: that the last
-    /// entries are durable, or that more was released. Meant for a log that has gone idle.
+    /// Decides a mark for an idle log, if it would record anything new: that the last entries are
+    /// durable, or that more groups are released.
     pub(crate) fn plan_mark(&self) -> Option<Plan> {
         if self.is_settled() || !self.flights.is_empty() || self.failed {
             return None;
         }
-        if self.at + PAGE <= self.shape.groups_end() {
+        if self.at + PAGE <= self.ready_end() {
             return Some(self.mark_here());
         }
         match self.may_turn() {
             Ok(()) => Some(Plan { entries: 0, bytes: PAGE, next_turn: true }),
             Err(Turn::NeedsMark) => Some(self.mark_here()),
-            Err(Turn::Held(_)) => None,
+            Err(Turn::Blocked(_)) => None,
         }
     }
 
-    /// Whether durable groups say all that there is to say.
+    /// The position at which groups of this turn must end, as far as the file is created.
+    fn ready_end(&self) -> u64 {
+        let end = self.shape.groups_end();
+        if self.turn == 0 { end.min(self.first_ready) } else { end }
+    }
+
+    /// Whether half of the created files is used and more have to be created.
+    pub(crate) fn runs_short(&self) -> bool {
+        let is_last = self.turn + 1 >= u64::from(self.files_ready);
+        self.files_ready < self.shape.files && is_last && self.at > self.ready_end() / 2
+    }
+
+    /// Whether durable groups record everything that is durable and released.
     pub(crate) fn is_settled(&self) -> bool {
         self.last_full <= self.marked && self.released <= self.released_durable
     }
@@ -208,48 +228,48 @@ impl Core {
         Plan { entries: 0, bytes: PAGE, next_turn: false }
     }
 
-    fn may_begin(&self) -> Result<(), Held> {
+    fn may_begin(&self) -> Result<(), Blocked> {
         if self.failed {
-            return Err(Held::Failed);
+            return Err(Blocked::Failed);
         }
-        if self.flights.len() >= self.pace.groups_in_flight {
-            return Err(Held::Flights);
+        if self.flights.len() >= self.limits.groups_in_flight {
+            return Err(Blocked::Flights);
         }
         Ok(())
     }
 
-    /// Whether the next turn's file may be overwritten.
+    /// Checks that the next turn's file may be overwritten.
     fn may_turn(&self) -> Result<(), Turn> {
         let next = self.turn + 1;
         if self.shape.file_of(next) >= self.files_ready {
-            return Err(Turn::Held(Held::Filling));
+            return Err(Turn::Blocked(Blocked::Filling));
         }
         let Some(needed) = self.released_before_turn(next) else { return Ok(()) };
         if self.released_durable >= needed {
             return Ok(());
         }
         if self.released < needed {
-            return Err(Turn::Held(Held::RingFull));
+            return Err(Turn::Blocked(Blocked::RingFull));
         }
         if self.flights.iter().any(|flight| flight.released >= needed) {
-            return Err(Turn::Held(Held::Flights));
+            return Err(Turn::Blocked(Blocked::Flights));
         }
-        // Cannot happen twice in one turn: once the mark is durable the turn may begin.
+        // One mark in a turn is enough: when it is durable the next turn may begin.
         assert!(self.at + PAGE <= self.shape.file_bytes, "a file's last page was used for a mark");
-        if self.flights.len() >= self.pace.groups_in_flight {
-            return Err(Turn::Held(Held::Flights));
+        if self.flights.len() >= self.limits.groups_in_flight {
+            return Err(Turn::Blocked(Blocked::Flights));
         }
         Err(Turn::NeedsMark)
     }
 
-    /// The group up to which all must be released before turn `next` may overwrite its file.
+    /// The group below which everything must be released before turn `next` may overwrite its file.
     fn released_before_turn(&self, next: u64) -> Option<Lsn> {
         let old = next.checked_sub(u64::from(self.shape.files))?;
         let place = self.turns.iter().position(|(turn, _)| *turn == old)?;
         Some(self.turns[place + 1].1)
     }
 
-    /// Begins the group that was planned.
+    /// Begins a planned group.
     pub(crate) fn begin(&mut self, plan: Plan) -> Begun {
         if plan.next_turn {
             self.turn += 1;
@@ -288,12 +308,13 @@ impl Core {
         begun
     }
 
-    /// A group was written and flushed. Answers the group up to which all are durable now.
+    /// Reports that a group was written and flushed. Returns the last group that is durable with
+    /// all before it.
     pub(crate) fn written(&mut self, lsn: Lsn) -> Lsn {
         let flight = self.flights.iter_mut().find(|flight| flight.lsn == lsn);
         flight.expect("a completion belongs to a group that was begun").written = true;
-        // Groups complete in any order and become durable in theirs: an entry may only be called
-        // durable when everything before it is.
+        // Groups complete in any order, but an entry counts as durable only when all entries before
+        // it are.
         while self.flights.front().is_some_and(|flight| flight.written) {
             let flight = self.flights.pop_front().expect("it was just seen");
             self.durable = flight.lsn;
@@ -304,20 +325,25 @@ impl Core {
         self.durable
     }
 
-    /// A group could not be written or flushed. Nothing is begun any more.
+    /// Reports that a group could not be written or flushed. No other group begins.
     pub(crate) const fn failed(&mut self) {
         self.failed = true;
     }
 
-    /// Nothing below `lsn` is needed by the user. What is not durable yet cannot be released: a
-    /// log that lost it would number other groups the same, and take them for released.
+    /// Releases all groups below `lsn`. Groups that are not durable cannot be released: after a
+    /// crash that loses them, other groups get the same numbers and would count as released.
     pub(crate) fn release(&mut self, lsn: Lsn) {
         self.released = self.released.max(lsn.min(self.durable.next()));
     }
 
-    /// Files `0..files` are filled.
+    /// Reports that files `0..files` exist.
     pub(crate) const fn files_are_ready(&mut self, files: u32) {
         self.files_ready = files;
+    }
+
+    /// Reports that the first file is filled up to `bytes`.
+    pub(crate) const fn first_is_ready(&mut self, bytes: u64) {
+        self.first_ready = bytes;
     }
 
     pub(crate) const fn files_ready(&self) -> u32 {
@@ -340,12 +366,12 @@ impl Core {
         self.flights.len()
     }
 
-    /// The oldest group that is still in the ring.
+    /// The oldest group in the ring.
     pub(crate) fn oldest(&self) -> Lsn {
         self.turns.front().map_or(self.next, |(_, first)| *first)
     }
 
-    /// Bytes of files that hold something that is not released.
+    /// The bytes of files with groups that are not released.
     pub(crate) fn used_bytes(&self) -> u64 {
         let kept = self.turns.iter().skip(1).filter(|(_, first)| *first > self.released).count();
         kept as u64 * self.shape.file_bytes + self.at
@@ -362,12 +388,12 @@ impl Core {
     }
 }
 
-/// Why the log cannot move on to the next file.
+/// Why the next turn cannot begin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Turn {
-    /// It could, if a durable group said what is released.
+    /// A durable group has to record first what is released.
     NeedsMark,
-    Held(Held),
+    Blocked(Blocked),
 }
 
 const fn pages(bytes: u64) -> u64 {
@@ -395,8 +421,9 @@ mod tests {
             released_durable: Lsn(0),
             turns: VecDeque::from([(0, Lsn(1))]),
             files_ready: files,
+            first_ready: FILE,
         };
-        Core::new(start, Pace { group_bytes_max: 16 << 10, groups_in_flight })
+        Core::new(start, Limits { group_bytes_max: 16 << 10, groups_in_flight })
     }
 
     fn begin(core: &mut Core, waiting: &[usize]) -> Begun {
@@ -425,7 +452,7 @@ mod tests {
             let plan = core.plan(waiting.iter().copied()).unwrap();
             assert_eq!((plan.entries, plan.bytes), (entries, pages * 4096), "{waiting:?}");
         }
-        assert_eq!(core.plan(std::iter::empty()), Err(Held::Idle));
+        assert_eq!(core.plan(std::iter::empty()), Err(Blocked::Idle));
     }
 
     #[test]
@@ -433,7 +460,7 @@ mod tests {
         let mut core = core(4, 2);
         begin(&mut core, &[1]);
         begin(&mut core, &[1]);
-        assert_eq!(core.plan([1].into_iter()), Err(Held::Flights));
+        assert_eq!(core.plan([1].into_iter()), Err(Blocked::Flights));
         core.written(Lsn(1));
         assert!(core.plan([1].into_iter()).is_ok());
     }
@@ -473,9 +500,13 @@ mod tests {
         for _ in 0..4 {
             write(&mut core, 3);
         }
-        assert_eq!(core.plan([1].into_iter()), Err(Held::RingFull));
+        assert_eq!(core.plan([1].into_iter()), Err(Blocked::RingFull));
         core.release(Lsn(2));
-        assert_eq!(core.plan([1].into_iter()), Err(Held::RingFull), "group 2 is in that file too");
+        assert_eq!(
+            core.plan([1].into_iter()),
+            Err(Blocked::RingFull),
+            "group 2 is in that file too"
+        );
         core.release(Lsn(3));
         assert!(core.plan([1].into_iter()).is_ok());
     }
@@ -491,7 +522,11 @@ mod tests {
         assert_eq!(mark, core.mark_here());
         let mark = core.begin(mark);
         assert_eq!((mark.at, mark.header.released), (FILE - 4096, Lsn(3)));
-        assert_eq!(core.plan([1].into_iter()), Err(Held::Flights), "the mark is not durable yet");
+        assert_eq!(
+            core.plan([1].into_iter()),
+            Err(Blocked::Flights),
+            "the mark is not durable yet"
+        );
         core.written(mark.header.lsn);
         let begun = begin(&mut core, &[1]);
         assert_eq!((begun.file, begun.header.turn), (0, 2));
@@ -520,9 +555,30 @@ mod tests {
         for _ in 0..2 {
             write(&mut core, 3);
         }
-        assert_eq!(core.plan([1].into_iter()), Err(Held::Filling));
+        assert_eq!(core.plan([1].into_iter()), Err(Blocked::Filling));
         core.files_are_ready(2);
         assert!(core.plan([1].into_iter()).is_ok());
+    }
+
+    #[test]
+    fn a_first_file_is_written_as_far_as_it_is_ready_and_the_rest_is_waited_for() {
+        let mut core = core(4, 2);
+        core.files_are_ready(1);
+        core.first_is_ready(3 * PAGE);
+        // A batch that goes on past what is ready is cut there.
+        assert_eq!(core.plan([4000; 3].into_iter()).map(|plan| plan.entries), Ok(2));
+        assert!(!core.runs_short());
+        write(&mut core, 1);
+        assert!(core.runs_short());
+        write(&mut core, 1);
+        assert_eq!(core.plan([1].into_iter()), Err(Blocked::Filling));
+        assert_eq!(core.plan_mark(), None);
+        core.first_is_ready(FILE);
+        assert!(core.plan([1].into_iter()).is_ok() && core.plan_mark().is_some());
+        write(&mut core, 3);
+        assert!(core.runs_short(), "the next file is not there");
+        core.files_are_ready(4);
+        assert!(!core.runs_short());
     }
 
     #[test]
@@ -530,7 +586,7 @@ mod tests {
         let mut core = core(4, 2);
         write(&mut core, 1);
         core.failed();
-        assert_eq!(core.plan([1].into_iter()), Err(Held::Failed));
+        assert_eq!(core.plan([1].into_iter()), Err(Blocked::Failed));
         assert_eq!(core.plan_mark(), None);
     }
 

@@ -1,7 +1,7 @@
-//! Carries out what `core.rs` decides: packs groups, hands them to the disk, tells the waiting.
+//! Carries out the decisions of `core.rs`: packs groups, writes them, and calls `done` for durable
+//! entries.
 //!
-//! Owns the buffers and the entries that are under way. Belongs to one thread, or to the test
-//! that drives it step by step.
+//! One thread owns it, or the test that drives it step by step.
 
 use std::{
     collections::VecDeque,
@@ -13,7 +13,7 @@ use std::{
 
 use super::{
     Done, Lsn, WalFailed, WalFault,
-    core::{Core, Held, Plan},
+    core::{Blocked, Core, Plan},
     format,
     ring::path_of,
     shared::{Shared, Waiting},
@@ -23,7 +23,7 @@ use crate::{
     planted,
 };
 
-/// A group that is being written, and who waits for its entries.
+/// A group in flight, with the `done` of each entry.
 struct Flight {
     lsn: Lsn,
     file: u32,
@@ -33,19 +33,21 @@ struct Flight {
     begun: Instant,
 }
 
-/// One log's hands.
+/// Drives one log.
 pub(crate) struct Driver {
     shared: Arc<Shared>,
     core: Core,
     writer: Box<dyn GroupWriter>,
     dir: PathBuf,
-    /// The length of an ordinary buffer; a group of one large entry has a buffer of its own.
+    /// The length of a reusable buffer. A group with a larger entry gets its own buffer.
     buffer_bytes: usize,
     buffers: Vec<AlignedBuffer>,
-    /// Taken from the queue, not yet in a group.
+    /// Entries from the queue that are not in a group yet.
     waiting: VecDeque<Waiting>,
     flights: VecDeque<Flight>,
     finished: Vec<GroupWritten>,
+    /// The filler was started.
+    filling: bool,
     failed: Option<WalFailed>,
 }
 
@@ -67,11 +69,12 @@ impl Driver {
             waiting: VecDeque::new(),
             flights: VecDeque::new(),
             finished: Vec::new(),
+            filling: false,
             failed: None,
         }
     }
 
-    /// What a thread does until the log is closed or fails.
+    /// Runs on the log's thread until the log is closed or fails.
     pub(crate) fn run(&mut self, idle_mark: Duration) {
         let mut idle_since = Instant::now();
         loop {
@@ -79,7 +82,7 @@ impl Driver {
             if self.failed.is_some() {
                 return;
             }
-            if held == Held::Idle && !self.shared.hunger() {
+            if held == Blocked::Idle && !self.shared.request_wake() {
                 continue;
             }
             let mut at_most = None;
@@ -104,8 +107,8 @@ impl Driver {
         }
     }
 
-    /// Begins groups until something holds them up, and says what.
-    pub(crate) fn begin_all(&mut self) -> Held {
+    /// Begins groups until none can begin, and returns why.
+    pub(crate) fn begin_all(&mut self) -> Blocked {
         loop {
             if let Err(held) = self.begin() {
                 return held;
@@ -113,22 +116,26 @@ impl Driver {
         }
     }
 
-    /// Takes what is queued and begins one group.
-    pub(crate) fn begin(&mut self) -> Result<(), Held> {
+    /// Takes the queued entries and begins one group.
+    pub(crate) fn begin(&mut self) -> Result<(), Blocked> {
         self.shared.take(&mut self.waiting);
         self.core.release(self.shared.released());
         self.open_files();
         let sizes = self.waiting.iter().map(|waiting| format::entry_bytes(&waiting.entry));
         let planned = self.core.plan(sizes);
-        self.shared.seen.lock().stats.ring_full = planned == Err(Held::RingFull);
+        let is_short = planned == Err(Blocked::Filling) || self.core.runs_short();
+        if is_short && !std::mem::replace(&mut self.filling, true) {
+            self.shared.filler.begin();
+        }
+        self.shared.seen.lock().stats.ring_full = planned == Err(Blocked::RingFull);
         self.write(planned?);
         Ok(())
     }
 
-    /// Begins a group without entries, if it would say anything new.
+    /// Begins a mark if it would record anything new; returns whether it did.
     pub(crate) fn begin_mark(&mut self) -> bool {
         self.core.release(self.shared.released());
-        // An idle log needs no buffers but the one for its mark.
+        // An idle log needs only the buffer for its mark.
         self.buffers.truncate(1);
         self.show();
         let planned = self.core.plan_mark();
@@ -144,7 +151,7 @@ impl Driver {
         let mut buffer = self.buffer(bytes);
         let entries = self.waiting.range(..plan.entries).map(|waiting| &waiting.entry);
         let header = format::encode(&mut buffer, begun.header, entries);
-        assert_eq!(u64::from(header.bytes), plan.bytes, "a group is as long as it was planned");
+        assert_eq!(u64::from(header.bytes), plan.bytes, "a group has the planned length");
         let entries_bytes = header.used as usize - format::HEADER_BYTES;
         self.shared.packed(entries_bytes);
         let dones = self.waiting.drain(..plan.entries).map(|waiting| waiting.done).collect();
@@ -173,8 +180,8 @@ impl Driver {
         }
     }
 
-    /// Waits for the disk or for a wake-up, and tells those whose entries are durable. Answers
-    /// whether a group was written.
+    /// Waits for the disk or a wake-up, and calls `done` for durable entries. Returns whether a
+    /// group has completed.
     pub(crate) fn complete(&mut self, at_most: Option<Duration>) -> bool {
         let mut finished = std::mem::take(&mut self.finished);
         if let Err(source) = self.writer.wait(&mut finished, at_most) {
@@ -214,7 +221,7 @@ impl Driver {
         }
     }
 
-    /// Lets the counters show where the log stands.
+    /// Updates the counters.
     pub(crate) fn show(&self) {
         let stats = &mut self.shared.seen.lock().stats;
         stats.durable = self.core.durable();
@@ -232,7 +239,7 @@ impl Driver {
         self.fail(WalFault::Write { lsn, file: path_of(&self.dir, file), at, source });
     }
 
-    /// Stops for good. Nothing is written again and nothing that was not durable becomes so.
+    /// Stops the log for good: no other group is written or becomes durable.
     fn fail(&mut self, fault: WalFault) {
         self.core.failed();
         let failed = self.shared.refuse(fault);
@@ -243,7 +250,7 @@ impl Driver {
         self.end(failed);
     }
 
-    /// Tells all who still wait, in order, that it is over.
+    /// Calls `done` with the error for all remaining entries, in order.
     fn end(&mut self, failed: WalFailed) {
         self.shared.take(&mut self.waiting);
         self.shared.seen.lock().oldest_flush = None;
@@ -257,8 +264,9 @@ impl Driver {
         }
     }
 
-    /// Opens ring files that were made since.
+    /// Opens files that were created in the meantime.
     fn open_files(&mut self) {
+        self.core.first_is_ready(self.shared.first_made());
         for file in self.core.files_ready()..self.shared.files_made() {
             let path = path_of(&self.dir, file);
             match self.writer.add_file(&path) {

@@ -1,6 +1,6 @@
-//! Finds a ring in its folder: which files there are, and whether they belong together.
+//! Finds the WAL's files in their folder, and checks that they belong together.
 //!
-//! Refuses by name what it must not touch. Owns no groups; `recover.rs` reads those.
+//! A file that does not belong there is an error that names it. `recover.rs` reads the groups.
 
 use std::{path::Path, sync::Arc};
 
@@ -10,16 +10,16 @@ use super::{
 };
 use crate::disk::{ALIGN_BYTES, AlignedBuffer, Disk, DiskFile};
 
-/// The files of a ring. Those that were never made are `None`.
+/// The files of a ring. Those that were never created are `None`.
 #[derive(Debug)]
 pub(crate) struct Ring {
     pub(crate) shape: Shape,
     pub(crate) files: Vec<Option<Arc<dyn DiskFile>>>,
-    /// Files whose header is damaged; the others say what it was.
+    /// Files whose header is damaged. It can be rebuilt from the others.
     pub(crate) headers_damaged: Vec<u32>,
 }
 
-/// What one file turned out to be.
+/// A file with a ring file's name.
 struct Candidate {
     index: u32,
     file: Arc<dyn DiskFile>,
@@ -27,8 +27,8 @@ struct Candidate {
     shape: Option<Shape>,
 }
 
-/// The ring in `dir`, or `None` when there is no file of one. Files that were being made when
-/// the node stopped are removed.
+/// The ring in `dir`, or `None` when there is no file. Removes unfinished files, which the last
+/// process was creating.
 pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<Ring>, WalOpenError> {
     let mut found = Vec::new();
     for entry in disk.list(dir).map_err(failed("listing", dir))? {
@@ -43,7 +43,7 @@ pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<Ring>, WalOpenE
     }
     let Some(first) = found.first() else { return Ok(None) };
     let Some(shape) = found.iter().find_map(|candidate| candidate.shape) else {
-        let why = "its header is damaged, and so is that of every other file there".to_owned();
+        let why = "its header is damaged, and so are those of all other files there".to_owned();
         return Err(WalOpenError::NotOurs { path: path_of(dir, first.index), why });
     };
     let mut ring = Ring {
@@ -69,7 +69,7 @@ fn examine(disk: &dyn Disk, dir: &Path, index: u32) -> Result<Candidate, WalOpen
             Some(shape)
         }
         FileHeader::Ours { index: says, .. } => {
-            let why = format!("its header says it is file {says}: it was renamed");
+            let why = format!("its header has the number {says}: it was renamed");
             return Err(WalOpenError::NotOurs { path, why });
         }
         FileHeader::Newer(found) => {
@@ -77,7 +77,7 @@ fn examine(disk: &dyn Disk, dir: &Path, index: u32) -> Result<Candidate, WalOpen
         }
         FileHeader::Damaged => None,
         FileHeader::Foreign => {
-            let why = "it does not begin as one".to_owned();
+            let why = "it does not begin with the right bytes".to_owned();
             return Err(WalOpenError::NotOurs { path, why });
         }
     };
@@ -90,10 +90,12 @@ fn add(ring: &mut Ring, dir: &Path, candidate: Candidate) -> Result<(), WalOpenE
     let refuse = |why| Err(WalOpenError::NotOurs { path: path.clone(), why });
     match shape {
         Some(shape) if shape.ring_id != ring.shape.ring_id => {
-            return refuse("it belongs to another write-ahead log than the files beside it".into());
+            return refuse(
+                "it belongs to another write-ahead log than the other files there".into(),
+            );
         }
         Some(shape) if shape != ring.shape => {
-            return refuse("its header names other sizes than those of the files beside it".into());
+            return refuse("its header has other sizes than those of the other files there".into());
         }
         Some(_) => {}
         None => ring.headers_damaged.push(index),
@@ -104,12 +106,12 @@ fn add(ring: &mut Ring, dir: &Path, candidate: Candidate) -> Result<(), WalOpenE
     }
     match ring.files.get_mut(index as usize) {
         Some(place) => *place = Some(file),
-        None => return refuse(format!("the ring has {} files only", ring.shape.files)),
+        None => return refuse(format!("this write-ahead log has only {} files", ring.shape.files)),
     }
     Ok(())
 }
 
-/// Puts what was being done, and to what, around the system's word.
+/// Adds the operation and the path to an I/O error.
 pub(crate) fn failed(
     doing: &'static str,
     path: &Path,

@@ -1,19 +1,18 @@
-//! The bytes of a group: what one durable write holds.
+//! The format of a group, the unit of one durable write.
 //!
 //! ```text
 //!  0         72                    72 + heads_bytes           used            bytes
 //!  | header  | head, head, head .. | body, body, body ..      | zeros         |
 //! ```
 //!
-//! All heads stand in front, so what a group held is known even where a body is damaged. Every
-//! byte is covered once: the header by its own checksum, the heads together by one in the header
-//! and each by its own, a body by one in its head, and the rest must be zero.
+//! All heads come first, so that a group's content is known even where a body is damaged. Checksums
+//! cover every byte: one for the header, one in the header for all heads, one in each head for
+//! itself and one for its body. The rest must be zero.
 //!
-//! A ring's random id stands in every header and is mixed into every head: bytes that a producer
-//! sends cannot pass for a group or a head, for it does not know the id.
+//! Every header has the ring's random id, and every head a value that is derived from it. So a
+//! producer's bytes cannot look like a group or a head: it does not know the id.
 //!
-//! Little-endian throughout. Owns no file and no position; `recover.rs` finds groups, `core.rs`
-//! decides where they go.
+//! All numbers are little-endian.
 
 use crc_fast::crc32_iscsi;
 
@@ -23,31 +22,31 @@ use crate::disk::ALIGN_BYTES;
 /// The length of a group's header.
 pub(crate) const HEADER_BYTES: usize = 72;
 
-/// The length of an entry's head before the user's bytes.
+/// The length of an entry's head without the user's bytes.
 pub(crate) const HEAD_FIXED_BYTES: usize = 28;
 
-/// Entries that one group can hold: they are counted in 16 bits.
+/// The greatest number of entries in a group: it has 16 bits.
 pub(crate) const ENTRIES_MAX: usize = 65_535;
 
 const MAGIC: [u8; 4] = *b"WGr\x01";
 
-/// What a group says about itself and about the log.
+/// The header of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Header {
-    /// Which ring it belongs to.
+    /// The id of its ring.
     pub(crate) ring_id: u64,
-    /// Its number.
+    /// The group's number.
     pub(crate) lsn: Lsn,
-    /// How many times the log had moved on to another file.
+    /// The number of times that the log had moved to the next file.
     pub(crate) turn: u64,
-    /// How many times the ring had been opened: groups that an earlier run left behind a cut do
-    /// not continue what a later run wrote there.
+    /// The number of times that the ring had been opened. It tells the groups of this run from
+    /// those that an earlier run left after a cut.
     pub(crate) run: u32,
-    /// Every group up to this one was durable when this one was written.
+    /// All groups up to this one were durable when this group was written.
     pub(crate) durable: Lsn,
-    /// Nothing below was needed any more.
+    /// All groups below this one were released.
     pub(crate) released: Lsn,
-    /// How many entries it holds.
+    /// The number of entries.
     pub(crate) entries: u32,
     /// The length of all heads.
     pub(crate) heads_bytes: u32,
@@ -57,14 +56,14 @@ pub(crate) struct Header {
     pub(crate) bytes: u32,
 }
 
-/// What an entry adds to its group.
+/// The bytes that an entry adds to its group.
 pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     HEAD_FIXED_BYTES + entry.head.as_slice().len() + entry.body.len()
 }
 
-/// Writes a group's entries into `buffer` and answers its header, complete but for nothing.
+/// Encodes a group into `buffer` and returns its complete header.
 ///
-/// `header` names the group; its lengths are set here. The buffer must be long enough.
+/// The lengths in `header` are set here. The buffer must be long enough.
 pub(crate) fn encode<'a>(
     buffer: &mut [u8],
     mut header: Header,
@@ -102,7 +101,7 @@ pub(crate) fn encode<'a>(
 }
 
 impl Header {
-    /// Puts the header in front of heads that are there already.
+    /// Writes the header in front of the heads, which are in the buffer already.
     fn write(&self, buffer: &mut [u8]) {
         let heads_end = HEADER_BYTES + self.heads_bytes as usize;
         let heads_crc = crc32_iscsi(&buffer[HEADER_BYTES..heads_end]);
@@ -122,10 +121,10 @@ impl Header {
         buffer[4..8].copy_from_slice(&header_crc.to_le_bytes());
     }
 
-    /// The header at the start of `bytes`, when there is one of this ring and it is whole.
+    /// The header at the start of `bytes`, if it is intact and belongs to this ring.
     ///
-    /// Its lengths are consistent with each other, so a reader may use them after it has checked
-    /// `bytes` against the file.
+    /// Its lengths are consistent with each other. A reader still has to compare `bytes` with the
+    /// file's length.
     pub(crate) fn parse(bytes: &[u8], ring_id: u64) -> Option<Self> {
         let header = bytes.get(..HEADER_BYTES)?;
         if header[0..4] != MAGIC || crc32_iscsi(&header[8..]) != u32_at(header, 4) {
@@ -146,8 +145,8 @@ impl Header {
         (found.ring_id == ring_id && found.is_consistent()).then_some(found)
     }
 
-    /// Whether the numbers can be true of any group. The checksum says that we wrote them, so
-    /// this only keeps a mistake of ours from being followed.
+    /// Whether the numbers are possible. The checksum is correct at this point, so this protects
+    /// only against a fault in the writer.
     fn is_consistent(&self) -> bool {
         let entries = u64::from(self.entries);
         let heads_bytes = u64::from(self.heads_bytes);
@@ -172,18 +171,18 @@ impl Header {
 pub(crate) struct Head {
     pub(crate) body_crc: u32,
     pub(crate) body_bytes: u32,
-    /// From the group's start.
+    /// The body's position from the group's start.
     pub(crate) body_at: u32,
-    /// Its place among the group's entries.
+    /// The entry's index in the group.
     pub(crate) index: u16,
     pub(crate) kind: u8,
 }
 
 impl Head {
-    /// Where the salt stands in a head.
+    /// The position of the salt in a head.
     pub(crate) const SALT_AT: usize = 16;
 
-    /// The length of a head with the user's part of it.
+    /// The length of a head with the user's bytes.
     pub(crate) const fn bytes(user: &[u8]) -> usize {
         HEAD_FIXED_BYTES + user.len()
     }
@@ -201,8 +200,7 @@ impl Head {
         out[0..4].copy_from_slice(&crc.to_le_bytes());
     }
 
-    /// The head at the start of `bytes` with the user's part of it, when it is whole and of the
-    /// group that `salt` stands for.
+    /// The head at the start of `bytes` with the user's bytes, if it is intact and has this `salt`.
     pub(crate) fn parse(bytes: &[u8], salt: u64) -> Option<(Self, &[u8])> {
         let fixed = bytes.get(..HEAD_FIXED_BYTES)?;
         if u64_at(fixed, 16) != salt {
@@ -222,7 +220,7 @@ impl Head {
         Some((head, &whole[HEAD_FIXED_BYTES..]))
     }
 
-    /// Where the body lies in its group, when it is there and its checksum holds.
+    /// The range of the body in its group, if its checksum is correct.
     pub(crate) fn intact_body(&self, group: &[u8]) -> Option<std::ops::Range<usize>> {
         let start = self.body_at as usize;
         let range = start..start.checked_add(self.body_bytes as usize)?;
@@ -230,14 +228,14 @@ impl Head {
     }
 }
 
-/// What stands in every head of a group and in no other group's.
+/// A value that all heads of a group have, and those of other groups do not.
 pub(crate) fn salt(ring_id: u64, lsn: Lsn, run: u32) -> u64 {
     ring_id
         ^ lsn.0.wrapping_mul(0x9E37_79B9_7F4A_7C15)
         ^ u64::from(run).wrapping_mul(0xC2B2_AE3D_27D4_EB4F)
 }
 
-/// Whether every byte of a group is as it was written. `group` is as long as `header` says.
+/// Whether a group is undamaged. `group` has the length from `header`.
 pub(crate) fn is_whole(group: &[u8], header: &Header) -> bool {
     let heads_end = HEADER_BYTES + header.heads_bytes as usize;
     let used = header.used as usize;
@@ -276,12 +274,12 @@ fn u32_of(bytes: usize) -> u32 {
     u32::try_from(bytes).expect("a group is shorter than a ring file, which is at most 1 GiB")
 }
 
-/// The number at `at`, which the caller has checked to lie inside.
+/// The number at `at`, which must lie inside.
 pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes were taken"))
 }
 
-/// The number at `at`, which the caller has checked to lie inside.
+/// The number at `at`, which must lie inside.
 pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes were taken"))
 }

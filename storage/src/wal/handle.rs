@@ -1,34 +1,29 @@
-//! The WAL as its users hold it, and the threads behind it.
+//! The handle of a WAL, and its threads.
 
 use std::{
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
     thread::{self, JoinHandle, ThreadId},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 
 use super::{
     AppendRefused, Done, Entry, Lsn, Replayed, WalConfig, WalFailed, WalFault, WalOpenError,
     WalOpened, WalStats,
     driver::Driver,
+    fill,
     open::{self, Opened},
-    ring::{Shape, make_file, path_of},
+    ring::{Shape, path_of},
     shared::Shared,
 };
 use crate::disk::Disk;
 
-/// How long a file that could not be made is left alone; the disk may have room again then.
-const FILL_RETRY: Duration = Duration::from_secs(1);
-
-/// The filler rests as long as it worked, at most so long: appends need the disk as well.
-const FILL_REST_MAX: Duration = Duration::from_millis(100);
-
-/// A write-ahead log: what was appended and called done survives a crash, in order.
+/// A write-ahead log: an entry whose `done` was called with success survives a crash.
 ///
-/// Clones share it. When the last one is dropped the log is closed as by [`Wal::close`].
+/// Clones share it. Dropping the last one closes the log as [`Wal::close`].
 #[derive(Debug, Clone)]
 pub struct Wal {
     inner: Arc<Inner>,
@@ -43,25 +38,16 @@ struct Inner {
 struct Threads {
     writer: Option<JoinHandle<()>>,
     filler: Option<JoinHandle<()>>,
-    rest: Arc<Rest>,
-}
-
-/// Where the filler rests until it is told to stop.
-#[derive(Default)]
-struct Rest {
-    stop: Mutex<bool>,
-    changed: Condvar,
 }
 
 impl Wal {
-    /// Opens the log in `dir`, or begins one there, and starts its thread.
+    /// Opens the log in `dir`, or creates one, and starts its thread.
     ///
-    /// Every entry that is still needed is handed to `replay` in order, before this returns. One
-    /// process at a time: the caller holds a lock on the folder.
+    /// Calls `replay` with every entry that is not released, in order, before it returns. The
+    /// caller must make sure that no other process uses `dir`.
     ///
     /// # Errors
-    /// What stands in the way, where, and what to do. Damage is no error: see
-    /// [`WalOpened::damage`].
+    /// [`WalOpenError`]. Damage is not an error: see [`WalOpened::damage`].
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -69,7 +55,6 @@ impl Wal {
         replay: &mut dyn FnMut(Replayed<'_>) -> io::Result<()>,
     ) -> Result<(Self, WalOpened), WalOpenError> {
         let Opened { shared, driver, shape, report } = open::open(&disk, dir, &config, replay)?;
-        let rest = Arc::new(Rest::default());
         let idle_mark = Duration::from_millis(u64::from(config.idle_mark_ms));
         let writer = spawn(dir, "wal", {
             let ender = Ender(Arc::clone(&shared));
@@ -80,18 +65,17 @@ impl Wal {
             }
         })?;
         let mut filler = None;
-        if shared.files_made() < shape.files {
-            let (shared, rest, dir) = (Arc::clone(&shared), Arc::clone(&rest), dir.to_path_buf());
-            let folder = dir.clone();
-            let work = move || fill(&*disk, &dir, &shape, &shared, &rest);
-            filler = Some(spawn(&folder, "wal-fill", work)?);
+        if !shared.is_whole() {
+            let (shared, folder) = (Arc::clone(&shared), dir.to_path_buf());
+            let work = move || fill::run(&*disk, &folder, &shape, &shared);
+            filler = Some(spawn(dir, "wal-fill", work)?);
         }
-        let threads = Threads { writer: Some(writer), filler, rest };
+        let threads = Threads { writer: Some(writer), filler };
         Ok((Self { inner: Arc::new(Inner { shared, threads: Mutex::new(threads) }) }, report))
     }
 
-    /// As [`Wal::open`], but without threads: nothing happens unless [`WalDriver`] does it. For
-    /// tests that turn time by hand.
+    /// As [`Wal::open`], but without threads: [`WalDriver`] takes every step. For the seeded
+    /// simulation.
     ///
     /// # Errors
     /// As [`Wal::open`].
@@ -107,41 +91,52 @@ impl Wal {
         Ok((Self { inner: Arc::new(inner) }, driver, report))
     }
 
-    /// Queues an entry; `done` is told what became of it. Never waits.
+    /// Queues an entry; `done` is called when it is durable or has failed. Never waits.
     ///
-    /// The order of calls is the order on disk, after a restart, and of the calls of `done`.
+    /// Entries are written, replayed, and reported to `done` in the order of these calls.
     ///
     /// # Errors
-    /// Why the entry was not taken; `done` is not called then.
+    /// [`AppendRefused`]; `done` is not called then.
     ///
     /// # Panics
-    /// When the entry's kind is one of the log's own.
+    /// When the entry's kind is below [`KIND_FIRST`](super::KIND_FIRST).
     pub fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
         self.inner.shared.append(entry, done)
     }
 
-    /// Says that no group below `below` will be asked for again; their files are written anew.
+    /// Releases all groups below `below`: they are not replayed again, and their files may be
+    /// overwritten.
     ///
-    /// What is not durable yet is kept whatever is said. After a crash a little of what was
-    /// released may be replayed once more.
+    /// Groups that are not durable yet are never released. After a crash a few released groups may
+    /// be replayed once more.
     pub fn release(&self, below: Lsn) {
         self.inner.shared.release(below);
     }
 
-    /// The counters.
+    /// The log's counters.
     #[must_use]
     pub fn stats(&self) -> WalStats {
         self.inner.shared.stats()
     }
 
-    /// Why nothing is taken any more, once that is so.
+    /// Creates all files now, instead of when they are needed.
+    pub fn make_all_files(&self) {
+        self.inner.shared.filler.begin();
+    }
+
+    /// The bytes of files that are not created yet, and will be taken from the free space.
+    pub(crate) fn unmade_bytes(&self) -> u64 {
+        self.inner.shared.unmade_bytes()
+    }
+
+    /// Why the log has stopped, if it has.
     #[must_use]
     pub fn failed(&self) -> Option<WalFailed> {
         self.inner.shared.failed()
     }
 
-    /// Takes nothing more, makes durable what was taken, ends with a group that says so, and
-    /// returns when all of that is done. What a full ring keeps from being written fails.
+    /// Closes the log: refuses new entries, and returns when the queued ones are durable. Entries
+    /// that a full ring cannot take fail.
     pub fn close(self) {
         self.inner.close();
     }
@@ -150,16 +145,15 @@ impl Wal {
 impl Inner {
     fn close(&self) {
         self.shared.close();
-        let Threads { writer, filler, rest } = std::mem::take(&mut *self.threads.lock());
-        *rest.stop.lock() = true;
-        rest.changed.notify_all();
+        self.shared.filler.stop();
+        let Threads { writer, filler } = std::mem::take(&mut *self.threads.lock());
         for ended in [writer, filler].into_iter().flatten() {
             join(ended);
         }
     }
 }
 
-/// Waits for a thread, unless it is this one: the last handle may be dropped in a `done`.
+/// Waits for a thread, unless it is the current one: the last handle may be dropped in a `done`.
 fn join(handle: JoinHandle<()>) {
     let own: ThreadId = thread::current().id();
     if handle.thread().id() != own && handle.join().is_err() {
@@ -179,7 +173,7 @@ impl fmt::Debug for Inner {
     }
 }
 
-/// Refuses what comes after the thread's end, should that be a panic.
+/// Stops the log if its thread panics.
 struct Ender(Arc<Shared>);
 
 impl Drop for Ender {
@@ -199,52 +193,20 @@ fn spawn(
     spawned.map_err(super::find::failed("starting a thread for", dir))
 }
 
-/// Makes the ring's other files, one by one.
-fn fill(disk: &dyn Disk, dir: &Path, shape: &Shape, shared: &Shared, rest: &Rest) {
-    let mut warned = false;
-    while shared.files_made() < shape.files {
-        let begun = Instant::now();
-        let made = make_next(disk, dir, shape, shared);
-        let pause = match made {
-            Ok(()) => begun.elapsed().min(FILL_REST_MAX),
-            Err(error) => {
-                if !warned {
-                    let files = shared.files_made();
-                    tracing::warn!(%error, files, "a ring file could not be made; trying again");
-                }
-                warned = true;
-                FILL_RETRY
-            }
-        };
-        let mut stop = rest.stop.lock();
-        rest.changed.wait_while_for(&mut stop, |stop| !*stop, pause);
-        if *stop {
-            return;
-        }
-    }
-}
-
-fn make_next(disk: &dyn Disk, dir: &Path, shape: &Shape, shared: &Shared) -> io::Result<()> {
-    let index = shared.files_made();
-    make_file(disk, dir, shape, index)?;
-    shared.files_were_made(index + 1);
-    Ok(())
-}
-
-/// One thing that a WAL without a thread can do.
+/// One step of a WAL without threads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WalStep {
-    /// Begin a group with what is queued.
+    /// Begin a group with the queued entries.
     Begin,
-    /// Wait for the disk and tell whose entries are durable.
+    /// Wait for the disk and report durable entries.
     Complete,
-    /// Make the next ring file.
+    /// Create the next file.
     Fill,
-    /// Write the group that an idle log ends with.
+    /// Write the mark of an idle log.
     Mark,
 }
 
-/// Drives a WAL that has no thread, one step at a time.
+/// Drives a WAL without threads, one step at a time.
 pub struct WalDriver {
     driver: Driver,
     shared: Arc<Shared>,
@@ -254,14 +216,14 @@ pub struct WalDriver {
 }
 
 impl WalDriver {
-    /// Does whatever a thread would do next; whether there was anything.
+    /// Takes the next step that is possible; returns whether there was one.
     pub fn step(&mut self) -> bool {
         [WalStep::Begin, WalStep::Complete, WalStep::Fill, WalStep::Mark]
             .into_iter()
             .any(|step| self.take(step))
     }
 
-    /// Does one thing; whether it could be done.
+    /// Takes this step; returns whether it was possible.
     pub fn take(&mut self, step: WalStep) -> bool {
         if self.driver.has_failed() {
             return false;
@@ -276,8 +238,9 @@ impl WalDriver {
                 waits
             }
             WalStep::Fill => {
-                self.shared.files_made() < self.shape.files
-                    && make_next(&*self.disk, &self.dir, &self.shape, &self.shared).is_ok()
+                !self.shared.is_whole()
+                    && fill::make_next(&*self.disk, &self.dir, &self.shape, &self.shared, &|_| true)
+                        .is_ok()
             }
             WalStep::Mark => self.driver.begin_mark(),
         }

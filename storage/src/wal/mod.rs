@@ -1,20 +1,21 @@
-//! The write-ahead log: one ring of files in which everything becomes durable first.
+//! The write-ahead log (WAL): a ring of files in which every entry becomes durable first.
 //!
 //! ```text
 //!  append ──> shared.rs ──> driver.rs ──> disk: one write and flush for a whole group
-//!             the queue     packs, tells        │
-//!                  core.rs decides which,  <────┘
+//!             the queue     packs, reports      │
+//!                  core.rs decides which, <─────┘
 //!                  where, and what is durable
 //! ```
 //!
-//! Knows nothing of segments, partitions or Raft: an entry is a kind, a short head and a body.
+//! An entry is a kind, a short head and a body. The WAL does not interpret them.
 //!
-//! Where to read next: `core.rs` for the rules, `format.rs` for the bytes, `recover.rs` for what
-//! a restart makes of them.
+//! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
+//! restart.
 
 mod config;
 mod core;
 mod driver;
+mod fill;
 mod find;
 mod format;
 mod handle;

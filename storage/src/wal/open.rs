@@ -1,6 +1,6 @@
-//! Opens a WAL: finds or makes the ring, recovers it, and puts the parts together.
+//! Opens a WAL: finds or creates its files, recovers the log, and creates its parts.
 //!
-//! Owns nothing that stays. `handle.rs` calls it for both kinds of WAL, with and without thread.
+//! `handle.rs` calls this for a WAL with threads and for one without.
 
 use std::{
     path::Path,
@@ -10,11 +10,12 @@ use std::{
 
 use super::{
     Lsn, WalConfig, WalOpenError, WalOpened,
-    core::{Core, Pace, Start},
+    core::{Core, Limits, Start},
     driver::Driver,
+    fill::first_bytes,
     find::{self, Ring, failed},
-    recover::{self, Recovered, Replay, Unsure},
-    ring::{GROUPS_START, Shape, make_file, path_of, write_header},
+    recover::{self, Recovered, Replay, Unconfirmed},
+    ring::{GROUPS_START, Shape, begin_file, finish_file, make_file, path_of, write_header},
     shared::Shared,
 };
 use crate::{
@@ -22,7 +23,7 @@ use crate::{
     planted,
 };
 
-/// A WAL that is ready, without anything that drives it.
+/// An open WAL that nothing drives yet.
 pub(crate) struct Opened {
     pub(crate) shared: Arc<Shared>,
     pub(crate) driver: Driver,
@@ -46,21 +47,21 @@ pub(crate) fn open(
             let mut recovered = recover::recover(&ring, dir, replay)?;
             recovered.start.files_ready = mend(&**disk, dir, &ring)?;
             blank(&**disk, dir, &recovered.leftovers)?;
-            // The names that were found may not be durable either.
+            // The names of the found files may not be durable either.
             disk.sync_dir(dir).map_err(failed("syncing", dir))?;
             recovered
         }
         None => begin(&**disk, dir, config)?,
     };
-    let Recovered { start, unsure, leftovers: _, groups, entries, bytes, from, cut, damage } =
+    let Recovered { start, unconfirmed, leftovers: _, groups, entries, bytes, from, cut, damage } =
         recovered;
     let files: Vec<_> = (0..start.files_ready).map(|index| path_of(dir, index)).collect();
     let depth = config.groups_in_flight;
     let writer = || disk.group_writer(&files, depth).map_err(failed("opening for writing", dir));
-    if !unsure.is_empty() && !planted::is("unsure-trusted") {
-        // A writer belongs to the thread that first uses it, and this is not the log's.
+    if !unconfirmed.is_empty() && !planted::is("unsure-trusted") {
+        // A writer belongs to the thread that first uses it, so the log's thread gets another one.
         let mut writer = writer()?;
-        for group in unsure {
+        for group in unconfirmed {
             write_again(&mut *writer, dir, &group)?;
         }
     }
@@ -76,13 +77,16 @@ pub(crate) fn open(
         backend: writer.name(),
         took: Duration::ZERO,
     };
-    let (shape, files_ready) = (start.shape, start.files_ready);
+    let (shape, files_ready, first_ready) = (start.shape, start.files_ready, start.first_ready);
     let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker()));
     shared.release(start.released);
+    shared.first_was_made(first_ready);
     shared.files_were_made(files_ready);
-    let pace =
-        Pace { group_bytes_max: config.group_bytes_max, groups_in_flight: config.groups_in_flight };
-    let core = Core::new(start, pace);
+    let limits = Limits {
+        group_bytes_max: config.group_bytes_max,
+        groups_in_flight: config.groups_in_flight,
+    };
+    let core = Core::new(start, limits);
     let buffer_bytes = config.group_bytes_max.next_multiple_of(ALIGN_BYTES);
     let driver = Driver::new(Arc::clone(&shared), core, writer, dir.to_path_buf(), buffer_bytes);
     driver.show();
@@ -90,12 +94,15 @@ pub(crate) fn open(
     Ok(Opened { shared, driver, shape, report })
 }
 
-/// Makes a new ring of which only the first file is filled.
+/// Creates a new ring, with only the start of its first file.
 fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, WalOpenError> {
     let (ring_id, _) = uuid::Uuid::new_v4().as_u64_pair();
     let shape = Shape { ring_id, file_bytes: config.file_bytes, files: config.files };
     let path = path_of(dir, 0);
-    make_file(disk, dir, &shape, 0).map_err(failed("making", &path))?;
+    let making = failed("making", &path);
+    let first_ready = begin_file(disk, dir, &shape, 0, first_bytes(&shape))
+        .and_then(|(_, written)| finish_file(disk, dir, &shape, 0).map(|()| written))
+        .map_err(making)?;
     if let Some(parent) = dir.parent() {
         disk.sync_dir(parent).map_err(failed("syncing", parent))?;
     }
@@ -111,10 +118,11 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
         released_durable: Lsn::ZERO,
         turns: [(0, Lsn(1))].into(),
         files_ready: 1,
+        first_ready,
     };
     Ok(Recovered {
         start,
-        unsure: Vec::new(),
+        unconfirmed: Vec::new(),
         leftovers: Vec::new(),
         groups: 0,
         entries: 0,
@@ -125,12 +133,13 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
     })
 }
 
-/// Makes files that are missing between others and writes damaged headers again. Answers how
-/// many files there are from the first one on.
+/// Creates files that are missing between others, and repairs damaged headers. Returns the number
+/// of files.
 fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
     for index in &ring.headers_damaged {
         let path = path_of(dir, *index);
-        tracing::warn!(file = %path.display(), "a ring file's header was damaged; written again");
+        let file = path.display();
+        tracing::warn!(%file, "repaired the damaged header of a write-ahead log file");
         write_header(disk, &path, &ring.shape, *index).map_err(failed("mending", &path))?;
     }
     let made = (0u32..).zip(&ring.files).filter(|(_, file)| file.is_some());
@@ -138,14 +147,15 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
     for (index, file) in (0..files).zip(&ring.files) {
         if file.is_none() {
             let path = path_of(dir, index);
-            tracing::warn!(file = %path.display(), "a ring file was missing; made again");
+            let file = path.display();
+            tracing::warn!(%file, "a write-ahead log file was missing: created it again, empty");
             make_file(disk, dir, &ring.shape, index).map_err(failed("making", &path))?;
         }
     }
     Ok(files)
 }
 
-/// Makes sure that no group begins at these places.
+/// Overwrites these pages with zeros, so that no group begins there.
 fn blank(disk: &dyn Disk, dir: &Path, places: &[(u32, u64)]) -> Result<(), WalOpenError> {
     for (index, at) in places {
         let path = path_of(dir, *index);
@@ -158,11 +168,11 @@ fn blank(disk: &dyn Disk, dir: &Path, places: &[(u32, u64)]) -> Result<(), WalOp
     Ok(())
 }
 
-/// Writes a group where it already stands, this time durably for certain.
+/// Writes a group again at its position, and flushes it.
 fn write_again(
     writer: &mut dyn GroupWriter,
     dir: &Path,
-    group: &Unsure,
+    group: &Unconfirmed,
 ) -> Result<(), WalOpenError> {
     let path = path_of(dir, group.file);
     let mut buffer = AlignedBuffer::zeroed(group.bytes.len());
@@ -182,7 +192,7 @@ fn warn_of_sizes(dir: &Path, shape: &Shape, config: &WalConfig) {
         tracing::warn!(
             dir = %dir.display(), files = shape.files, file_bytes = shape.file_bytes,
             files_asked = config.files, file_bytes_asked = config.file_bytes,
-            "the write-ahead log keeps the sizes it was made with",
+            "the size settings do not apply: an existing write-ahead log keeps its size",
         );
     }
 }

@@ -1,6 +1,6 @@
-//! Reads ring files in large pieces, for recovery.
+//! Reads the WAL's files in large pieces, for recovery.
 //!
-//! Owns the piece that was read last. Knows no groups beyond where their headers may stand.
+//! It keeps the last piece, and reads the next one ahead.
 
 use std::{
     io,
@@ -17,12 +17,12 @@ use super::{
 };
 use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile};
 
-/// What is read at once.
+/// The size of one read.
 const WINDOW_BYTES: usize = 4 << 20;
 
-/// One ring file, of which pieces are asked for roughly in order.
+/// Reads one file, roughly in order.
 ///
-/// A file that is missing, or shorter than it should be, reads as zeros: those are no groups.
+/// A missing file, or a missing part, reads as zeros, which are not a group.
 #[derive(Debug)]
 pub(crate) struct Reader {
     file: Option<Arc<dyn DiskFile>>,
@@ -30,11 +30,11 @@ pub(crate) struct Reader {
     window: Bytes,
     window_at: u64,
     ahead: Option<Ahead>,
-    /// Pages are asked for one by one, not groups.
+    /// The caller reads every page, not only groups.
     by_page: bool,
 }
 
-/// A piece to be read.
+/// A piece of the file to be read.
 struct Load {
     file: Option<Arc<dyn DiskFile>>,
     at: u64,
@@ -51,7 +51,7 @@ impl Load {
     }
 }
 
-/// A piece that is being read.
+/// A piece that another thread is reading.
 #[derive(Debug)]
 struct Ahead {
     at: u64,
@@ -70,7 +70,7 @@ impl Reader {
         Self { file, shape, window: Bytes::new(), window_at: 0, ahead: None, by_page: false }
     }
 
-    /// The bytes in `range`, which must lie inside the file's length.
+    /// Returns the bytes in `range`, which must lie inside the file.
     pub(crate) fn bytes(&mut self, range: Range<u64>) -> io::Result<Bytes> {
         assert!(range.end <= self.shape.file_bytes, "{range:?} is past the file's end");
         let wanted = length(range.end - range.start);
@@ -88,27 +88,27 @@ impl Reader {
         Ok(self.window.slice(start..start + wanted))
     }
 
-    /// What is to be read at `at`, no more than the file has.
+    /// A piece at `at` that ends with the file.
     fn load(&self, at: u64, bytes: usize) -> Load {
         let left = length(self.shape.file_bytes - at);
         Load { file: self.file.clone(), at, bytes: bytes.min(left) }
     }
 
-    /// Starts reading the piece that will probably be asked for next, while this one is used.
+    /// Starts to read the piece that will probably be needed next.
     fn read_ahead(&mut self) {
         let at = self.next_window();
         if at < self.shape.file_bytes && self.file.is_some() {
             let load = self.load(at, WINDOW_BYTES);
             let bytes = load.bytes;
             let thread = thread::Builder::new().name("wal-read".to_owned());
-            // Without a thread the piece is read when it is asked for.
+            // If no thread can start, the piece is read when it is needed.
             self.ahead =
                 thread.spawn(move || load.read()).ok().map(|thread| Ahead { at, bytes, thread });
         }
     }
 
-    /// Where the first group begins that does not lie whole in the window; its end when pages
-    /// are looked at one by one, or when there are no groups to follow.
+    /// The position of the first group that is not whole in the window. The window's end when every
+    /// page is read, or when there is no group.
     fn next_window(&self) -> u64 {
         let end = self.window_at + self.window.len() as u64;
         let mut at = self.window_at;
@@ -123,7 +123,7 @@ impl Reader {
         end
     }
 
-    /// The header at `at`, when a whole group of that length would fit there.
+    /// The header at `at`, if a group of its length fits in the file.
     pub(crate) fn header(&mut self, at: u64) -> io::Result<Option<Header>> {
         if self.file.is_none() || at + ALIGN_BYTES as u64 > self.shape.file_bytes {
             return Ok(None);
@@ -133,7 +133,7 @@ impl Reader {
         Ok(header.filter(|header| at + u64::from(header.bytes) <= self.shape.file_bytes))
     }
 
-    /// The header of the file's first group. Reads one page and keeps nothing.
+    /// The header of the file's first group. Reads only one page.
     pub(crate) fn first_header(&self) -> io::Result<Option<Header>> {
         let Some(file) = &self.file else { return Ok(None) };
         let mut page = AlignedBuffer::zeroed(ALIGN_BYTES);
@@ -142,7 +142,7 @@ impl Reader {
         Ok(header.filter(|header| GROUPS_START + u64::from(header.bytes) <= self.shape.file_bytes))
     }
 
-    /// Every header from `at` on, whatever lies between: looks at each page.
+    /// Calls `each` with every header from `at` on. Checks each page.
     pub(crate) fn headers_from(
         &mut self,
         mut at: u64,
@@ -161,14 +161,14 @@ impl Reader {
     }
 }
 
-/// Whether to look further.
+/// Whether the search continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
     Go,
     Stop,
 }
 
-/// A length inside a ring file.
+/// A length inside a file.
 fn length(bytes: u64) -> usize {
     usize::try_from(bytes).expect("a ring file is at most 1 GiB")
 }

@@ -1,20 +1,20 @@
-//! Reads a ring after a restart: what is still needed, where the log ends, what was damaged.
+//! Recovers a WAL after a restart: replays its entries, and finds its end and damaged groups.
 //!
-//! Groups that were in flight at a crash tear in any order, so the end of the log is the first
-//! group that is not whole, even when a later one is. But a group that was durable and rots
-//! looks the same; so each group says up to which all were durable when it was written:
+//! A crash can tear any of the groups in flight, so the log ends before the first group that is not
+//! intact, even if a later one is. But a durable group that was damaged later looks the same. So
+//! each group records the last one that was durable when it was written:
 //!
 //! ```text
-//!  | 7 whole | 8 bad | 9 whole, says 6 is durable |     8 was in flight: the log ends behind 7
-//!  | 7 whole | 8 bad | 9 whole, says 8 is durable |     8 is damaged: reported, the log goes on
+//!  | 7 intact | 8 bad | 9 intact, 6 is durable |     8 was in flight: the log ends after 7
+//!  | 7 intact | 8 bad | 9 intact, 8 is durable |     8 is damaged: reported, the log goes on
 //! ```
 //!
-//! Three things keep leftovers from being taken for the log: the turn, since files are used
-//! again; the run, since a log that ended behind 7 writes another 8 next, in front of the old 9;
-//! and the ring's id. Leftovers where recovery looks first are blanked
-//! before the log goes on.
+//! Old groups in the files must not count as part of the log. The turn excludes groups from an
+//! earlier pass over the file. The run excludes groups after a cut: a log that ended after 7 writes
+//! a new 8 in front of the old 9. The ring's id excludes other logs. Old groups at positions that
+//! recovery reads first are overwritten with zeros before the log continues.
 //!
-//! Owns no decision about what is written next: it hands `core.rs` a [`Start`].
+//! The result for `core.rs` is a [`Start`].
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -35,24 +35,23 @@ use super::{
 };
 use crate::planted;
 
-/// How many files groups in flight may reach behind the one where the log ends.
+/// The number of files after the log's end that groups in flight may have reached.
 const REACH_TURNS: u64 = 4;
 
-/// What is called with every entry.
+/// The callback for every entry.
 pub(crate) type Replay<'a> = dyn FnMut(Replayed<'_>) -> io::Result<()> + 'a;
 
-/// What recovery found.
+/// The result of recovery.
 #[derive(Debug)]
 pub(crate) struct Recovered {
     pub(crate) start: Start,
-    /// Whole groups that none calls durable: a flush that failed may have left them in the page
-    /// cache only. They are written again before anything builds on them.
-    pub(crate) unsure: Vec<Unsure>,
-    /// Pages behind the log's end, by file and place, where a group of its own future may have
-    /// been left: where it ends, and at the start of later files. They must be blanked, even
-    /// those that look blank, for a flush that failed may have left them so in the page cache
-    /// only. The log will reach those numbers again, perhaps in other places, and a later
-    /// recovery would take what stands here for its own.
+    /// Intact groups that no later group records as durable. After a failed flush they may be only
+    /// in the page cache, so they are written again.
+    pub(crate) unconfirmed: Vec<Unconfirmed>,
+    /// Pages, by file and position, where old groups after the log's end may begin: at its end, and
+    /// at the start of later files. They must be overwritten with zeros, because the log will use
+    /// their numbers again and a later recovery would confuse them. This includes pages that read
+    /// as zeros: after a failed flush that may be true only in the page cache.
     pub(crate) leftovers: Vec<(u32, u64)>,
     pub(crate) groups: u64,
     pub(crate) entries: u64,
@@ -62,34 +61,34 @@ pub(crate) struct Recovered {
     pub(crate) damage: Vec<Damage>,
 }
 
-/// A group to be written again where it is.
+/// A group to be written again at its position.
 #[derive(Debug)]
-pub(crate) struct Unsure {
+pub(crate) struct Unconfirmed {
     pub(crate) lsn: Lsn,
     pub(crate) file: u32,
     pub(crate) at: u64,
     pub(crate) bytes: Bytes,
 }
 
-/// What the headers near the log's end say, before anything is replayed.
+/// Information from the headers near the log's end, collected before the replay.
 #[derive(Debug, Default)]
 struct Survey {
-    /// The first group of each turn whose file still begins with it.
+    /// The first group of each turn, if the file still begins with it.
     firsts: BTreeMap<u64, Lsn>,
-    /// The greatest turn among them.
+    /// The greatest turn in `firsts`.
     newest: u64,
     run_max: u32,
-    /// The last group of each run that was seen.
+    /// The last group that was found of each run.
     runs: BTreeMap<u32, Lsn>,
-    /// The greatest claim.
+    /// The last group that any header records as durable.
     durable: Lsn,
     released: Lsn,
 }
 
 impl Survey {
-    /// Looks at the first group of each file, then at every page of the newest file and of the
-    /// one behind, into which groups in flight may reach. What groups claim grows with their
-    /// number, so the greatest claims are there.
+    /// Reads the first header of each file, then every page of the newest file and of the next one,
+    /// which groups in flight may have reached. The last groups record the greatest numbers, so
+    /// these pages are enough.
     fn take(ring: &Ring, dir: &Path) -> Result<Self, WalOpenError> {
         let mut survey = Self::default();
         for (index, file) in (0u32..).zip(&ring.files) {
@@ -125,10 +124,10 @@ impl Survey {
         *last = header.lsn.max(*last);
     }
 
-    /// Where to begin: the last turn that begins at or before what is needed.
+    /// Where the replay begins: the last turn whose first group is not after `needed`.
     ///
-    /// Where the file that should hold it does not begin with a group, that place is a guess, and
-    /// the third answer is true: the first group at or past `needed` has to be looked for.
+    /// If the file of this turn does not begin with a group, the turn is a guess and the third
+    /// value is true: the first group from `needed` on has to be searched.
     fn start(&self, needed: Lsn) -> (u64, Lsn, bool) {
         let before = self.firsts.iter().rfind(|(_, first)| **first <= needed);
         match (before, self.firsts.first_key_value()) {
@@ -138,52 +137,52 @@ impl Survey {
         }
     }
 
-    /// Whether a group that `run` or a later one wrote at or past `lsn` was seen.
+    /// Whether `run` or a later one has written a group from `lsn` on.
     fn was_begun(&self, lsn: Lsn, run: u32) -> bool {
         self.runs.range(run..).any(|(_, last)| *last >= lsn)
     }
 }
 
-/// The turns in front of `start` that the ring still holds, with the first group of each as far as
-/// it is known. `expected` is the first of what comes behind them.
+/// The turns before `start` that are still in the ring, with the first group of each as far as it
+/// is known. `expected` is the first group after them.
 ///
-/// None is needed as the survey has it. But a group that is cut may have said so, and then nothing
-/// on the disk says it any more: their files must not be written before a group does again.
+/// They are released according to the survey. But this may be recorded only in a group that is now
+/// cut. So their files must not be overwritten before a new group records it again.
 fn turns_before(survey: &Survey, files: u32, start: u64, expected: Lsn) -> VecDeque<(u64, Lsn)> {
     let oldest = (start + 1).saturating_sub(u64::from(files));
     let first_of = |turn| survey.firsts.range(turn..start).next().map(|(_, first)| *first);
     (oldest..start).map(|turn| (turn, first_of(turn).unwrap_or(expected))).collect()
 }
 
-/// Follows the log from group to group.
+/// Reads the log from group to group.
 struct Walk<'a> {
     ring: &'a Ring,
     dir: &'a Path,
     survey: Survey,
-    /// Nothing below is replayed.
+    /// The first group to be replayed.
     needed: Lsn,
     reader: Reader,
     turn: u64,
     at: u64,
     expected: Lsn,
-    /// No group was found yet, and where the first one stands is not known.
+    /// The position of the first group is not known yet.
     seeking: bool,
     run: u32,
     last_full: Lsn,
-    /// What the groups of the log itself say, which may be less than what the survey saw: some
-    /// of that is cut, and what it said must be said again.
+    /// The last durable group according to the log's own groups. The survey may have seen more in
+    /// groups that are now cut: the log must record that again.
     marked: Lsn,
     released: Lsn,
     turns: VecDeque<(u64, Lsn)>,
-    /// Where it began.
+    /// The turn where the replay began.
     first_turn: u64,
     found: Found,
 }
 
-/// What the walk has counted and kept so far.
+/// The results so far.
 #[derive(Default)]
 struct Found {
-    unsure: Vec<Unsure>,
+    unconfirmed: Vec<Unconfirmed>,
     groups: u64,
     entries: u64,
     bytes: u64,
@@ -191,7 +190,7 @@ struct Found {
     damage: Vec<Damage>,
 }
 
-/// Reads what is needed and hands every entry to `replay`, in order.
+/// Recovers the log, and calls `replay` with every entry that is not released, in order.
 pub(crate) fn recover(
     ring: &Ring,
     dir: &Path,
@@ -224,7 +223,7 @@ pub(crate) fn recover(
 }
 
 impl Walk<'_> {
-    /// Follows one group; `false` at the log's end.
+    /// Processes one group; returns false at the log's end.
     fn step(&mut self, replay: &mut Replay<'_>) -> Result<bool, WalOpenError> {
         let here = self.read(Reader::header)?;
         if let Some(header) = here.filter(|header| self.continues(header, self.turn)) {
@@ -237,7 +236,7 @@ impl Walk<'_> {
         self.gap(replay)
     }
 
-    /// Whether a header is the one that comes next.
+    /// Whether this is the header of the next group.
     fn continues(&self, header: &Header, turn: u64) -> bool {
         header.turn == turn && header.lsn == self.expected && header.run >= self.run
     }
@@ -249,7 +248,7 @@ impl Walk<'_> {
         Ok(header.is_some_and(|header| self.continues(&header, turn)))
     }
 
-    /// A group whose header is whole and comes next.
+    /// Processes the next group, whose header is intact.
     fn group(&mut self, header: Header, replay: &mut Replay<'_>) -> Result<bool, WalOpenError> {
         let bytes = u64::from(header.bytes);
         if header.lsn >= self.needed {
@@ -296,7 +295,7 @@ impl Walk<'_> {
         self.found.entries += u64::from(header.entries);
         self.found.bytes += u64::from(header.bytes);
         if header.lsn > self.survey.durable {
-            self.found.unsure.push(Unsure {
+            self.found.unconfirmed.push(Unconfirmed {
                 lsn: header.lsn,
                 file: self.ring.shape.file_of(self.turn),
                 at: self.at,
@@ -306,7 +305,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// No header that comes next, here or at the start of the next file: the end, or damage.
+    /// Decides whether a missing next group is the log's end or damage.
     fn gap(&mut self, replay: &mut Replay<'_>) -> Result<bool, WalOpenError> {
         let is_durable = self.expected <= self.survey.durable;
         let found = if is_durable || self.seeking { self.find_later()? } else { None };
@@ -329,9 +328,10 @@ impl Walk<'_> {
         Ok(true)
     }
 
-    /// Reports groups from the expected one up to `last`, in front of what was `found`.
+    /// Reports the groups from the expected one to `last` as damaged. `found` is the next intact
+    /// group.
     ///
-    /// They stood here, or, when the log had moved on to the next file, at the start of that.
+    /// They were here, or at the start of the next file if the log had moved there.
     fn report_gap(
         &mut self,
         last: Lsn,
@@ -366,7 +366,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The next whole header of a later group, in this file or in one behind.
+    /// Searches the next intact header of a later group, in this file and the following ones.
     fn find_later(&mut self) -> Result<Option<(u64, u64, Header)>, WalOpenError> {
         let files = u64::from(self.ring.shape.files);
         let last = self.survey.newest + 1;
@@ -391,7 +391,7 @@ impl Walk<'_> {
         Ok(None)
     }
 
-    /// Reports damaged groups and replays what is left of them.
+    /// Reports damaged groups and replays their intact entries.
     fn damaged(
         &mut self,
         lost: &Lost<'_>,
@@ -434,13 +434,13 @@ impl Walk<'_> {
         self.found.cut = Some(Cut { lsn: self.expected, file, at: self.at });
     }
 
-    /// Goes on at `at` in the file of `turn`.
+    /// Continues at `at` in the file of `turn`.
     fn enter(&mut self, turn: u64, at: u64) {
         let oldest = (turn + 1).saturating_sub(u64::from(self.ring.shape.files));
         while self.turns.front().is_some_and(|(kept, _)| *kept < oldest) {
             self.turns.pop_front();
         }
-        // Turns that left nothing readable begin, as far as is known, with what comes now.
+        // Turns without a readable group count as beginning with the next group.
         let next = self.turns.back().map_or(turn, |(last, _)| last + 1);
         self.turns.extend((next..=turn).map(|turn| (turn, self.expected)));
         self.reader = self.open(turn);
@@ -470,7 +470,7 @@ impl Walk<'_> {
         move |source| WalOpenError::Replay { dir, lsn, source }
     }
 
-    /// See [`Recovered::leftovers`]. Files that hold older turns are left alone.
+    /// The pages for [`Recovered::leftovers`], without files of older turns.
     fn leftovers(&self) -> Vec<(u32, u64)> {
         let shape = &self.ring.shape;
         let mut places = Vec::new();
@@ -482,7 +482,7 @@ impl Walk<'_> {
         }
         let holds_older = |file: u32| {
             let firsts = self.survey.firsts.range(..=self.turn).map(|(turn, _)| *turn);
-            // Those before may be overwritten by now, as `firsts` knows.
+            // Files of earlier turns may be overwritten; `firsts` has their current turn.
             let walked = self.turns.iter().map(|(turn, _)| *turn);
             let walked = walked.filter(|turn| *turn >= self.first_turn);
             firsts.chain(walked).any(|turn| shape.file_of(turn) == file)
@@ -499,7 +499,7 @@ impl Walk<'_> {
 
     fn end(self) -> Recovered {
         let leftovers = self.leftovers();
-        let Found { unsure, groups, entries, bytes, cut, damage } = self.found;
+        let Found { unconfirmed, groups, entries, bytes, cut, damage } = self.found;
         let made = self.ring.files.iter().take_while(|file| file.is_some()).count();
         let released = self.survey.released.min(self.expected);
         let start = Start {
@@ -511,15 +511,17 @@ impl Walk<'_> {
             marked: self.marked,
             last_full: self.last_full,
             released,
-            // Files that lie about it, each group in its own way, must not get past the newest
-            // claim, which is what replay began with.
+            // Damaged groups must not raise this above the greatest recorded value, where the
+            // replay began.
             released_durable: self.released.min(released),
             turns: self.turns,
             files_ready: u32::try_from(made).expect("a ring has at most 1000 files"),
+            // A part that is not filled with zeros is allocated, and only slower.
+            first_ready: self.ring.shape.file_bytes,
         };
         Recovered {
             start,
-            unsure,
+            unconfirmed,
             leftovers,
             groups,
             entries,

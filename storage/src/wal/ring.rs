@@ -1,7 +1,7 @@
-//! The files of a ring: their names, the header each one begins with, and how one is made.
+//! The files of a WAL: their names, their header, and how they are created.
 //!
-//! Owns no groups. The first page of a file says which ring it belongs to and what shape the
-//! ring has; groups begin on the second page.
+//! The first page of a file has the ring's id and the sizes of the ring. Groups begin on the second
+//! page.
 
 use std::{
     io,
@@ -16,39 +16,39 @@ use super::{
 };
 use crate::disk::{ALIGN_BYTES, Disk, OpenMode};
 
-/// Where a file's first group begins.
+/// The position of a file's first group.
 pub(crate) const GROUPS_START: u64 = ALIGN_BYTES as u64;
 
-/// The one format there is.
+/// The version of the format.
 pub(crate) const VERSION: u16 = 1;
 
 const MAGIC: [u8; 8] = *b"WALRUSwl";
 const NAME_END: &str = ".wal";
 const MAKING_END: &str = ".wal.new";
 
-/// What all files of a ring have in common.
+/// The values that all files of a ring share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Shape {
-    /// Random, made with the ring.
+    /// A random id, chosen when the ring is created.
     pub(crate) ring_id: u64,
-    /// The length of each file.
+    /// The length of each file in bytes.
     pub(crate) file_bytes: u64,
-    /// How many there are.
+    /// The number of files.
     pub(crate) files: u32,
 }
 
 impl Shape {
-    /// The file that a turn writes.
+    /// The file of a turn.
     pub(crate) fn file_of(&self, turn: u64) -> u32 {
         u32::try_from(turn % u64::from(self.files)).expect("a remainder is below its divisor")
     }
 
-    /// Where groups with entries must end: the last page of a file is kept for one mark.
+    /// The position at which groups with entries must end: the last page is reserved for a mark.
     pub(crate) const fn groups_end(&self) -> u64 {
         self.file_bytes - ALIGN_BYTES as u64
     }
 
-    /// The largest group there can be.
+    /// The greatest length of a group.
     pub(crate) const fn group_bytes_max(&self) -> u64 {
         self.groups_end() - GROUPS_START
     }
@@ -67,16 +67,16 @@ impl Shape {
     }
 }
 
-/// What the first page of a file says.
+/// The result of parsing a file's first page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FileHeader {
-    /// A file of this program's format.
+    /// An intact header of this version.
     Ours { shape: Shape, index: u32 },
-    /// Of a later format, and undamaged.
+    /// An intact header of a later version.
     Newer(u16),
-    /// One of ours, by its first bytes; the rest is damaged.
+    /// The first bytes are right, the rest is damaged.
     Damaged,
-    /// Something else.
+    /// Not a file of a WAL.
     Foreign,
 }
 
@@ -109,14 +109,14 @@ pub(crate) fn path_of(dir: &Path, index: u32) -> PathBuf {
     dir.join(format!("{index:04}{NAME_END}"))
 }
 
-/// What a name in the WAL's folder is.
+/// A file name in the WAL's folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Name {
-    /// A ring file, by its number.
+    /// A file of the ring, by its number.
     File(u32),
-    /// A file that was being made when the node stopped.
+    /// An unfinished file.
     Making,
-    /// Not ours.
+    /// Another file.
     Other,
 }
 
@@ -132,10 +132,34 @@ impl Name {
     }
 }
 
-/// Makes file number `index`, filled and durable under its name, or not there at all.
+/// Creates file number `index` atomically.
 pub(crate) fn make_file(disk: &dyn Disk, dir: &Path, shape: &Shape, index: u32) -> io::Result<()> {
+    begin_file(disk, dir, shape, index, shape.file_bytes)?;
+    finish_file(disk, dir, shape, index)
+}
+
+/// The first half of [`make_file`]: creates the file under another name, with zeros in at least its
+/// first `bytes` bytes. Returns that name and the length of the zeros.
+pub(crate) fn begin_file(
+    disk: &dyn Disk,
+    dir: &Path,
+    shape: &Shape,
+    index: u32,
+    bytes: u64,
+) -> io::Result<(PathBuf, u64)> {
     let making = dir.join(format!("{index:04}{MAKING_END}"));
-    disk.fill(&making, shape.file_bytes)?;
+    let written = disk.fill(&making, shape.file_bytes, bytes.min(shape.file_bytes))?;
+    Ok((making, written))
+}
+
+/// The second half of [`make_file`]: writes the header and renames the file.
+pub(crate) fn finish_file(
+    disk: &dyn Disk,
+    dir: &Path,
+    shape: &Shape,
+    index: u32,
+) -> io::Result<()> {
+    let making = dir.join(format!("{index:04}{MAKING_END}"));
     write_header(disk, &making, shape, index)?;
     disk.rename(&making, &path_of(dir, index))?;
     disk.sync_dir(dir)
@@ -153,7 +177,7 @@ pub(crate) fn write_header(
     file.sync()
 }
 
-/// Refuses a shape that no configuration could have made.
+/// Checks that the sizes are possible.
 pub(crate) fn check_shape(path: &Path, shape: &Shape, index: u32) -> Result<(), WalOpenError> {
     let whole_pages = shape.file_bytes.is_multiple_of(ALIGN_BYTES as u64);
     let sane = whole_pages && ((32 << 10)..=(1 << 30)).contains(&shape.file_bytes);
@@ -161,7 +185,7 @@ pub(crate) fn check_shape(path: &Path, shape: &Shape, index: u32) -> Result<(), 
         return Ok(());
     }
     let why = format!(
-        "its header says file {index} of {} with {} bytes each",
+        "its header has impossible sizes: file {index} of {} with {} bytes each",
         shape.files, shape.file_bytes
     );
     Err(WalOpenError::NotOurs { path: path.to_path_buf(), why })

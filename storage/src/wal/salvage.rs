@@ -1,7 +1,7 @@
-//! Picks out of damaged groups what is still there.
+//! Finds the intact entries of damaged groups.
 //!
-//! Each head has a checksum of its own and its group's salt, so heads that are whole can be told
-//! from the rest even where the group's header is gone. Owns nothing.
+//! Each head has a checksum and its group's salt, so intact heads can be found even if the group's
+//! header is damaged.
 
 use std::ops::Range;
 
@@ -12,33 +12,33 @@ use super::{
     format::{HEADER_BYTES, Head, Header, salt},
 };
 
-/// The longest stretch of runs that is tried when a group's own is not known.
+/// The number of runs that are tried when the run of a group is not known.
 const RUNS_MAX: u32 = 4;
 
-/// Where groups are damaged.
+/// A damaged part of the log.
 #[derive(Debug)]
 pub(crate) struct Lost<'a> {
-    /// From the start of the first damaged group to the next whole one, or to the file's end.
+    /// The bytes from the first damaged group to the next intact one, or to the file's end.
     pub(crate) region: &'a Bytes,
     /// The number of the first damaged group.
     pub(crate) first: Lsn,
-    /// Its header, when that is whole.
+    /// The header of that group, if it is intact.
     pub(crate) header: Option<Header>,
 }
 
-/// An entry of a damaged group.
+/// An entry of a damaged group whose head is intact.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Saved<'a> {
     pub(crate) kind: u8,
     pub(crate) head: &'a [u8],
     pub(crate) body_bytes: u32,
-    /// Where its body lies in the region, when that is whole.
+    /// The range of its body in the region, if it is intact.
     pub(crate) body: Option<Range<usize>>,
 }
 
-/// The entries of the first damaged group whose heads are whole, in order.
+/// The entries of the first damaged group whose heads are intact, in order.
 ///
-/// `run` is that of the last group before, which the damaged one's cannot be below.
+/// `run` is that of the group before; the damaged group's run is not lower.
 pub(crate) fn entries<'a>(lost: &Lost<'a>, ring_id: u64, run: u32) -> Vec<Saved<'a>> {
     let runs = lost.header.map_or(run..=run.saturating_add(RUNS_MAX), |own| own.run..=own.run);
     let mut saved = Vec::new();
@@ -68,12 +68,12 @@ pub(crate) fn entries<'a>(lost: &Lost<'a>, ring_id: u64, run: u32) -> Vec<Saved<
     saved
 }
 
-/// Whether anything of the first damaged group can be picked out.
+/// Whether the first damaged group has an intact entry.
 pub(crate) fn is_there(lost: &Lost<'_>, ring_id: u64, run: u32) -> bool {
     !entries(lost, ring_id, run).is_empty()
 }
 
-/// Where the next head with this salt may begin, at `from` or behind.
+/// The next position from `from` on where a head with this salt may begin.
 fn find(region: &[u8], from: usize, salt: u64) -> Option<usize> {
     const SALT_AT: usize = Head::SALT_AT;
     let salt = salt.to_le_bytes();
@@ -115,7 +115,8 @@ mod tests {
         (bytes, header)
     }
 
-    /// Flips the byte at each of `flips` and compares who is named, with `!` for a lost body.
+    /// Flips the byte at each of `flips` and compares the entries that are found, with `!` for a
+    /// damaged body.
     #[track_caller]
     fn check(flips: &[usize], keep_header: bool, expected: &str) {
         let (mut bytes, header) = group();

@@ -1,6 +1,6 @@
-//! What the users of a WAL and its thread share: the queue, what was released, the counters.
+//! The state that a WAL's users and its thread share: the queue, the released groups, the counters.
 //!
-//! Owns the entries until the thread takes them. Decides only whether an entry is let in.
+//! The limit of the queue is checked here.
 
 use std::{
     collections::VecDeque,
@@ -16,12 +16,13 @@ use parking_lot::Mutex;
 
 use super::{
     AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
+    fill::Filler,
     format::{HEADER_BYTES, entry_bytes},
     ring::Shape,
 };
 use crate::disk::Waker;
 
-/// An entry with the one who waits for it.
+/// A queued entry with its `done`.
 pub(crate) struct Waiting {
     pub(crate) entry: Entry,
     pub(crate) done: Done,
@@ -31,33 +32,37 @@ pub(crate) struct Waiting {
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<Waiting>,
-    /// The thread waits and would begin a group if there were an entry.
-    hungry: bool,
+    /// The thread waits for an entry and wants to be woken.
+    wake_requested: bool,
     closing: bool,
     failed: Option<WalFailed>,
 }
 
-/// What is shared.
+/// The shared state.
 pub(crate) struct Shared {
     dir: Arc<PathBuf>,
     entry_bytes_max: usize,
     queue_bytes_max: usize,
+    shape: Shape,
     queue: Mutex<Queue>,
-    /// Bytes of the entries in the queue and of those that the thread took and did not pack yet.
+    /// The bytes of entries that are not packed into a group yet.
     queued_bytes: AtomicUsize,
     refused_full: AtomicU64,
     released: AtomicU64,
-    /// Ring files that are made.
+    /// The number of files that exist.
     files_made: AtomicU32,
+    /// The part of the first file that is filled with zeros and may be used.
+    first_made: AtomicU64,
+    pub(crate) filler: Filler,
     waker: Arc<dyn Waker>,
     pub(crate) seen: Mutex<Seen>,
 }
 
-/// The counters, kept by the thread.
+/// The counters, which the thread updates.
 #[derive(Default)]
 pub(crate) struct Seen {
     pub(crate) stats: WalStats,
-    /// When the oldest group that is being written was handed to the disk.
+    /// The time when the oldest group in flight was submitted.
     pub(crate) oldest_flush: Option<Instant>,
 }
 
@@ -78,11 +83,14 @@ impl Shared {
             dir: Arc::new(dir.to_path_buf()),
             entry_bytes_max: group_bytes_max - HEADER_BYTES,
             queue_bytes_max: config.queue_bytes_max,
+            shape: *shape,
             queue: Mutex::default(),
             queued_bytes: AtomicUsize::new(0),
             refused_full: AtomicU64::new(0),
             released: AtomicU64::new(0),
             files_made: AtomicU32::new(0),
+            first_made: AtomicU64::new(0),
+            filler: Filler::default(),
             waker,
             seen: Mutex::new(Seen { stats, oldest_flush: None }),
         }
@@ -106,7 +114,7 @@ impl Shared {
             }
             self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
             queue.waiting.push_back(Waiting { entry, done });
-            std::mem::take(&mut queue.hungry)
+            std::mem::take(&mut queue.wake_requested)
         };
         if wake {
             self.waker.wake();
@@ -124,10 +132,10 @@ impl Shared {
         Lsn(self.released.load(Ordering::Relaxed))
     }
 
-    /// Moves all entries that wait to the end of `taken`.
+    /// Moves all queued entries to the end of `taken`.
     pub(crate) fn take(&self, taken: &mut VecDeque<Waiting>) {
         let mut queue = self.queue.lock();
-        queue.hungry = false;
+        queue.wake_requested = false;
         if taken.is_empty() {
             std::mem::swap(taken, &mut queue.waiting);
         } else {
@@ -135,19 +143,19 @@ impl Shared {
         }
     }
 
-    /// Asks to be woken by the next entry; `false` when one is there already.
-    pub(crate) fn hunger(&self) -> bool {
+    /// Makes the next append wake the thread; returns false when an entry is queued already.
+    pub(crate) fn request_wake(&self) -> bool {
         let mut queue = self.queue.lock();
-        queue.hungry = queue.waiting.is_empty();
-        queue.hungry
+        queue.wake_requested = queue.waiting.is_empty();
+        queue.wake_requested
     }
 
-    /// `bytes` of entries went into a group.
+    /// Reports that entries of `bytes` were packed into a group.
     pub(crate) fn packed(&self, bytes: usize) {
         self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    /// Refuses whatever comes from now on, and wakes the thread.
+    /// Refuses new entries, and wakes the thread.
     pub(crate) fn close(&self) {
         self.queue.lock().closing = true;
         self.refuse(WalFault::Closed);
@@ -158,8 +166,8 @@ impl Shared {
         self.queue.lock().closing
     }
 
-    /// Refuses whatever comes from now on; the first reason stays, but that it was closed gives
-    /// way to a fault.
+    /// Refuses new entries for this reason. The first reason stays, but a fault replaces
+    /// [`WalFault::Closed`].
     pub(crate) fn refuse(&self, fault: WalFault) -> WalFailed {
         let mut queue = self.queue.lock();
         let known = queue.failed.take_if(|known| {
@@ -174,14 +182,35 @@ impl Shared {
         self.queue.lock().failed.clone()
     }
 
-    /// Tells the thread that files `0..files` are there.
+    /// Reports to the thread that files `0..files` exist.
     pub(crate) fn files_were_made(&self, files: u32) {
         self.files_made.store(files, Ordering::Release);
         self.waker.wake();
     }
 
+    /// Reports to the thread that the first file is filled up to `bytes`.
+    pub(crate) fn first_was_made(&self, bytes: u64) {
+        self.first_made.store(bytes, Ordering::Release);
+        self.waker.wake();
+    }
+
+    pub(crate) fn first_made(&self) -> u64 {
+        self.first_made.load(Ordering::Acquire)
+    }
+
+    /// Whether all files exist.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.first_made() == self.shape.file_bytes && self.files_made() >= self.shape.files
+    }
+
     pub(crate) fn files_made(&self) -> u32 {
         self.files_made.load(Ordering::Acquire)
+    }
+
+    /// The bytes of files that are not created yet.
+    pub(crate) fn unmade_bytes(&self) -> u64 {
+        let files = self.shape.files.saturating_sub(self.files_made());
+        self.shape.file_bytes * u64::from(files)
     }
 
     pub(crate) fn stats(&self) -> WalStats {

@@ -1,28 +1,28 @@
-//! What a WAL tells about itself.
+//! The counters of a WAL.
 
 use std::time::Duration;
 
 use super::Lsn;
 
-/// Buckets of [`Latency`]: the last one holds everything from about 35 minutes up.
+/// The number of buckets of [`Latency`]. The last one counts everything from about 18 minutes up.
 pub const LATENCY_BUCKETS: usize = 32;
 
-/// How long flushes took: bucket `i` counts those below `2^i` microseconds that are not in a
+/// A histogram of flush times. Bucket `i` counts those below `2^i` microseconds that are not in a
 /// lower bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Latency {
-    /// The counts.
+    /// The count of each bucket.
     pub buckets: [u64; LATENCY_BUCKETS],
-    /// All of them.
+    /// The number of flushes.
     pub count: u64,
     /// The sum of all times, in microseconds.
     pub sum_us: u64,
-    /// The longest one, in microseconds.
+    /// The longest time, in microseconds.
     pub max_us: u64,
 }
 
 impl Latency {
-    /// Counts one flush.
+    /// Adds one flush.
     pub fn record(&mut self, took: Duration) {
         let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         let bucket = (u64::BITS - us.leading_zeros()) as usize;
@@ -32,7 +32,7 @@ impl Latency {
         self.max_us = self.max_us.max(us);
     }
 
-    /// A bound that the given share of all flushes kept, in microseconds; 0 when there were none.
+    /// An upper bound for the given share of all flushes, in microseconds; 0 when there were none.
     #[must_use]
     pub fn quantile_us(&self, share: f64) -> u64 {
         let mut seen = 0u64;
@@ -46,41 +46,40 @@ impl Latency {
     }
 }
 
-/// What a WAL did since it was opened, and where it stands.
+/// The counters and state of a WAL since it was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct WalStats {
-    /// Groups that became durable, those that only mark the end included.
+    /// Groups that became durable, marks included.
     pub groups: u64,
     /// Entries that became durable.
     pub entries: u64,
-    /// Bytes that became durable, padding and heads included.
+    /// Bytes that became durable, with heads and padding.
     pub bytes: u64,
-    /// From handing a group to the disk until it was durable.
+    /// The time from submitting a group until it was durable.
     pub flush: Latency,
-    /// Bytes that wait for a group.
+    /// Bytes of entries that wait for a group.
     pub queued_bytes: u64,
     /// Appends that were refused because the queue was full.
     pub refused_full: u64,
-    /// Bytes of the ring that hold groups which are not released.
+    /// Bytes of files with groups that are not released.
     pub ring_used_bytes: u64,
-    /// Bytes of the whole ring.
+    /// Bytes of all files.
     pub ring_bytes: u64,
-    /// Ring files that are filled and ready.
+    /// The number of files that exist.
     pub files_ready: u32,
-    /// Nothing below is needed any more.
+    /// All groups below this one are released.
     pub released: Lsn,
-    /// The oldest group that is still in the ring.
+    /// The oldest group in the files.
     pub oldest: Lsn,
-    /// Everything up to this group is durable.
+    /// All groups up to this one are durable.
     pub durable: Lsn,
-    /// The group that comes next.
+    /// The number of the next group.
     pub next: Lsn,
-    /// How long the oldest group that is being written has been waited for.
+    /// The age of the oldest group in flight.
     pub oldest_flush_age: Option<Duration>,
-    /// The disk knows all that is known here: a durable group calls the last entries durable and
-    /// says what is released.
+    /// A durable group records everything that is durable and released.
     pub settled: bool,
-    /// Entries wait because every ring file still holds something that is not released.
+    /// Entries wait because the next file has groups that are not released.
     pub ring_full: bool,
 }
 

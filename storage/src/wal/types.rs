@@ -1,15 +1,15 @@
-//! What goes into a WAL and what comes out of it: entries, group numbers, errors, reports.
+//! The types of a WAL's interface: entries, group numbers, errors and reports.
 //!
-//! Owns no behaviour beyond checks on construction. `handle.rs` takes these, `recover.rs` gives
-//! them back.
+//! `handle.rs` has the operations.
 
 use std::{fmt, io, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 
-/// The number of a group. Groups count from 1 and are never numbered again from the start.
+/// The log sequence number: the number of a group. Groups are numbered from 1 on, without a
+/// restart.
 ///
-/// An entry's number is its group's; [`Lsn::ZERO`] stands before all of them.
+/// An entry has the number of its group. [`Lsn::ZERO`] is before all groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Lsn(pub u64);
 
@@ -33,11 +33,11 @@ impl fmt::Display for Lsn {
 /// The longest head an entry can have.
 pub const HEAD_BYTES_MAX: usize = 80;
 
-/// Kinds below this are the WAL's own.
+/// The lowest kind for users. Lower ones are reserved.
 pub const KIND_FIRST: u8 = 16;
 
-/// What an entry is about, in a few bytes kept inline: it has its own checksum, so it can name
-/// what was lost when the body behind it is damaged.
+/// A short description of an entry. It has its own checksum, so it identifies the entry even if the
+/// body is damaged.
 #[derive(Clone, Copy)]
 pub struct EntryHead {
     bytes: [u8; HEAD_BYTES_MAX],
@@ -48,7 +48,7 @@ impl EntryHead {
     /// A head that holds `bytes`.
     ///
     /// # Panics
-    /// When `bytes` is longer than [`HEAD_BYTES_MAX`]: the caller's layout is wrong.
+    /// When `bytes` is longer than [`HEAD_BYTES_MAX`].
     #[must_use]
     pub fn new(bytes: &[u8]) -> Self {
         let used =
@@ -61,7 +61,7 @@ impl EntryHead {
         head
     }
 
-    /// The bytes it was made from.
+    /// The bytes of the head.
     #[must_use]
     pub fn as_slice(&self) -> &[u8] {
         &self.bytes[..usize::from(self.used)]
@@ -74,133 +74,139 @@ impl fmt::Debug for EntryHead {
     }
 }
 
-/// One thing to be made durable.
+/// One entry to be made durable.
 #[derive(Debug, Clone)]
 pub struct Entry {
-    /// The user's own number for what this is; [`KIND_FIRST`] and up.
+    /// The user's number for the type of entry, at least [`KIND_FIRST`].
     pub kind: u8,
-    /// What it is about.
+    /// The description of the entry.
     pub head: EntryHead,
-    /// The bytes, copied once, into the group.
+    /// The content.
     pub body: Bytes,
 }
 
-/// Told once what became of an entry: the group it is durable in, or why it may not be.
+/// Called once for each entry: with its group when it is durable, or with the reason why it may not
+/// be.
 ///
-/// Called in order of append, on the WAL's thread, so it must be short and must not wait.
+/// The calls come in the order of appends on the WAL's thread, so they must be short and must not
+/// wait.
 pub type Done = Box<dyn FnOnce(Result<Lsn, WalFailed>) + Send>;
 
-/// Why a WAL takes nothing any more: a write or flush failed, or it was closed.
+/// Why a WAL has stopped for good: a write or flush failed, or it was closed.
 ///
-/// An entry that got this may or may not be on disk. The only way on is to open the WAL again.
+/// An entry that failed with this may or may not be on disk. Opening the WAL again recovers it.
 #[derive(Debug, Clone, thiserror::Error)]
-#[error("the write-ahead log in {} is stopped: {what}; restart the node to recover it", dir.display())]
+#[error(
+    "the write-ahead log in {} has stopped: {what}; restart the process to recover it",
+    dir.display()
+)]
 pub struct WalFailed {
-    /// Where the WAL is.
+    /// The folder of the WAL.
     pub dir: Arc<PathBuf>,
-    /// What happened.
+    /// The cause.
     #[source]
     pub what: Arc<WalFault>,
 }
 
-/// What stopped a WAL.
+/// The cause why a WAL has stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum WalFault {
-    /// A group could not be written or flushed; its bytes are of unknown fate.
+    /// A group could not be written or flushed. Its bytes may or may not be on disk.
     #[error("group {lsn} could not be made durable in {} at {at}: {source}", file.display())]
     Write {
         /// The group.
         lsn: Lsn,
-        /// Its file.
+        /// The file of that group.
         file: PathBuf,
-        /// Where in the file.
+        /// The position in the file.
         at: u64,
-        /// What the system said.
+        /// The error of the system.
         source: io::Error,
     },
-    /// Completions could no longer be had from the kernel.
+    /// The kernel no longer reports completed writes.
     #[error("waiting for writes failed: {0}")]
     Wait(#[source] io::Error),
-    /// A ring file could not be made.
-    #[error("ring file {} could not be filled: {source}", file.display())]
+    /// A new file could not be opened.
+    #[error("the new file {} could not be opened: {source}", file.display())]
     Fill {
         /// The file.
         file: PathBuf,
-        /// What the system said.
+        /// The error of the system.
         source: io::Error,
     },
-    /// It was closed.
+    /// The WAL was closed.
     #[error("it was closed")]
     Closed,
-    /// Its thread ended without a word, by a panic in a caller's [`Done`].
+    /// The WAL's thread panicked, perhaps in a caller's [`Done`].
     #[error("its thread panicked")]
     Panicked,
 }
 
-/// Why an entry was not taken. Nothing was written and its [`Done`] is not called.
+/// Why an entry was not queued. Nothing was written, and its [`Done`] is not called.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendRefused {
-    /// As much is queued as may be; try again when something has completed.
+    /// The queue is full; try again when an entry has completed.
     #[error("the write-ahead log's queue is full; try again")]
     Full,
-    /// It is stopped for good.
+    /// The WAL has stopped for good.
     #[error(transparent)]
     Failed(WalFailed),
-    /// It would never fit.
+    /// The entry is larger than a file.
     #[error(
-        "an entry of {bytes} bytes does not fit: this write-ahead log takes {bytes_max}; use larger ring files"
+        "an entry of {bytes} bytes is too large: the files of this write-ahead log hold {bytes_max}"
     )]
     TooLarge {
-        /// Its size.
+        /// The size of the entry.
         bytes: usize,
-        /// The largest that fits.
+        /// The greatest size that fits.
         bytes_max: usize,
     },
 }
 
-/// One entry as recovery found it.
+/// An entry during a replay.
 #[derive(Debug)]
 pub struct Replayed<'a> {
-    /// Its group.
+    /// The entry's group.
     pub lsn: Lsn,
-    /// The user's number for what it is.
+    /// The user's number for the type of entry.
     pub kind: u8,
-    /// What it is about; its checksum holds.
+    /// The description of the entry; its checksum is correct.
     pub head: &'a [u8],
-    /// Its bytes, or that they are lost.
+    /// The content, or its length if it is damaged.
     pub body: ReplayedBody<'a>,
 }
 
-/// The body of an entry as recovery found it.
+/// The body of an entry during a replay.
 #[derive(Debug)]
 pub enum ReplayedBody<'a> {
-    /// The checksum holds. A clone shares the memory of the whole group.
+    /// The checksum is correct. A clone keeps the whole group in memory.
     Intact(&'a Bytes),
-    /// It was durable and is lost; only the head still says what it was.
+    /// The body was durable and is damaged; only the head is intact.
     Damaged {
-        /// How long it was.
+        /// The length of the body.
         bytes: u32,
     },
 }
 
-/// Groups that were durable once and can no longer be read. Never cut: the log goes on behind.
+/// Groups that were durable and are damaged. The log continues after them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Damage {
     /// The first damaged group.
     pub first: Lsn,
     /// The last damaged group.
     pub last: Lsn,
-    /// The file in which the damage starts.
+    /// The file in which the damage begins.
     pub file: PathBuf,
-    /// Where it starts there.
+    /// The position where the damage begins.
     pub at: u64,
-    /// How long the damaged groups are, where that is known.
+    /// The length of the damaged groups, if it is known.
     pub bytes: Option<u64>,
-    /// Entries whose body and head are intact; they were replayed.
+    /// Entries with an intact body; they were replayed.
     pub entries_intact: u32,
-    /// Entries whose head alone is intact; they were replayed as [`ReplayedBody::Damaged`].
+    /// Entries with a damaged body and an intact head; they were replayed as
+    /// [`ReplayedBody::Damaged`].
     pub entries_named: u32,
-    /// Entries of which nothing is known, where their number is.
+    /// Entries with a damaged head, if their number is known.
     pub entries_lost: Option<u32>,
 }
 
@@ -209,74 +215,77 @@ impl fmt::Display for Damage {
         let Self { first, last, file, at, bytes: _, entries_intact, entries_named, entries_lost } =
             self;
         write!(f, "groups {first} to {last} in {} at {at} are damaged: ", file.display())?;
-        write!(f, "{entries_intact} entries intact, {entries_named} known by name only, ")?;
+        write!(
+            f,
+            "{entries_intact} entries are intact, {entries_named} have lost their content, "
+        )?;
         match entries_lost {
             Some(lost) => write!(f, "{lost} lost"),
-            None => write!(f, "others lost"),
+            None => write!(f, "others may be lost"),
         }
     }
 }
 
-/// Where recovery found the end of the log in front of something else than untouched space.
+/// Where recovery ended the log before groups that were not durable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cut {
-    /// The first group that was not whole; it was never called durable.
+    /// The first group that was not intact. No group records it as durable.
     pub lsn: Lsn,
-    /// Its file.
+    /// The file of that group.
     pub file: PathBuf,
-    /// Where in the file.
+    /// The position in the file.
     pub at: u64,
 }
 
-/// What opening a WAL found.
+/// What opening a WAL has found.
 #[derive(Debug, Clone)]
 pub struct WalOpened {
-    /// Groups that were replayed, those without entries included.
+    /// Groups that were replayed, marks included.
     pub groups: u64,
     /// Entries that were replayed.
     pub entries: u64,
     /// Bytes of the groups that were replayed.
     pub bytes: u64,
-    /// Nothing below was replayed: the user had released it.
+    /// The first group that was replayed. Those below were released.
     pub from: Lsn,
     /// The group that comes next.
     pub next: Lsn,
-    /// Groups in flight at the crash were cut here.
+    /// The position where groups that were in flight at the crash were cut.
     pub cut: Option<Cut>,
-    /// What was durable and is not readable.
+    /// Groups that were durable and are damaged.
     pub damage: Vec<Damage>,
     /// `io_uring` or `pwrite+fdatasync`.
     pub backend: &'static str,
-    /// How long it took.
+    /// The duration of opening.
     pub took: Duration,
 }
 
-/// Why a WAL could not be opened. Nothing was changed on disk unless a variant says so.
+/// Why a WAL could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum WalOpenError {
-    /// The configuration cannot work.
+    /// A setting is out of its bounds.
     #[error("write-ahead log setting {key} = {value} {why}")]
     Config {
         /// The setting.
         key: &'static str,
         /// Its value.
         value: u64,
-        /// What it must be.
+        /// The bounds.
         why: &'static str,
     },
-    /// The disk said no.
+    /// The disk failed.
     #[error("{doing} {}: {source}", path.display())]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// To what.
+        /// The file or folder.
         path: PathBuf,
-        /// What the system said.
+        /// The error of the system.
         source: io::Error,
     },
-    /// Written by a later version of this program.
+    /// A later version of this program wrote the file.
     #[error(
-        "{} has format version {found} and this program reads up to {supported}; \
+        "{} has format version {found}, and this program reads versions up to {supported}; \
          start the version that wrote it",
         path.display()
     )]
@@ -288,7 +297,7 @@ pub enum WalOpenError {
         /// The newest one this program reads.
         supported: u16,
     },
-    /// Not a ring file at all, or its header is damaged and no other file tells what it was.
+    /// The file does not belong to a WAL, or the headers of all files are damaged.
     #[error(
         "{} is not a usable file of a write-ahead log: {why}; move it away, or restore it, \
          and start again",
@@ -300,10 +309,10 @@ pub enum WalOpenError {
         /// What is wrong with it.
         why: String,
     },
-    /// A ring file is not as long as the ring's files are.
+    /// A file has another length than the WAL's files.
     #[error(
-        "{} has {found} bytes and the files of this write-ahead log have {expected}; restore \
-         it, or move the folder away: entries that are only in it are then lost on this node",
+        "{} has {found} bytes instead of {expected}, as all files of this write-ahead log; restore \
+         it, or move the folder away, which loses the entries that are only there on this node",
         path.display()
     )]
     FileBytes {
@@ -314,14 +323,14 @@ pub enum WalOpenError {
         /// What it should be.
         expected: u64,
     },
-    /// The caller refused an entry.
+    /// The caller's replay has failed.
     #[error("replaying group {lsn} of {}: {source}", dir.display())]
     Replay {
         /// The WAL.
         dir: PathBuf,
         /// The entry's group.
         lsn: Lsn,
-        /// What the caller said.
+        /// The caller's error.
         source: io::Error,
     },
 }

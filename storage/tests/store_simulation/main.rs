@@ -1,13 +1,13 @@
-//! The store against a model of what it promised, on a simulated disk, by seeds.
+//! A seeded simulation of the store on a disk that fails, compared with a model.
 //!
-//! The WAL is one log, so whatever a crash leaves is the state after some prefix of all
-//! operations in the order they were asked for, and that prefix holds every one that was called
-//! done. `model.rs` is that state, `world.rs` takes the steps and compares.
+//! The WAL is one log. So after a crash the store must have the state after some prefix of all
+//! operations in their order, and the prefix must have every operation whose `done` was called.
+//! `model.rs` is that state, `world.rs` takes the steps and compares.
 //!
-//! `WALRUS_SIM_SECONDS` says how long to go on (20), `WALRUS_SIM_SEED` runs one seed,
-//! `WALRUS_SIM_TRACE` tells every step of it.
+//! `WALRUS_SIM_SECONDS` (20) sets how long to run, `WALRUS_SIM_SEED` runs one seed,
+//! `WALRUS_SIM_TRACE` prints every step.
 
-#![expect(clippy::print_stdout, reason = "a failing seed must be told")]
+#![expect(clippy::print_stdout, reason = "prints the failing seed")]
 
 mod model;
 mod world;
@@ -16,11 +16,11 @@ use std::time::{Duration, Instant};
 
 use world::World;
 
-/// Steps of one seed.
+/// The number of steps of one seed.
 const STEPS: u32 = 600;
 
 #[test]
-fn what_was_called_done_survives_and_nothing_else_is_served() {
+fn confirmed_operations_survive_and_nothing_else_is_read() {
     if let Some(seed) = env_number("WALRUS_SIM_SEED") {
         run(seed);
         return;
@@ -37,29 +37,29 @@ fn what_was_called_done_survives_and_nothing_else_is_served() {
     println!("seeds {first} to {}: {seeds} worlds, {crashes} restarts", first + seeds - 1);
 }
 
-/// The same worlds every time, whatever the clock says.
+/// These seeds run every time.
 #[test]
-fn the_first_worlds_hold() {
+fn the_first_seeds_pass() {
     for seed in 1..=20 {
         run(seed);
     }
 }
 
-/// Worlds that once broke a promise.
+/// Seeds that have found a bug.
 const ONCE_FAILED: [u64; 1] = [25_209_127_624];
 
 #[test]
-fn seeds_that_once_failed_hold() {
+fn seeds_that_have_found_a_bug_pass() {
     for seed in ONCE_FAILED {
         run(seed);
     }
 }
 
-/// Bugs that are planted on purpose, and the worlds within which each must be caught.
+/// Planted bugs, and the number of seeds within which each must be caught.
 #[cfg(feature = "planted")]
 const PLANTED: &[(&str, u64)] = &[("control-record-lost", 100), ("released-before-flush", 300)];
 
-/// Each bug is planted in a process of its own, which runs the test below.
+/// Each bug runs in its own process, with the test below.
 #[cfg(feature = "planted")]
 #[test]
 fn every_planted_bug_is_caught() {
@@ -75,7 +75,7 @@ fn one_planted_bug_is_caught() {
     println!("{bug} caught by seed {}", caught.expect("caught"));
 }
 
-/// Runs one seed and says which it was if it fails.
+/// Runs one seed, and prints it if it fails.
 fn run(seed: u64) -> u64 {
     struct Named(u64);
     impl Drop for Named {

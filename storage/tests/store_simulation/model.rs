@@ -1,11 +1,11 @@
-//! What the store should hold: plain maps, and the operations that change them.
+//! The expected state of the store: plain maps, and the operations that change them.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use walrus_types::{Offset, SegmentId, batch::BatchHeader};
 
-/// One thing that was asked of the store and goes through its WAL.
+/// One operation that goes through the store's WAL.
 #[derive(Debug, Clone)]
 pub(crate) enum Op {
     Append(SegmentId, Bytes),
@@ -17,7 +17,7 @@ pub(crate) enum Op {
 }
 
 impl Op {
-    /// For the trace.
+    /// A short text for the trace.
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Append(id, batch) => format!("append {id} {}", header(batch).base_offset),
@@ -30,7 +30,7 @@ impl Op {
     }
 }
 
-/// One segment.
+/// The expected state of one segment.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct SegmentModel {
     pub(crate) batches: Vec<Bytes>,
@@ -38,10 +38,10 @@ pub(crate) struct SegmentModel {
     pub(crate) state: Option<Bytes>,
 }
 
-/// Everything.
+/// The expected state of the store.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Model {
-    /// Pruned ones are no longer in it.
+    /// The segments, without pruned ones.
     pub(crate) segments: BTreeMap<SegmentId, SegmentModel>,
     pub(crate) controls: BTreeMap<u32, Bytes>,
 }

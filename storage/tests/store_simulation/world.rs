@@ -3,6 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
 #![expect(clippy::print_stdout, reason = "the trace of a failing seed")]
 
+mod damage;
+
 use std::{
     collections::{BTreeSet, VecDeque},
     path::Path,
@@ -27,33 +29,33 @@ use crate::model::{Model, Op, header};
 const DIR: &str = "/data";
 const PARTITIONS: u128 = 4;
 
-/// See the file's header.
+/// The simulated store with its model.
 pub(crate) struct World {
     random: StdRng,
     disk: SimDisk,
     running: Option<(Store, StoreDriver)>,
     config: StoreConfig,
-    /// After everything that was called done.
+    /// The state after all operations whose `done` was called.
     durable: Model,
-    /// After everything that was asked for.
+    /// The state after all operations.
     live: Model,
-    /// What was asked for and not called done, with its number.
+    /// Operations whose `done` was not called yet, with their numbers.
     pending: VecDeque<(u64, Op)>,
     asked: u64,
-    /// Numbers that were called done.
+    /// The numbers of operations whose `done` was called since the last step.
     done: Arc<Mutex<Vec<u64>>>,
-    /// Pruned: what a crash leaves of them until the prune is durable does not matter.
+    /// Pruned segments: until that is durable, a crash may leave any part of them.
     pruned: BTreeSet<SegmentId>,
-    /// Pruned, and the WAL was not told.
+    /// Segments whose deletion could not be recorded in the WAL.
     unsure: BTreeSet<SegmentId>,
-    /// Every batch that was ever taken.
+    /// Every batch that was ever appended.
     ever: BTreeSet<Vec<u8>>,
     /// The segment of each partition that takes appends.
     open: Vec<SegmentId>,
-    /// A byte was flipped: what is lost must be named, what is read must be right.
+    /// A byte was flipped: lost batches must be reported, and read batches must be right.
     rotten: bool,
     restarts: u64,
-    /// `WALRUS_SIM_TRACE` is set: every step is told.
+    /// `WALRUS_SIM_TRACE` is set: every step is printed.
     trace: bool,
 }
 
@@ -84,7 +86,7 @@ impl World {
         world
     }
 
-    /// Does one thing; false when this world is over.
+    /// Takes one random step; returns false when the simulation is over.
     pub(crate) fn step(&mut self) -> bool {
         let drawn = self.random.random_range(0..1000);
         if self.trace {
@@ -118,7 +120,7 @@ impl World {
         true
     }
 
-    /// The last comparison; how often it was restarted.
+    /// Compares a last time; returns the number of restarts.
     pub(crate) fn end(mut self) -> u64 {
         if !self.rotten {
             self.crash_with_power_cut();
@@ -145,7 +147,7 @@ impl World {
         self.restart();
     }
 
-    /// The process goes, what the system has in its caches stays.
+    /// Kills the process. The page cache stays.
     fn kill(&mut self) {
         self.disk.set_faults(SimFaults::default());
         self.restart();
@@ -178,8 +180,8 @@ impl World {
         self.compare(&opened);
     }
 
-    /// What is there must be the state after some prefix of what was asked for, and all that was
-    /// called done is in it.
+    /// The store must have the state after some prefix of the operations, with all confirmed ones
+    /// in it.
     fn compare(&mut self, opened: &StoreOpened) {
         for damage in &opened.damage {
             assert!(self.pruned.contains(&damage.segment), "{damage:?} without cause");
@@ -204,8 +206,8 @@ impl World {
         self.live = found;
         self.done.lock().unwrap().clear();
         self.reopen_segments();
-        // What was pruned without that being durable is pruned again, as metadata asks for it:
-        // its names may be gone now and be back after a power cut.
+        // Segments whose pruning was not durable are pruned again, as the broker does: their files
+        // may be deleted now, and exist again after a power cut.
         let pending = std::mem::take(&mut self.pending).into_iter();
         let prunes = pending.filter_map(|(_, op)| match op {
             Op::Prune(id) => Some(id),
@@ -216,7 +218,7 @@ impl World {
         }
     }
 
-    /// Where the next appends go, after a crash that may have undone the last rolls.
+    /// Finds the open segments after a crash, which may have undone the last seals.
     fn reopen_segments(&mut self) {
         for open in &mut self.open {
             let partition = open.partition;
@@ -235,7 +237,7 @@ impl World {
         }
     }
 
-    /// Why what is there is not `model`, if it is not.
+    /// The first difference between the store and `model`.
     fn differs(&self, model: &Model) -> Option<String> {
         for (key, value) in &model.controls {
             if self.store().control(*key).as_ref() != Some(value) {
@@ -244,7 +246,7 @@ impl World {
         }
         for id in &self.pruned {
             let on_disk = self.store().segments_on_disk(id.partition).unwrap();
-            // Its names may be gone before that is durable, and be back after a power cut.
+            // Its files may be deleted before that is durable, and exist again after a power cut.
             let asked_again =
                 self.pending.iter().any(|(_, op)| matches!(op, Op::Prune(pruned) if pruned == id));
             let is_gone = !asked_again && !self.unsure.contains(id);
@@ -277,7 +279,7 @@ impl World {
         None
     }
 
-    // --- what a user does
+    // --- operations
 
     fn append(&mut self) {
         let id = self.open[self.random.random_range(0..self.open.len())];
@@ -309,7 +311,7 @@ impl World {
         }
     }
 
-    /// Seals the open segment of a partition, sometimes short of its end, and opens the next.
+    /// Seals the open segment of a partition, sometimes before its end, and opens the next.
     fn roll(&mut self) {
         let number = self.random.random_range(0..self.open.len());
         let id = self.open[number];
@@ -363,7 +365,7 @@ impl World {
             self.unsure.remove(&id);
             self.asked_for(Op::Prune(id));
         } else {
-            // The files are gone; the WAL was not told, so a crash may bring them back.
+            // The files are deleted, but the WAL has no record of it: a crash may bring them back.
             self.unsure.insert(id);
         }
     }
@@ -401,7 +403,7 @@ impl World {
         let mut rest = &given[..];
         for batch in first {
             if rest.is_empty() && !given.is_empty() {
-                // Fewer than were asked for is fine, as long as there is one.
+                // A read may return fewer batches than fit, but at least one.
                 break;
             }
             assert!(rest.starts_with(batch), "{id}: read {from} to {limit}, {bytes_max} bytes");
@@ -410,7 +412,7 @@ impl World {
         assert!(rest.is_empty(), "{id}: more was read than is there");
     }
 
-    // --- what goes wrong
+    // --- faults
 
     fn fail_for_a_while(&mut self) {
         let mut faults = SimFaults { waits_max: 3, cold_reads: 0.3, ..SimFaults::default() };
@@ -423,7 +425,7 @@ impl World {
         self.disk.set_faults(faults);
     }
 
-    /// Leaves a little more than the reserve; at the second time gives it back.
+    /// Leaves little more room than the reserve; the second call ends this.
     fn fill_the_disk(&mut self) {
         while self.driver().take_wal(WalStep::Fill) {}
         let mut faults = SimFaults::default();
@@ -436,115 +438,7 @@ impl World {
         self.driver().refresh_reserve();
     }
 
-    /// Flips a byte of a segment's log. Whatever is read afterwards is right, or an error.
-    fn rot_a_log(&mut self) -> bool {
-        if !self.come_to_rest() {
-            return true;
-        }
-        self.driven(|driver| driver.begin_checkpoint().is_ok());
-        self.driven(|driver| driver.finish_checkpoint().is_ok());
-        if self.store().failed().is_some() {
-            return true;
-        }
-        let ids = self.live.segments.iter().filter(|(_, segment)| !segment.batches.is_empty());
-        let ids = ids.filter(|(id, _)| !self.pruned.contains(*id));
-        let ids: Vec<SegmentId> = ids.map(|(id, _)| *id).collect();
-        if ids.is_empty() {
-            return true;
-        }
-        let id = ids[self.random.random_range(0..ids.len())];
-        let path = log_path(id);
-        let Ok(content) = self.disk.content(&path) else {
-            return true;
-        };
-        if content.is_empty() {
-            return true;
-        }
-        let at = self.random.random_range(0..content.len() as u64);
-        self.disk.flip(&path, at, 1 << self.random.random_range(0..8)).unwrap();
-        self.rotten = true;
-        self.look_at_rot(false);
-        self.settle();
-        self.running = None;
-        self.start();
-        self.look_at_rot(false);
-        false
-    }
-
-    /// Lets everything become durable; false when something is in the way.
-    fn come_to_rest(&mut self) -> bool {
-        self.disk.set_faults(SimFaults::default());
-        // A slow disk may do nothing in one step and something in the next.
-        for _ in 0..50 {
-            while self.driver().step_wal() {}
-        }
-        self.settle();
-        self.store().failed().is_none() && self.pending.is_empty()
-    }
-
-    /// Flips a byte of the ring behind an idle mark. What is lost is named.
-    fn rot_the_wal(&mut self) -> bool {
-        // A full ring has no room for the mark that tells rot from a torn end.
-        if !self.come_to_rest() || !self.store().stats().wal.settled {
-            return true;
-        }
-        let wal = Path::new(DIR).join("wal");
-        let files = self.disk.list(&wal).unwrap();
-        let file = wal.join(&files[self.random.random_range(0..files.len())].name);
-        let bytes = self.disk.content(&file).unwrap().len() as u64;
-        // The header of a ring file says what it is: without it the store may not open.
-        let at = self.random.random_range(4096..bytes);
-        self.running = None;
-        self.tell(|| format!("flips {} at {at}", file.display()));
-        self.disk.flip(&file, at, 1 << self.random.random_range(0..8)).unwrap();
-        self.disk = self.disk.power_cut();
-        self.rotten = true;
-        let opened = self.start();
-        let named = !opened.damage.is_empty() || !opened.wal.damage.is_empty();
-        let whole = self.look_at_rot(named);
-        assert!(whole || named, "something was lost and nobody says so");
-        false
-    }
-
-    /// Reads everything: each batch is right or an error. Whether all was there.
-    fn look_at_rot(&self, cuts_lost: bool) -> bool {
-        let mut whole = true;
-        for (id, expected) in &self.live.segments {
-            if self.pruned.contains(id) {
-                continue;
-            }
-            let segment = self.store().segment(*id);
-            for batch in &expected.batches {
-                let header = header(batch);
-                match segment.read(header.base_offset, header.end(), 1) {
-                    Ok(chunk) if chunk.bytes.is_empty() => {
-                        self.tell(|| format!("{id}: {} is not there", header.base_offset));
-                        whole = false;
-                    }
-                    Ok(chunk) => {
-                        let given = chunk.bytes.concat();
-                        // The entry of a cut may be among what is lost and named.
-                        let was_cut = cuts_lost && self.ever.contains(&given);
-                        assert!(given == *batch || was_cut, "{id}: wrong bytes");
-                        whole &= given == *batch;
-                    }
-                    Err(ReadError::Damaged { from, to, .. }) => {
-                        assert!(
-                            from <= header.base_offset && (to > header.base_offset || to == from),
-                            "{id}: damage {from} to {to} does not hold {}",
-                            header.base_offset
-                        );
-                        self.tell(|| format!("{id}: {from} to {to} is damaged"));
-                        whole = false;
-                    }
-                    Err(error) => panic!("{id}: {error}"),
-                }
-            }
-        }
-        whole
-    }
-
-    // --- small things
+    // --- helpers
 
     fn tell(&self, what: impl FnOnce() -> String) {
         if self.trace {
@@ -560,7 +454,7 @@ impl World {
         &mut self.running.as_mut().expect("it runs").1
     }
 
-    /// Failures are looked at after the step.
+    /// Lets the driver take a step. [`World::step`] handles a failure.
     fn driven(&mut self, step: impl FnOnce(&mut StoreDriver) -> bool) {
         let fine = step(self.driver());
         assert!(fine || self.store().failed().is_some(), "a step failed and the store did not");
@@ -576,7 +470,7 @@ impl World {
         self.driver().take_wal(step);
     }
 
-    /// The next operation's number, called done when it is.
+    /// The `done` of the next operation, which reports its number.
     fn done(&self) -> Done {
         let (number, done) = (self.asked, Arc::clone(&self.done));
         Box::new(move |result| {
@@ -595,7 +489,7 @@ impl World {
         self.asked += 1;
     }
 
-    /// Moves what was called done into the durable model.
+    /// Applies confirmed operations to the durable model.
     fn settle(&mut self) {
         let done = std::mem::take(&mut *self.done.lock().unwrap());
         if self.trace && !done.is_empty() {

@@ -1,4 +1,4 @@
-//! What the store's tests have in common: batches, ids, a store on a real folder.
+//! Shared by the store's tests: batches, ids, and a store in a real folder.
 
 #![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
 
@@ -19,7 +19,7 @@ use walrus_types::{
     Epoch, Offset, PartitionIndex, SegmentId, TimestampMs, TopicId, TopicPartition, batch,
 };
 
-/// A ring of 512 KiB, frequent checkpoints, nothing reserved.
+/// A write-ahead log of 4 MiB, frequent checkpoints, no reserve.
 pub(crate) fn config() -> StoreConfig {
     let wal = WalConfig { file_bytes: 1 << 20, files: 4, ..WalConfig::small() };
     StoreConfig {
@@ -33,7 +33,7 @@ pub(crate) fn config() -> StoreConfig {
     }
 }
 
-/// A store whose files stay as they are until it is closed.
+/// A store that writes segment files only when it is closed.
 pub(crate) fn lazy_config() -> StoreConfig {
     StoreConfig { checkpoint_age_ms: 600_000, flush_age_ms: 60_000, ..config() }
 }
@@ -56,7 +56,7 @@ pub(crate) fn id(number: i32, base: i64, epoch: i32) -> SegmentId {
     SegmentId { partition: partition(number), base: Offset(base), epoch: Epoch(epoch) }
 }
 
-/// A batch of `count` records whose payload is made from its place.
+/// A batch of `count` records whose payload depends on its offset.
 pub(crate) fn batch_of(
     segment: SegmentId,
     base: i64,
@@ -77,20 +77,21 @@ pub(crate) fn batch_of(
     Bytes::from(batch::build(&header, &payload))
 }
 
-/// Appends and waits until it is durable.
+/// Appends a batch and waits until it is durable.
 #[track_caller]
 pub(crate) fn append(segment: &Arc<Segment>, batch: Bytes) -> Offset {
     try_append(segment, batch).expect("the append is taken")
 }
 
 pub(crate) fn try_append(segment: &Arc<Segment>, batch: Bytes) -> Result<Offset, AppendError> {
-    let (tell, told) = mpsc::channel();
-    let end = segment.append(batch, Box::new(move |result| tell.send(result).unwrap()))?;
-    told.recv().unwrap().expect("the WAL works");
+    let (sender, outcome) = mpsc::channel();
+    let end = segment.append(batch, Box::new(move |result| sender.send(result).unwrap()))?;
+    outcome.recv().unwrap().expect("the WAL works");
     Ok(end)
 }
 
-/// Appends `batches` batches of 3 records and 200 bytes, the time of each ten times its base.
+/// Appends `batches` batches of 3 records and 200 bytes. The timestamp is ten times the base
+/// offset.
 pub(crate) fn fill(segment: &Arc<Segment>, batches: usize) -> Vec<Bytes> {
     (0..batches)
         .map(|_| {

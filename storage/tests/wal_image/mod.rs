@@ -1,4 +1,4 @@
-//! Ring files as bytes, valid ones and those of a test. Shared by the tests and the fuzz target.
+//! Files of a WAL as bytes. Shared by the tests and the fuzz target.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -21,7 +21,7 @@ pub(crate) fn config() -> WalConfig {
     }
 }
 
-/// The files of a ring that has gone round once and holds a few groups.
+/// The files of a valid WAL that were all used once and have a few groups that are not released.
 pub(crate) fn valid() -> Vec<Vec<u8>> {
     let disk = SimDisk::new(1);
     let (wal, mut driver, _) =
@@ -49,7 +49,7 @@ pub(crate) fn valid() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Opens a ring of these files. What opens once must open again.
+/// Opens a WAL with these files. If it opens once, it must open again.
 pub(crate) fn open(files: &[Vec<u8>]) -> Result<WalOpened, WalOpenError> {
     let disk = SimDisk::new(1);
     disk.create_dir_all(Path::new(DIR)).expect("it is only memory");

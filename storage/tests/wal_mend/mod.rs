@@ -1,11 +1,11 @@
-//! Puts right checksums on wrong contents: what only a checksum keeps out is no test of the code
-//! behind it. Shared by a test and the fuzz target.
+//! Corrects the checksums of changed files, so that the tests reach the code behind the checksums.
+//! Shared by a test and the fuzz target.
 
 use crc_fast::crc32_iscsi;
 
 const PAGE: usize = 4096;
 
-/// Makes every checksum of headers right again.
+/// Corrects all checksums of headers.
 pub(crate) fn mend_checksums(file: &mut [u8]) {
     for page in 0..file.len() / PAGE {
         let at = page * PAGE;

@@ -1,6 +1,6 @@
-//! What a WAL promised so far, and whether a replay keeps it.
+//! A model of a WAL's promises, which checks each replay.
 //!
-//! Owns no log: `wal_simulation.rs` tells it what was asked and what came back.
+//! `wal_simulation.rs` reports all calls and results to it.
 
 use std::{
     fmt,
@@ -14,7 +14,7 @@ pub(crate) fn head_of(name: u64) -> EntryHead {
     EntryHead::new(&name.to_le_bytes())
 }
 
-/// Bytes that only this entry has.
+/// The bytes of an entry, different for each name.
 pub(crate) fn body_of(name: u64, bytes: usize) -> Vec<u8> {
     let mut random = Chance::seeded(name);
     let mut body = Vec::with_capacity(bytes + 8);
@@ -25,14 +25,14 @@ pub(crate) fn body_of(name: u64, bytes: usize) -> Vec<u8> {
     body
 }
 
-/// What may be wrong with a replay.
+/// The differences that a replay may have.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Allowed {
-    /// A byte was flipped: entries may be lost, if they are named or their groups are.
+    /// A byte was flipped: entries may be lost if the damage is reported.
     pub(crate) damage: bool,
-    /// The log may refuse to open.
+    /// Opening may fail.
     pub(crate) refusal: bool,
-    /// It was closed in order: nothing that was released comes again.
+    /// The log was closed cleanly: released groups must not be replayed.
     pub(crate) clean: bool,
 }
 
@@ -41,7 +41,7 @@ impl Allowed {
     pub(crate) const CLEAN: Self = Self { damage: false, refusal: false, clean: true };
 }
 
-/// An entry as it was replayed.
+/// A replayed entry.
 pub(crate) struct Seen {
     name: u64,
     lsn: Lsn,
@@ -67,12 +67,12 @@ impl From<Replayed<'_>> for Seen {
     }
 }
 
-/// What became of an entry.
+/// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    /// Nothing was said, or that it may be lost.
+    /// `done` was not called, or with an error.
     Open,
-    /// It was called durable.
+    /// `done` was called with success.
     Durable(Lsn),
 }
 
@@ -83,20 +83,20 @@ struct Asked {
     fate: Fate,
 }
 
-/// What was said to those who waited, in the order in which it was said.
+/// The calls of `done`, in order.
 type Told = Arc<Mutex<Vec<(u64, Option<Lsn>)>>>;
 
-/// The log as its user knows it.
+/// The state of the log as its user knows it.
 #[derive(Default)]
 pub(crate) struct Model {
-    /// Entries that were taken and may still come back, in order.
+    /// Entries that were appended and may still be replayed, in order.
     log: Vec<Asked>,
     /// The entry that is being appended.
     asking: Option<Asked>,
     released: Lsn,
-    /// The same, of what was said since the log was opened: a crash may forget it.
+    /// The group up to which entries were released since the log was opened. A crash may undo this.
     released_now: Lsn,
-    /// Groups of this run are numbered from here.
+    /// The first group of this run.
     next: Lsn,
     told: Told,
     told_failed: bool,
@@ -119,7 +119,7 @@ impl Model {
         self.asking = None;
     }
 
-    /// A group that is known to be durable, and the one behind it.
+    /// A random durable group, or the one after it.
     pub(crate) fn any_done(&self, random: &mut Chance) -> Option<Lsn> {
         let done: Vec<_> = self
             .log
@@ -129,7 +129,7 @@ impl Model {
                 Fate::Open => None,
             })
             .collect();
-        // Mostly nearly all, or a small ring would stand still.
+        // Half of the time the newest, because a small ring would fill up otherwise.
         let newest = done.len() as u64;
         let place = if random.one_in(2) { newest } else { random.below(newest + 1) };
         let lsn = done.get(usize::try_from(place).unwrap().checked_sub(1)?)?;
@@ -141,8 +141,8 @@ impl Model {
         self.released_now = self.released_now.max(below);
     }
 
-    /// Takes in what was said since the last call: in the order of appends, each once, groups
-    /// in order, and nothing good after a failure.
+    /// Checks the calls of `done` since the last check: once for each entry, in the order of
+    /// appends, with increasing groups, and no success after a failure.
     pub(crate) fn check_order(&mut self) {
         for (name, lsn) in self.told.lock().unwrap().drain(..) {
             let first =
@@ -163,7 +163,7 @@ impl Model {
         }
     }
 
-    /// Holds a replay against the promises; what was not replayed is forgotten.
+    /// Checks a replay against the promises, and removes entries that were not replayed.
     pub(crate) fn check_replay(&mut self, replayed: &[Seen], opened: &WalOpened, allowed: Allowed) {
         self.check_order();
         assert!(allowed.damage || opened.damage.is_empty(), "no byte rotted: {:?}", opened.damage);
@@ -179,7 +179,7 @@ impl Model {
                 assert!(asked.name < seen.name, "{seen:?} stands in front of {asked:?}");
                 self.check_missing(&asked, opened, came_back == 0, allowed);
                 if matches!(asked.fate, Fate::Durable(lsn) if lsn < self.released) {
-                    // What was released may come back after a crash, or not.
+                    // A released entry may be replayed after a crash.
                     kept.push(asked);
                 }
             };
@@ -188,7 +188,7 @@ impl Model {
             assert!(!again, "{seen:?} was released");
         }
         for asked in log {
-            // Behind the last one that came back: lost in flight, or released.
+            // Entries after the last replayed one were in flight or released.
             let lost = matches!(asked.fate, Fate::Durable(lsn) if lsn >= self.released);
             let named = matches!(asked.fate, Fate::Durable(lsn) if is_damaged(opened, lsn));
             assert!(!lost || (allowed.damage && named), "{asked:?} was durable and is lost");
@@ -210,7 +210,7 @@ impl Model {
         assert!(self.released <= self.next, "group {} is numbered again", self.next);
     }
 
-    /// An entry that did not come back although one behind it did.
+    /// Checks an entry that was not replayed although a later one was.
     fn check_missing(&self, asked: &Asked, opened: &WalOpened, at_start: bool, allowed: Allowed) {
         match asked.fate {
             Fate::Durable(lsn) if lsn < self.released => {
@@ -235,7 +235,7 @@ impl Model {
         if let Fate::Durable(lsn) = asked.fate {
             assert_eq!(lsn, seen.lsn, "{} came back in another group", asked.name);
         }
-        // What came back once is durable: it must come back until it is released.
+        // A replayed entry is durable: it must be replayed until it is released.
         Asked { fate: Fate::Durable(seen.lsn), ..asked }
     }
 

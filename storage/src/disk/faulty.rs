@@ -1,0 +1,329 @@
+//! A disk whose flushes are slow or fail, or that has no room, while a test runs.
+//!
+//! A group of the write-ahead log is written only when its slow flush ends. A process that is
+//! killed before loses it, as in a power cut.
+//!
+//! Only a node that was started with test hooks uses it; others have no cost.
+
+use std::{
+    io,
+    os::fd::BorrowedFd,
+    path::{Path, PathBuf},
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+
+use super::{AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker};
+
+/// The faults of a disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct DiskFault {
+    /// Every flush takes this much longer.
+    pub flush_delay: Duration,
+    /// The next flush fails, later ones do not.
+    pub fail_next_flush: bool,
+    /// The disk reports at most this much free space.
+    pub free_bytes_max: Option<u64>,
+}
+
+/// The current fault of a disk. [`FaultyDisk`] reads it at each flush.
+#[derive(Debug)]
+pub struct DiskFaults(Mutex<Option<(DiskFault, Instant)>>);
+
+impl DiskFaults {
+    /// A disk without a fault.
+    #[must_use]
+    pub const fn none() -> Self {
+        Self(Mutex::new(None))
+    }
+
+    /// Replaces the fault; the new one ends at `until`.
+    pub fn set(&self, fault: DiskFault, until: Instant) {
+        *self.0.lock() = Some((fault, until));
+    }
+
+    /// The current fault.
+    pub fn get(&self) -> DiskFault {
+        self.now().map_or_else(DiskFault::default, |(fault, _)| fault)
+    }
+
+    /// The current fault and its remaining time; `None` when there is none.
+    pub fn now(&self) -> Option<(DiskFault, Duration)> {
+        let (fault, until) = (*self.0.lock())?;
+        let left = until.saturating_duration_since(Instant::now());
+        (!left.is_zero()).then_some((fault, left))
+    }
+
+    /// Limits `free_bytes` to what the fault allows.
+    pub fn free(&self, free_bytes: u64) -> u64 {
+        self.get().free_bytes_max.map_or(free_bytes, |max| free_bytes.min(max))
+    }
+
+    /// Delays or fails a flush of a file or folder.
+    fn flush(&self) -> io::Result<()> {
+        if self.take_failure() {
+            return Err(failed());
+        }
+        self.delay();
+        Ok(())
+    }
+
+    /// Sleeps for the additional time of a flush.
+    fn delay(&self) {
+        let delay = self.get().flush_delay;
+        if !delay.is_zero() {
+            thread::sleep(delay);
+        }
+    }
+
+    /// Returns true once after [`DiskFault::fail_next_flush`] was set.
+    fn take_failure(&self) -> bool {
+        let mut held = self.0.lock();
+        let now = Instant::now();
+        let fault = held.as_mut().filter(|(_, until)| now < *until);
+        fault.is_some_and(|(fault, _)| std::mem::take(&mut fault.fail_next_flush))
+    }
+}
+
+fn failed() -> io::Error {
+    io::Error::other("a test made this flush fail")
+}
+
+/// A disk with [`DiskFaults`].
+#[derive(Debug)]
+pub struct FaultyDisk {
+    disk: Arc<dyn Disk>,
+    faults: &'static DiskFaults,
+}
+
+impl FaultyDisk {
+    /// Wraps `disk`. The faults can change at any time.
+    #[must_use]
+    pub fn new(disk: Arc<dyn Disk>, faults: &'static DiskFaults) -> Self {
+        Self { disk, faults }
+    }
+}
+
+impl Disk for FaultyDisk {
+    fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
+        self.disk.create_dir_all(dir)
+    }
+
+    fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
+        self.disk.list(dir)
+    }
+
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        let file = self.disk.open(path, mode)?;
+        Ok(Arc::new(FaultyFile { file, faults: self.faults }))
+    }
+
+    fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.disk.open_direct(path)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.disk.rename(from, to)
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        self.disk.remove_file(path)
+    }
+
+    fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
+        self.disk.remove_dir_all(dir)
+    }
+
+    fn sync_dir(&self, dir: &Path) -> io::Result<()> {
+        self.faults.flush()?;
+        self.disk.sync_dir(dir)
+    }
+
+    fn sync_dirs(&self, dirs: &[PathBuf]) -> io::Result<()> {
+        self.faults.flush()?;
+        self.disk.sync_dirs(dirs)
+    }
+
+    /// Each file applies the faults itself.
+    fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
+        self.disk.sync_files(files)
+    }
+
+    fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
+        Ok(self.faults.free(self.disk.free_bytes(dir)?))
+    }
+
+    fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64> {
+        self.disk.fill(path, bytes, zeroed)
+    }
+
+    fn zero(&self, path: &Path, from: u64, to: u64) -> io::Result<()> {
+        self.disk.zero(path, from, to)
+    }
+
+    fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
+        let writer = self.disk.group_writer(files, depth)?;
+        Ok(Box::new(FaultyWriter { writer, faults: self.faults, held: Vec::new() }))
+    }
+}
+
+#[derive(Debug)]
+struct FaultyFile {
+    file: Arc<dyn DiskFile>,
+    faults: &'static DiskFaults,
+}
+
+impl DiskFile for FaultyFile {
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        self.file.read_at(buf, at)
+    }
+
+    fn read_at_cached(&self, buf: &mut [u8], at: u64) -> io::Result<Option<usize>> {
+        self.file.read_at_cached(buf, at)
+    }
+
+    fn write_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
+        self.file.write_at(buf, at)
+    }
+
+    fn write_past_cache_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
+        self.file.write_past_cache_at(buf, at)
+    }
+
+    fn begin_flush(&self, at: u64, bytes: u64) {
+        self.file.begin_flush(at, bytes);
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.faults.flush()?;
+        self.file.sync()
+    }
+
+    fn len_bytes(&self) -> io::Result<u64> {
+        self.file.len_bytes()
+    }
+
+    fn set_len_bytes(&self, bytes: u64) -> io::Result<()> {
+        self.file.set_len_bytes(bytes)
+    }
+
+    fn fd(&self) -> Option<BorrowedFd<'_>> {
+        self.file.fd()
+    }
+}
+
+#[derive(Debug)]
+struct FaultyWriter {
+    writer: Box<dyn GroupWriter>,
+    faults: &'static DiskFaults,
+    /// Groups that are written when the slow flush ends.
+    held: Vec<Held>,
+}
+
+/// The arguments of a delayed [`GroupWriter::submit`].
+#[derive(Debug)]
+struct Held {
+    ticket: u64,
+    file: usize,
+    buffer: AlignedBuffer,
+    bytes: usize,
+    at: u64,
+}
+
+impl GroupWriter for FaultyWriter {
+    fn add_file(&mut self, path: &Path) -> io::Result<()> {
+        self.writer.add_file(path)
+    }
+
+    fn submit(
+        &mut self,
+        ticket: u64,
+        file: usize,
+        buffer: AlignedBuffer,
+        bytes: usize,
+        at: u64,
+    ) -> io::Result<()> {
+        if self.faults.get().flush_delay.is_zero() && self.held.is_empty() {
+            return self.writer.submit(ticket, file, buffer, bytes, at);
+        }
+        self.held.push(Held { ticket, file, buffer, bytes, at });
+        Ok(())
+    }
+
+    /// Groups that finish together share a flush, so they fail together.
+    fn wait(
+        &mut self,
+        finished: &mut Vec<GroupWritten>,
+        at_most: Option<Duration>,
+    ) -> io::Result<()> {
+        if !self.held.is_empty() {
+            self.faults.delay();
+            for Held { ticket, file, buffer, bytes, at } in self.held.drain(..) {
+                self.writer.submit(ticket, file, buffer, bytes, at)?;
+            }
+        }
+        let before = finished.len();
+        self.writer.wait(finished, at_most)?;
+        if finished.len() > before && self.faults.take_failure() {
+            for group in &mut finished[before..] {
+                group.result = Err(failed());
+            }
+        }
+        Ok(())
+    }
+
+    fn waker(&self) -> Arc<dyn Waker> {
+        self.writer.waker()
+    }
+
+    fn name(&self) -> &'static str {
+        self.writer.name()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::{ALIGN_BYTES, SimDisk};
+
+    #[test]
+    fn a_fault_holds_for_every_kind_of_flush_and_only_until_its_end() {
+        static FAULTS: DiskFaults = DiskFaults::none();
+        let disk = FaultyDisk::new(Arc::new(SimDisk::new(1)), &FAULTS);
+        let dir = Path::new("/d");
+        disk.create_dir_all(dir).unwrap();
+        let file = disk.open(&dir.join("file"), OpenMode::Create).unwrap();
+        disk.fill(&dir.join("ring"), 1 << 20, 0).unwrap();
+        let mut writer = disk.group_writer(&[dir.join("ring")], 1).unwrap();
+        let mut group = || {
+            let mut finished = Vec::new();
+            writer.submit(1, 0, AlignedBuffer::zeroed(ALIGN_BYTES), ALIGN_BYTES, 0).unwrap();
+            while finished.is_empty() {
+                writer.wait(&mut finished, None).unwrap();
+            }
+            finished.remove(0).result
+        };
+        let flushes: [&mut dyn FnMut() -> io::Result<()>; 4] =
+            [&mut group, &mut || file.sync(), &mut || disk.sync_dir(dir), &mut || {
+                disk.sync_files(&[Arc::clone(&file)])
+            }];
+        let delay = Duration::from_millis(20);
+        for (at, flush) in flushes.into_iter().enumerate() {
+            let until = Instant::now() + Duration::from_secs(600);
+            let fault =
+                DiskFault { flush_delay: delay, fail_next_flush: true, free_bytes_max: Some(7) };
+            FAULTS.set(fault, until);
+            assert_eq!(disk.free_bytes(dir).unwrap(), 7);
+            assert!(flush().is_err(), "flush {at}");
+            let began = Instant::now();
+            assert!(flush().is_ok(), "only one fails: flush {at}");
+            assert!(began.elapsed() >= delay, "flush {at}");
+            FAULTS.set(fault, Instant::now());
+            assert!(flush().is_ok(), "the fault is over: flush {at}");
+            assert!(disk.free_bytes(dir).unwrap() > 7);
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Makes many files or folders durable with as few flushes as the file system allows.
+//!
+//! One `syncfs` replaces a flush of each file, but it reports fewer errors: before Linux 5.8 it
+//! hides that a file could not be written back, before 5.17 that the journal failed, and on
+//! overlayfs both. So the error of each file is read afterwards, which costs no flush, and one file
+//! is flushed by itself, which fails if the journal did.
+
+use std::{
+    fs::File,
+    io,
+    os::{
+        fd::{AsFd as _, BorrowedFd},
+        unix::fs::MetadataExt as _,
+    },
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use rustix::{
+    fs::{fstat, fstatfs, syncfs},
+    io::Errno,
+};
+
+use super::{DiskFile, writeback};
+
+/// From this number of files on, one flush of the file system is cheaper than one for each.
+const AT_ONCE_MIN: usize = 4;
+
+/// The file systems (ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs) where `syncfs` makes durable what
+/// a flush of each file would. On others it may leave bytes in a server or a lower layer.
+const WHOLE: [u64; 6] = [0xEF53, 0x5846_5342, 0x9123_683E, 0xF2F5_2010, 0x2FC1_2FC1, 0x0102_1994];
+
+/// Makes the bytes of files durable.
+pub(super) fn files(files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
+    if files.len() >= AT_ONCE_MIN
+        && let Some(fds) = on_one_file_system(files)?
+        && flushes_whole(fds[0])
+        // If it fails, the cause may be another program's file: then each file is flushed.
+        && syncfs(fds[0]).is_ok()
+    {
+        fds.iter().try_for_each(|fd| writeback::failure(*fd))?;
+        return files[0].sync();
+    }
+    files.iter().try_for_each(|file| file.sync())
+}
+
+/// Makes the names in folders durable. Folders that no longer exist are skipped.
+pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
+    let mut first: Option<(File, &Path, u64)> = None;
+    let (mut there, mut one_device) = (0, true);
+    for dir in dirs {
+        // An open folder can be flushed even if it is removed in the meantime.
+        let Some(opened) = open_if_there(dir)? else { continue };
+        there += 1;
+        let device = opened.metadata()?.dev();
+        one_device &= first.get_or_insert((opened, dir, device)).2 == device;
+    }
+    if let Some((first, path, _)) = first
+        && there >= AT_ONCE_MIN
+        && one_device
+        && flushes_whole(first.as_fd())
+        && syncfs(&first).is_ok()
+    {
+        return flush_dir(&first, path);
+    }
+    dirs.iter().try_for_each(|dir| match open_if_there(dir)? {
+        Some(opened) => flush_dir(&opened, dir),
+        None => Ok(()),
+    })
+}
+
+/// Makes the names in a folder durable. Shared folders of virtual machines cannot do this (EINVAL):
+/// that is logged once and is not an error.
+///
+/// # Errors
+/// The error of the file system; the names may or may not be durable then.
+pub fn sync_dir(dir: &Path) -> io::Result<()> {
+    flush_dir(&File::open(dir)?, dir)
+}
+
+fn flush_dir(opened: &File, dir: &Path) -> io::Result<()> {
+    static WARNED: AtomicBool = AtomicBool::new(false);
+    match opened.sync_all() {
+        Err(refused) if refused.raw_os_error() == Some(Errno::INVAL.raw_os_error()) => {
+            if !WARNED.swap(true, Ordering::Relaxed) {
+                tracing::warn!(
+                    dir = %dir.display(),
+                    "this file system cannot flush folders: a power cut may lose files that were \
+                     made shortly before; keep the data folder on a local disk"
+                );
+            }
+            Ok(())
+        }
+        flushed => flushed,
+    }
+}
+
+/// Opens a folder; `None` if it was removed.
+fn open_if_there(dir: &Path) -> io::Result<Option<File>> {
+    match File::open(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        opened => opened.map(Some),
+    }
+}
+
+fn flushes_whole(fd: BorrowedFd<'_>) -> bool {
+    let found = fstatfs(fd).ok().and_then(|found| u64::try_from(found.f_type).ok());
+    found.is_some_and(|found| WHOLE.contains(&found))
+}
+
+/// The descriptors of all files if they are on one file system, else `None`.
+fn on_one_file_system(files: &[Arc<dyn DiskFile>]) -> io::Result<Option<Vec<BorrowedFd<'_>>>> {
+    let (mut fds, mut one) = (Vec::with_capacity(files.len()), None);
+    for file in files {
+        let Some(fd) = file.fd() else { return Ok(None) };
+        let device = fstat(fd)?.st_dev;
+        if *one.get_or_insert(device) != device {
+            return Ok(None);
+        }
+        fds.push(fd);
+    }
+    Ok(Some(fds))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Folders of `/proc` cannot be flushed and return the same error as shared folders.
+    #[test]
+    fn a_folder_that_cannot_be_flushed_is_no_error() {
+        let refused = File::open("/proc").unwrap().sync_all().unwrap_err();
+        assert_eq!(refused.raw_os_error(), Some(Errno::INVAL.raw_os_error()));
+        let proc: Vec<PathBuf> = ["/proc", "/proc/self", "/proc/sys", "/proc/self/fd", "/proc/1"]
+            .map(PathBuf::from)
+            .to_vec();
+        sync_dir(&proc[0]).unwrap();
+        dirs(&proc[..1]).unwrap();
+        dirs(&proc).unwrap();
+        assert_eq!(sync_dir(Path::new("/no/such")).unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+}

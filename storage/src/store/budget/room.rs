@@ -1,0 +1,30 @@
+//! Lets appends wait until the hot tail is below its budget.
+
+use std::{
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use crate::store::Store;
+
+/// Resolves when the hot tail is below its budget, or the store has failed. Needs no async runtime.
+#[must_use = "a future does nothing unless it is awaited"]
+#[derive(Debug)]
+pub struct Room<'a> {
+    pub(in crate::store) store: &'a Store,
+}
+
+impl Future for Room<'_> {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let budget = &self.store.shared().budget;
+        let ready = || budget.has_room() || self.store.shared().failed().is_some();
+        if ready() {
+            return Poll::Ready(());
+        }
+        budget.waiting.lock().push(context.waker().clone());
+        // The writer may have made room between the check and the push, without a waker to call.
+        if ready() { Poll::Ready(()) } else { Poll::Pending }
+    }
+}

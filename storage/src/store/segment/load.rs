@@ -1,0 +1,216 @@
+//! Loads a segment's extent and index from disk at first use.
+//!
+//! The index footer has the extent of a sealed segment. An open segment is as long as its file,
+//! because recovery has removed what the WAL does not confirm. Its index is read from the index
+//! file, and the rest of the log is scanned, with a check of every batch.
+
+use std::io;
+
+use walrus_types::Offset;
+
+use super::{
+    Extent, ReadError, Segment,
+    index::{Index, Spot},
+    index_file::{self, Stored},
+    path::{self, FileKind},
+    scan::{Log, Scanned},
+    state::{IndexFile, Known, Work},
+};
+
+impl Segment {
+    /// Loads the segment's extent and index into memory if they are not there; may read the disk.
+    ///
+    /// # Errors
+    /// [`ReadError::Io`] or [`ReadError::Pruned`]. Damaged batches are no error here; reading them
+    /// is.
+    pub fn load(&self) -> Result<Extent, ReadError> {
+        let _alone = self.loading.lock();
+        loop {
+            let seen = {
+                let mut state = self.state.lock();
+                if state.pruned {
+                    return Err(ReadError::Pruned(self.id));
+                }
+                let known = state.known;
+                match (known, state.work.as_mut()) {
+                    (Some(known), Some(work)) if work.index.is_whole() => {
+                        work.touched = true;
+                        return Ok(Self::extent(&known));
+                    }
+                    (Some(known), Some(work)) => Some((known, work.index.covers_from())),
+                    (Some(known), None) => Some((known, known.end.position)),
+                    (None, _) => None,
+                }
+            };
+            let result = match seen {
+                None => self.discover(),
+                Some((known, to)) => self.load_index(&known, to),
+            };
+            result.map_err(|source| self.io_error(source))?;
+        }
+    }
+
+    /// The segment's extent; read from disk only the first time.
+    pub(super) fn known(&self) -> Result<Known, ReadError> {
+        {
+            let state = self.state.lock();
+            if state.pruned {
+                return Err(ReadError::Pruned(self.id));
+            }
+            if let Some(known) = state.known {
+                return Ok(known);
+            }
+        }
+        self.load()?;
+        Ok(self.state.lock().known.expect("it was just loaded"))
+    }
+
+    /// The error for a segment whose last bytes are damaged.
+    pub(super) fn damaged_end(&self, known: &Known) -> ReadError {
+        let from = known.end.offset;
+        ReadError::Damaged { segment: self.id, from, to: from }
+    }
+
+    /// Reads the extent and index of a segment from disk.
+    fn discover(&self) -> io::Result<()> {
+        let Some(file) = self.shared.files.get(self.id)? else {
+            let mut state = self.state.lock();
+            state.known = Some(Known::empty(self.id.base));
+            self.work(&mut state);
+            return Ok(());
+        };
+        let bytes = file.len_bytes()?;
+        let stored = self.read_index_file()?;
+        let sealed = stored
+            .footer
+            .filter(|footer| footer.bytes == bytes && footer.end >= self.id.base && bytes > 0);
+        let interval = self.shared.config.index_interval_bytes;
+        let mut work = Box::new(Work::at_rest(bytes, interval));
+        let known = if let Some(footer) = sealed {
+            work.index = index_of(&stored, bytes, interval);
+            work.index_file = IndexFile::Whole(stored.whole_bytes);
+            (work.seal_durable, work.footer_written) = (true, true);
+            let end =
+                Spot { offset: footer.end, position: bytes, max_before: footer.max_timestamp };
+            Known { end, sealed: true, end_damaged: false, digest: footer.digest }
+        } else {
+            let log = Log { file: &*file, epoch: self.id.epoch, limit: bytes, end: None };
+            let scanned = self.index_log(&log, &stored, &mut work)?;
+            let end_damaged = scanned.end_unknown;
+            // The bytes after the damage stay in the file but do not belong to the segment.
+            let end = scanned.end;
+            work.durable = end.position;
+            work.written = end.position;
+            Known { end, sealed: false, end_damaged, digest: None }
+        };
+        if known.end.position > 0 {
+            work.digest = None;
+        }
+        let mut state = self.state.lock();
+        if state.known.is_none() {
+            state.known = Some(known);
+            state.work = Some(work);
+            debug_assert!(state.check());
+            self.shared.progress.loaded(self.id);
+        }
+        Ok(())
+    }
+
+    /// Loads the index of the log before `to`, for a segment whose extent is known.
+    fn load_index(&self, known: &Known, to: u64) -> io::Result<()> {
+        let interval = self.shared.config.index_interval_bytes;
+        let mut loaded = Box::new(Work::at_rest(to, interval));
+        if to == 0 {
+            loaded.index = Index::new(0, interval);
+        } else {
+            let Some(file) = self.shared.files.get(self.id)? else {
+                return Err(io::Error::new(io::ErrorKind::NotFound, "its log file is not there"));
+            };
+            let stored = self.read_index_file()?;
+            let end = (to == known.end.position).then_some(known.end.offset);
+            let log = Log { file: &*file, epoch: self.id.epoch, limit: to, end };
+            let footer = stored.footer.filter(|footer| known.sealed && footer.bytes == to);
+            if footer.is_some() {
+                loaded.index = index_of(&stored, to, interval);
+                loaded.index_file = IndexFile::Whole(stored.whole_bytes);
+                (loaded.seal_durable, loaded.footer_written) = (true, true);
+            } else {
+                self.index_log(&log, &stored, &mut loaded)?;
+            }
+        }
+        let mut state = self.state.lock();
+        if state.pruned {
+            return Ok(());
+        }
+        let fresh = state.work.is_none();
+        let work = self.work(&mut state);
+        // A cut below `to` in the meantime has moved `covers_from` back: then the loaded entries
+        // are too many.
+        if work.index.covers_from() == to {
+            work.index.join(loaded.index);
+            if work.index_file == IndexFile::Unknown {
+                work.index_file = loaded.index_file;
+            }
+            if fresh {
+                (work.seal_durable, work.footer_written) =
+                    (loaded.seal_durable, loaded.footer_written);
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the index of `log` from its index file, and scans the log for the rest.
+    fn index_log(&self, log: &Log<'_>, stored: &Stored, work: &mut Work) -> io::Result<Scanned> {
+        let interval = self.shared.config.index_interval_bytes;
+        work.index = index_of(stored, log.limit, interval);
+        // Entries after the log's end belong to bytes that were truncated.
+        let all_fit = stored.entries.last().is_none_or(|last| last.position < log.limit);
+        work.index_file = if all_fit && stored.footer.is_none() {
+            IndexFile::Whole(stored.whole_bytes)
+        } else {
+            IndexFile::Stale
+        };
+        let first = Known::empty(self.id.base).end;
+        let start = work.index.last().unwrap_or(first);
+        let mut index = work.index.clone();
+        let scanned = log.scan(start, &mut |spot, _| index.note_after(start, spot))?;
+        let fits = scanned.holes.first().is_none_or(|hole| hole.from != start.offset);
+        if fits || start == first {
+            work.index = index;
+            return Ok(scanned);
+        }
+        // The log has no batch where the index has one: the index is wrong.
+        work.index = Index::new(0, interval);
+        work.index_file = IndexFile::Stale;
+        log.scan(first, &mut |spot, _| work.index.note(spot))
+    }
+
+    fn read_index_file(&self) -> io::Result<Stored> {
+        let path = path::file(&self.shared.dir, self.id, FileKind::Index);
+        let bytes = self.shared.read_whole(&path, index_file::FILE_BYTES_MAX)?;
+        Ok(bytes.map(|bytes| index_file::decode(self.id, &bytes)).unwrap_or_default())
+    }
+
+    /// The start of the log, for lookups without an index entry.
+    pub(super) fn first_spot(&self) -> Spot {
+        Known::empty(self.id.base).end
+    }
+
+    /// Refuses an offset before the segment.
+    pub(super) fn check_from(&self, given: Offset) -> Result<(), ReadError> {
+        if given < self.id.base {
+            return Err(ReadError::Below { segment: self.id, given });
+        }
+        Ok(())
+    }
+}
+
+/// The stored entries of the log before `limit`.
+fn index_of(stored: &Stored, limit: u64, interval_bytes: u64) -> Index {
+    let mut index = Index::new(0, interval_bytes);
+    for spot in stored.entries.iter().filter(|spot| spot.position < limit) {
+        index.push(*spot);
+        index.stored += 1;
+    }
+    index
+}

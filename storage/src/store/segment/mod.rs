@@ -1,0 +1,37 @@
+//! One segment: a log file of record batches, its newest batches in memory, and its index.
+//!
+//! An append adds a batch to the WAL's queue and to the hot tail, the batches in memory. When the
+//! WAL has flushed it, the background writer writes it to the segment's file, and the hot tail may
+//! drop it. `handle.rs` is the segment's handle; `state.rs` shows the positions that a byte passes.
+//!
+//! ```text
+//!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
+//!  load.rs    flush.rs   hold.rs             state on disk; the writer's side; current users
+//!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
+//!  path.rs    index_file.rs  state_file.rs   names and byte formats
+//! ```
+//!
+//! The store's files beside this folder have the threads and decide when something is written.
+
+mod append;
+mod cut;
+mod error;
+mod flush;
+mod handle;
+mod hold;
+pub(crate) mod index;
+pub(crate) mod index_file;
+mod load;
+mod lookup;
+pub(crate) mod path;
+mod read;
+pub(crate) mod scan;
+pub(crate) mod sizes;
+pub(crate) mod state;
+pub(crate) mod state_file;
+
+pub use error::{AppendError, CutError, ReadError, StoreFailed};
+pub(crate) use flush::{IndexWhen, Piece, Swept};
+pub use handle::{Extent, Segment, StateError};
+pub use hold::{HOLDERS_MAX, Held, HeldFor, Holder, Purpose};
+pub use read::{CHUNK_BYTES_MAX, Chunk};
