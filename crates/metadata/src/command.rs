@@ -1,297 +1,258 @@
-//! Everything that can be asked of metadata, and the bytes it travels and is stored as.
+//! The commands that change metadata, and their bytes.
 //!
-//! ```text
-//!  0  u8   version (2)
-//!  1  …    postcard of [`Command`]
-//! ```
-//!
-//! Version 1 is read too, see `v1.rs`.
-//! Postcard numbers an enum's variants in their order: new ones go to the end.
-//! Time and random ids are in the command, for `apply` has neither.
+//! The format is that of `encoding.rs`, with version 2 for what every node can read and version 3 for
+//! what needs a feature level.
+//! Postcard numbers the variants of an enum in their order: add new ones at the end.
+//! Times and random ids are part of the command, because `apply` has no clock and no randomness.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use walrus_security::Change;
 use walrus_types::{
-    ClusterId, Epoch, Incarnation, NodeId, Offset, StorageId, TimestampMs, TopicId, TopicPartition,
+    BrokerEpoch, ClusterId, Epoch, NodeId, Offset, StorageId, TimestampMs, TopicId, TopicPartition,
 };
 
 use crate::{
-    node::{Addresses, Leader, Member},
+    encoding::{DecodeError, Versions},
+    features::{Feature, FeatureLevel},
+    node::{Addresses, Leader, ReplicaId},
     operation::{BeginOperation, EndOperation},
     partition::Assignment,
     segment::{Coverage, Digest, Reason, SealedAt, SegmentKey},
-    v1,
 };
 
-/// The format that [`Command::encode`] writes.
-const VERSION: u8 = 2;
+const VERSIONS: Versions = Versions { plain: 2, levelled: 3 };
 
-/// A change of metadata, to be judged by [`crate::Metadata::apply`].
+/// A change of metadata, applied by [`crate::Metadata::apply`].
 ///
-/// Lists travel as one command and are judged one by one. What changes a partition names the
-/// epoch it expects, so that a late or repeated command is refused.
+/// Each element of a list is applied or refused on its own. A command that changes a partition
+/// names the epoch that it expects, so a late or repeated command is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// A node begins a life.
+    /// Registers a node that starts with a new broker epoch.
     Register(Register),
-    /// Makes topics.
     CreateTopics(Vec<NewTopic>),
-    /// Removes topics with all that is in them.
+    /// Deletes topics with their records.
     DeleteTopics(Vec<TopicId>),
-    /// Gives a topic more partitions.
     AddPartitions(AddPartitions),
-    /// Sets and deletes configs.
     SetConfigs(Vec<SetConfigs>),
-    /// Seals segments and opens their successors.
+    /// Seals open segments and opens their successors.
     Roll(Vec<Roll>),
-    /// Raises log starts and drops what lies below.
+    /// Raises log start offsets and drops the segments below them.
     Prune(Vec<Prune>),
-    /// Hands out a block of producer ids.
+    /// Reserves a range of producer ids.
     ProducerIds,
-    /// Ends a node's life: what it leads is to be sealed.
+    /// Fences a broker epoch. The segments that it leads have to be sealed.
     Fence(Fence),
-    /// Drains, undrains or removes a node.
     SetNodeState(SetNodeState),
-    /// Says who holds sealed segments.
-    SetMembers(Vec<SetMembers>),
-    /// Says where partitions are to be.
+    /// Changes the replicas of sealed segments.
+    SetReplicas(Vec<SetReplicas>),
+    /// Reassigns partitions to nodes.
     Assign(Vec<Assign>),
-    /// Begins what goes on whoever is the controller.
+    /// Starts an operation, which continues when another node becomes the controller.
     BeginOperation(BeginOperation),
-    /// Ends it.
     EndOperation(EndOperation),
+    /// Changes users, rules and tokens.
+    ChangeSecurity(Vec<Change>),
 }
 
-/// A node that starts. Its incarnation must be greater than any before.
+/// Registers a node that starts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Register {
-    /// Who.
     pub node: NodeId,
-    /// With which disk.
+    /// The id of its disk.
     pub storage: StorageId,
-    /// In which life.
-    pub incarnation: Incarnation,
-    /// The first registration names the cluster, later ones must agree.
+    /// Its new broker epoch, greater than all earlier ones.
+    pub broker_epoch: BrokerEpoch,
+    /// The first registration sets the cluster id. Later ones must have the same.
     pub cluster: ClusterId,
-    /// Where it stands.
     pub rack: Option<String>,
-    /// Where it listens.
     pub addresses: Addresses,
-    /// When.
+    /// The time of the registration.
     pub at: TimestampMs,
 }
 
-/// That life of that node may write no more: the intent to seal every open segment that it leads.
+/// Fences a broker epoch: it may not write any more, and each open segment that it leads has to be
+/// sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
-    /// Who.
     pub node: NodeId,
-    /// In which life; in another one it is not fenced.
-    pub incarnation: Incarnation,
-    /// When.
+    /// The broker epoch to fence. If the node has restarted since, the command is refused.
+    pub broker_epoch: BrokerEpoch,
+    /// The time of the fence.
     pub at: TimestampMs,
 }
 
-/// What an operator does with a node.
+/// What an operator can do with a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChange {
-    /// It is given nothing new, and what it has is to go elsewhere.
+    /// Place nothing new on the node and move its partitions away.
     Drain,
-    /// It takes part again.
+    /// Place new segments on the node again.
     Undrain,
-    /// It goes for good, once it is drained or fenced and no segment names it.
+    /// Remove the node for good. It must be draining or fenced, and no segment may need it.
     Remove,
 }
 
-/// A change of what a node may do.
+/// Drains, undrains or removes a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetNodeState {
-    /// Which node.
     pub node: NodeId,
-    /// In which life it was seen, if that matters: to remove it, it does.
-    pub expected: Option<Incarnation>,
-    /// What to do.
+    /// The broker epoch that the node must have, if it matters: a removal names it.
+    pub expected: Option<BrokerEpoch>,
     pub change: NodeChange,
 }
 
-/// Who holds a sealed segment from now on.
+/// Changes the replicas of a sealed segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SetMembers {
-    /// Of which partition.
+pub struct SetReplicas {
     pub partition: TopicPartition,
-    /// Which segment.
     pub segment: SegmentKey,
-    /// Who is expected to hold it, in that order.
-    pub expected: Vec<Member>,
-    /// Who holds it; one of those before at least, for the others got it from there.
-    pub members: Vec<Member>,
-    /// What its bytes come to, if that was computed. It is set once.
+    /// The current replicas, in their order. If they differ, the command is refused.
+    pub expected: Vec<ReplicaId>,
+    /// The new replicas. At least one current replica stays, because the new ones copy from it.
+    pub replicas: Vec<ReplicaId>,
+    /// The digest of the segment, if it was computed. It is set once.
     pub digest: Option<Digest>,
 }
 
-/// Where a partition is to be from now on.
+/// Sets or removes the assignment of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assign {
-    /// Which partition.
     pub partition: TopicPartition,
-    /// What is in force: another assignment is left alone.
+    /// The current assignment. If it differs, the command is refused.
     pub expected: Option<Assignment>,
-    /// What is to be; nothing when the partition is where it was to be, or may stay where it is.
-    /// As many nodes as it names are its topic's target from then on.
+    /// The new assignment; `None` when the partition has reached its nodes, or may stay where it
+    /// is. The number of nodes becomes the replication factor of the topic.
     pub assignment: Option<Assignment>,
 }
 
-/// Who is to write a segment, who is to store it.
+/// Leader, replicas and write quorum of a new segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
-    /// Who writes; its node is a member.
+    /// Its node is one of the replicas.
     pub leader: Leader,
-    /// Who stores.
-    pub members: Vec<Member>,
-    /// How many of them make a batch committed: a majority at least.
-    pub w: u8,
+    pub replicas: Vec<ReplicaId>,
+    /// How many replicas must have a batch on disk before it is committed: at least a majority.
+    pub write_quorum: u8,
 }
 
-/// A topic to be made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTopic {
-    /// A fresh random id.
+    /// A new random id.
     pub id: TopicId,
-    /// A name that is not taken.
     pub name: String,
-    /// How many members its segments should have.
+    /// The replication factor.
     pub replicas_target: u8,
-    /// Where each partition begins.
+    /// The placement of each partition's first segment.
     pub partitions: Vec<Placement>,
-    /// What is set from the start.
     pub configs: Vec<(String, String)>,
-    /// When.
+    /// The time of the creation.
     pub at: TimestampMs,
 }
 
-/// Partitions to be added behind those a topic has.
+/// Adds partitions to a topic. Their numbers follow the existing ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddPartitions {
-    /// To which topic.
     pub topic: TopicId,
-    /// How many it is expected to have.
+    /// The current number of partitions. If it differs, the command is refused.
     pub expected: u32,
-    /// Where each new one begins.
+    /// The placement of each new partition's first segment.
     pub partitions: Vec<Placement>,
-    /// When.
+    /// The time of the creation.
     pub at: TimestampMs,
 }
 
-/// What configs belong to.
+/// What a config applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ConfigResource {
-    /// Every node.
+    /// All nodes.
     Cluster,
-    /// One node.
     Node(NodeId),
-    /// One topic.
     Topic(TopicId),
 }
 
-/// Configs to be set and deleted, all or none.
+/// Changes configs of one resource: all of them, or none if one is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetConfigs {
-    /// Whose.
     pub resource: ConfigResource,
-    /// New values; `None` deletes. Later ones win.
+    /// New values; `None` deletes a config. If a name occurs twice, the last value counts.
     pub changes: Vec<(String, Option<String>)>,
 }
 
-/// Seal the open segment of a partition and open its successor.
+/// Seals the open segment of a partition and opens its successor.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Roll {
-    /// Which partition.
     pub partition: TopicPartition,
-    /// The epoch of the segment to be sealed.
+    /// The leader epoch of the open segment.
     pub expected: Epoch,
-    /// What it holds.
+    /// The end and the size of the open segment.
     pub sealed: SealedAt,
-    /// How many have that.
+    /// Which replicas have the segment up to its end.
     pub coverage: Coverage,
-    /// Where the partition goes on.
+    /// The placement of the successor.
     pub next: Placement,
-    /// Why.
     pub reason: Reason,
-    /// When.
+    /// The time of the seal.
     pub at: TimestampMs,
 }
 
-/// Raise a partition's log start.
+/// Raises the log start offset of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Prune {
-    /// Which partition.
     pub partition: TopicPartition,
-    /// The epoch of its open segment. Who proposes has seen that `log_start` is not past the
-    /// commit offset; with another open segment that would prove nothing.
+    /// The leader epoch of the open segment. The proposer has checked that `log_start` is not above
+    /// the high watermark of that segment.
     pub expected: Epoch,
-    /// The new log start; one that is not past the present one changes nothing.
+    /// The new log start offset. One that is not greater than the current one changes nothing.
     pub log_start: Offset,
 }
 
-/// Why bytes are no command.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
-    /// A newer program wrote it, or something else did.
-    #[error("format version {found} is not known here (this program reads up to {known})")]
-    Version {
-        /// What the bytes say.
-        found: u8,
-        /// The newest this program reads.
-        known: u8,
-    },
-    /// The version is right and the rest is not.
-    #[error("malformed: {0}")]
-    Malformed(#[from] postcard::Error),
-    /// There is more than one value.
-    #[error("{0} bytes too many")]
-    TooLong(usize),
-}
-
 impl Command {
-    /// Its bytes.
-    pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![VERSION]).expect("a command has only plain data")
+    /// The feature level that a node needs to decode the command. Before that level is finalised
+    /// the command is not proposed.
+    pub const fn needs(&self) -> FeatureLevel {
+        match self {
+            Self::Register(_)
+            | Self::CreateTopics(_)
+            | Self::DeleteTopics(_)
+            | Self::AddPartitions(_)
+            | Self::SetConfigs(_)
+            | Self::Roll(_)
+            | Self::Prune(_)
+            | Self::ProducerIds
+            | Self::Fence(_)
+            | Self::SetNodeState(_)
+            | Self::SetReplicas(_)
+            | Self::Assign(_)
+            | Self::BeginOperation(_)
+            | Self::EndOperation(_) => FeatureLevel::FIRST,
+            Self::ChangeSecurity(_) => Feature::Security.since(),
+        }
     }
 
-    /// Reads what [`Command::encode`] wrote.
+    /// The command as it is written to the Raft log and sent to other nodes.
+    pub fn encode(&self) -> Vec<u8> {
+        let needed = Some(self.needs()).filter(|level| *level > FeatureLevel::FIRST);
+        VERSIONS.encode(needed, self)
+    }
+
+    /// Decodes a command that [`Command::encode`] wrote.
     ///
     /// # Errors
-    /// When the bytes are anything else.
+    /// When the bytes are anything else, or need a later version of walrusd.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        decode_versioned::<Self, v1::Command>(bytes, VERSION)
+        VERSIONS.decode(bytes)
     }
-}
-
-/// One version byte, then exactly one postcard value: of the `known` version, or of version 1.
-pub(crate) fn decode_versioned<T, V1>(bytes: &[u8], known: u8) -> Result<T, DecodeError>
-where
-    T: for<'de> Deserialize<'de> + From<V1>,
-    V1: for<'de> Deserialize<'de>,
-{
-    match bytes.split_first() {
-        Some((&version, body)) if version == known => decode_whole(body),
-        Some((1, body)) => decode_whole::<V1>(body).map(T::from),
-        Some((&found, _)) => Err(DecodeError::Version { found, known }),
-        None => Err(DecodeError::Malformed(postcard::Error::DeserializeUnexpectedEnd)),
-    }
-}
-
-/// Exactly one postcard value.
-pub(crate) fn decode_whole<T: for<'de> Deserialize<'de>>(body: &[u8]) -> Result<T, DecodeError> {
-    let (value, rest) = postcard::take_from_bytes(body)?;
-    if rest.is_empty() { Ok(value) } else { Err(DecodeError::TooLong(rest.len())) }
 }
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Register(node) => write!(f, "register {} life {}", node.node, node.incarnation),
+            Self::Register(new) => {
+                write!(f, "register {} with broker epoch {}", new.node, new.broker_epoch)
+            }
             Self::CreateTopics(topics) => write!(f, "create {} topics", topics.len()),
             Self::DeleteTopics(topics) => write!(f, "delete {} topics", topics.len()),
             Self::AddPartitions(add) => {
@@ -300,8 +261,10 @@ impl fmt::Display for Command {
             Self::SetConfigs(sets) => write!(f, "set configs of {} resources", sets.len()),
             Self::Roll(rolls) => write!(f, "roll {} partitions", rolls.len()),
             Self::Prune(prunes) => write!(f, "prune {} partitions", prunes.len()),
-            Self::ProducerIds => f.write_str("hand out producer ids"),
-            Self::Fence(fence) => write!(f, "fence {} life {}", fence.node, fence.incarnation),
+            Self::ProducerIds => f.write_str("reserve producer ids"),
+            Self::Fence(fence) => {
+                write!(f, "fence broker epoch {} of {}", fence.broker_epoch, fence.node)
+            }
             Self::SetNodeState(set) => {
                 let what = match set.change {
                     NodeChange::Drain => "drain",
@@ -310,10 +273,13 @@ impl fmt::Display for Command {
                 };
                 write!(f, "{what} {}", set.node)
             }
-            Self::SetMembers(sets) => write!(f, "set members of {} segments", sets.len()),
+            Self::SetReplicas(sets) => write!(f, "set replicas of {} segments", sets.len()),
             Self::Assign(assigns) => write!(f, "assign {} partitions", assigns.len()),
-            Self::BeginOperation(begin) => write!(f, "begin the operation of plan {}", begin.plan),
+            Self::BeginOperation(begin) => {
+                write!(f, "begin the operation with plan {}", begin.plan)
+            }
             Self::EndOperation(end) => write!(f, "end operation {}", end.id),
+            Self::ChangeSecurity(changes) => write!(f, "change {} users or rules", changes.len()),
         }
     }
 }

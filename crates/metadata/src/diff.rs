@@ -1,4 +1,4 @@
-//! What a shell must look at when metadata went from one view to the next.
+//! What changed between two versions of the metadata. Nodes use it to react to new commands.
 
 use std::sync::Arc;
 
@@ -12,36 +12,41 @@ use crate::{
     topic::Topic,
 };
 
-/// One difference between two views. New partitions come after their topic, removed ones with it.
+/// One change. A new topic comes before its partitions; the partitions of a deleted topic are not
+/// listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Difference {
-    /// A node registered, was fenced, or its state or configs changed.
+    /// The node registered or was fenced, or its state or configs changed.
     Node(NodeId),
-    /// Configs of the whole cluster changed.
     ClusterConfigs,
-    /// A topic was made.
+    /// Users, rules or tokens changed.
+    Security,
     TopicAdded(TopicId),
-    /// A topic was deleted, here as it was.
+    /// The topic as it was before it was deleted.
     TopicRemoved(Arc<Topic>),
-    /// A topic's own configs changed.
+    /// The configs of the topic changed.
     TopicConfigs(TopicId),
-    /// An operation began or ended.
+    /// An operation started or ended.
     Operation(OperationId),
-    /// A partition was made, rolled or pruned, or its sealed segments have other members.
+    /// The partition is new, or its segments, their replicas or the log start offset changed.
     Partition(TopicPartition),
 }
 
 impl Metadata {
-    /// What changed since `old`. Costs as much as there are differences, however great both are.
+    /// Lists the changes since `old`. The cost depends on the number of changes, not on the size of
+    /// the metadata.
     pub fn diff(&self, old: &Self) -> Vec<Difference> {
         let mut found = Vec::new();
         self.nodes.diff(&old.nodes, Arc::ptr_eq, &mut |id, _| found.push(Difference::Node(*id)));
         if !Arc::ptr_eq(&self.cluster_configs, &old.cluster_configs) {
             found.push(Difference::ClusterConfigs);
         }
+        if !Arc::ptr_eq(&self.security, &old.security) {
+            found.push(Difference::Security);
+        }
         self.operations.diff(&old.operations, Arc::ptr_eq, &mut |id, change| match change {
             Change::Added(_) | Change::Changed { .. } => found.push(Difference::Operation(*id)),
-            // It was forgotten, long after it had ended.
+            // Ended operations are deleted after a while.
             Change::Removed(_) => {}
         });
         self.topics.diff(&old.topics, Arc::ptr_eq, &mut |id, change| match change {
@@ -60,8 +65,8 @@ impl Metadata {
         found
     }
 
-    /// Names of topics that were deleted since `old` and not made again, those among them that were
-    /// made since then as well; `None` where so many were that they are forgotten.
+    /// The names of topics that were deleted since `old` and do not exist now. Includes topics that
+    /// were created after `old`. `None` if the limit of remembered deletions was exceeded since.
     pub fn names_freed(&self, old: &Self) -> Option<Vec<Arc<str>>> {
         if self.epoch_floor != old.epoch_floor {
             return None;
@@ -69,7 +74,7 @@ impl Metadata {
         let mut freed = Vec::new();
         self.tombstones.diff(&old.tombstones, Epoch::eq, &mut |name, change| match change {
             Change::Added(_) | Change::Changed { .. } => freed.push(Arc::clone(name)),
-            // Its name is in use.
+            // A topic with this name exists again.
             Change::Removed(_) => {}
         });
         Some(freed)
@@ -88,8 +93,8 @@ fn partitions(
 }
 
 impl Partition {
-    /// The segments that `old` had and this has not: what there is to unlink. An open segment that
-    /// was empty when it was sealed is among them.
+    /// The segments of `old` that are not in the chain any more: their files can be deleted.
+    /// Includes a segment that was open in `old` and was sealed without records.
     pub fn dropped_since(&self, old: &Self) -> Vec<SegmentKey> {
         let mut dropped = Vec::new();
         self.sealed.diff(&old.sealed, Sealed::eq, &mut |key, change| {
@@ -102,20 +107,24 @@ impl Partition {
         }
         dropped
     }
-    /// The segments that are sealed now, were in the chain before, and have other members since.
-    /// An open segment whose seal was narrow is among them.
+    /// The sealed segments that were in the chain of `old` and have other replicas now. Includes a
+    /// segment that was open in `old` and got fewer replicas with a narrow seal.
     pub fn regrouped_since(&self, old: &Self) -> Vec<SegmentKey> {
         let mut regrouped = Vec::new();
-        self.sealed.diff(&old.sealed, |new, old| new.members == old.members, &mut |key, change| {
-            let other = match change {
-                Change::Added(new) => *key == old.open.key && new.members != old.open.members,
-                Change::Changed { .. } => true,
-                Change::Removed(_) => false,
-            };
-            if other {
-                regrouped.push(*key);
-            }
-        });
+        self.sealed.diff(
+            &old.sealed,
+            |new, old| new.replicas == old.replicas,
+            &mut |key, change| {
+                let other = match change {
+                    Change::Added(new) => *key == old.open.key && new.replicas != old.open.replicas,
+                    Change::Changed { .. } => true,
+                    Change::Removed(_) => false,
+                };
+                if other {
+                    regrouped.push(*key);
+                }
+            },
+        );
         regrouped
     }
 }

@@ -1,19 +1,25 @@
-//! What the cluster knows: nodes, topics, configs, and for each partition the chain of its
-//! segments. A pure state machine: no clock, no randomness, no I/O, the same on every node.
+//! The metadata of the cluster: nodes, topics, configs, and for each partition the chain of its
+//! segments. A pure state machine without clock, randomness and I/O, so every node computes the
+//! same state.
 //!
-//! [`Metadata::apply`] judges a [`Command`] and answers with a [`Reply`]; a refusal is a reply.
-//! A clone of [`Metadata`] costs nothing and never changes, so readers and snapshots hold views
-//! while commands go on. Owns no log and no consensus: that is the `raft` crate.
+//! [`Metadata::apply`] applies a [`Command`] and returns a [`Reply`]. A refusal is a reply. A clone
+//! of [`Metadata`] costs almost nothing and never changes, so readers and snapshots use a clone
+//! while commands are applied. The log of commands and the consensus are in the crate `raft`.
 //!
-//! Where to read next: `partition.rs` for the chain, `apply/` for the rules, `queries.rs` for what a
-//! controller asks, `map.rs` for what makes clones cheap, `snapshot.rs` for the bytes.
+//! Where to read next: `partition.rs` for the chain, `apply/` for the rules, `queries.rs` for what
+//! the controller needs, `map/` for the persistent map that makes clones cheap, `snapshot.rs` for
+//! the bytes.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
 mod apply;
 mod command;
 mod diff;
+mod encoding;
+mod epochs;
+pub mod features;
 pub mod limits;
+mod listeners;
 pub mod map;
 mod metadata;
 mod node;
@@ -24,28 +30,30 @@ mod reply;
 mod segment;
 mod snapshot;
 mod topic;
-mod v1;
-mod v2;
-mod v3;
 
 pub use command::{
-    AddPartitions, Assign, Command, ConfigResource, DecodeError, Fence, NewTopic, NodeChange,
-    Placement, Prune, Register, Roll, SetConfigs, SetMembers, SetNodeState,
+    AddPartitions, Assign, Command, ConfigResource, Fence, NewTopic, NodeChange, Placement, Prune,
+    Register, Roll, SetConfigs, SetNodeState, SetReplicas,
 };
 pub use diff::Difference;
+pub use encoding::DecodeError;
+pub use epochs::{ClientEpoch, EpochEnd, Leadership};
+pub use features::{Feature, FeatureLevel, Features};
+pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use metadata::Metadata;
-pub use node::{Address, Addresses, Fences, Leader, Member, Node, NodeState};
+pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId};
 pub use operation::{
     BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Target, Work,
 };
-pub use partition::{Assignment, EpochEnd, Partition};
+pub use partition::{Assignment, Partition};
 pub use queries::{Holding, Outstanding, Short};
 pub use reply::{
     AddRefusal, AssignRefusal, ConfigBounds, ConfigRefusal, CoverageRefusal, CreateRefusal,
-    FenceRefusal, Fenced, MembersRefusal, NodeStateRefusal, OperationRefusal,
-    PartitionCountRefusal, PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal,
-    Pruned, RegisterRefusal, Registered, Reply, RollRefusal, Rolled, TopicCreated, UnknownTopic,
+    FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal, PartitionCountRefusal,
+    PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal, Pruned, RegisterRefusal,
+    Registered, ReplicasRefusal, Reply, RollRefusal, Rolled, TopicCreated, UnknownTopic,
 };
 pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segment, SegmentKey};
 pub use snapshot::SnapshotError;
 pub use topic::Topic;
+pub use walrus_security as security;

@@ -1,45 +1,52 @@
-//! The state, and the questions it answers.
+//! The state and its simple queries.
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use walrus_security::Security;
 use walrus_types::{
     ClusterId, Epoch, NodeId, OperationId, PartitionIndex, ProducerId, StorageId, TopicId,
     TopicPartition,
 };
 
 use crate::{
-    limits::MEMBERS_MAX,
+    features::{FeatureLevel, Features},
+    limits::REPLICAS_MAX,
     map::Map,
-    node::{Leader, Member, Node, NodeState},
+    node::{Leader, Node, NodeState, ReplicaId},
     operation::Operation,
     partition::Partition,
     topic::Topic,
 };
 
-/// All metadata as of one index of the log. Clones share what does not change.
+/// The metadata after one entry of the log. Clones share what has not changed.
 ///
-/// Invariant: `names` and `topics` name the same topics; `partitions` is how many all topics have
-/// together; every storage id belongs to one node and is spent once that is gone; who is a member
-/// of a segment is in the cluster; `leases` is who leads open segments, and how many.
+/// Invariants: `names` and `topics` have the same topics; `partitions` is the total of all topics;
+/// each disk belongs to one node, and is in `spent` after that node was replaced; each replica's
+/// node is in the cluster; `leases` counts the open segments of each leader; `features` agrees with
+/// `cluster_configs`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Metadata {
     pub(crate) applied: u64,
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) nodes: Map<NodeId, Arc<Node>>,
-    /// Disks of removed nodes whose node ids others took over, with those ids.
+    /// Disks of removed nodes whose node ids are in use with other disks, with those ids.
     pub(crate) spent: Map<StorageId, NodeId>,
-    /// Derived from the chains, so that who asks for leases need not look at all of those.
+    /// How many open segments each leader has. Derived from the chains, so that a query need not
+    /// look at all of them.
     pub(crate) leases: Map<Leader, u32>,
     pub(crate) topics: Map<TopicId, Arc<Topic>>,
     pub(crate) names: Map<Arc<str>, TopicId>,
     pub(crate) partitions: usize,
-    /// The first epoch for the next topic of that name.
+    /// The first leader epoch for the next topic with this name.
     pub(crate) tombstones: Map<Arc<str>, Epoch>,
-    /// The first epoch for a new topic whose name is in no tombstone.
+    /// The first leader epoch for a new topic whose name has no tombstone.
     pub(crate) epoch_floor: Epoch,
     pub(crate) cluster_configs: Arc<BTreeMap<String, String>>,
+    pub(crate) features: Features,
+    /// Users, rules and tokens.
+    pub(crate) security: Arc<Security>,
     pub(crate) next_producer: ProducerId,
-    /// The running ones and the last that ended, oldest first.
+    /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
 }
 
@@ -57,6 +64,8 @@ impl Default for Metadata {
             tombstones: Map::default(),
             epoch_floor: Epoch::FIRST,
             cluster_configs: Arc::default(),
+            features: Features::default(),
+            security: Arc::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
         }
@@ -64,66 +73,61 @@ impl Default for Metadata {
 }
 
 impl Metadata {
-    /// The log index up to which everything is in here.
+    /// The index of the last log entry that was applied.
     pub fn applied(&self) -> u64 {
         self.applied
     }
 
-    /// The cluster, once a node has registered.
+    /// The cluster id, after the first node has registered.
     pub fn cluster(&self) -> Option<ClusterId> {
         self.cluster
     }
 
-    /// A node.
     pub fn node(&self, id: NodeId) -> Option<&Arc<Node>> {
         self.nodes.get(&id)
     }
 
-    /// Whose disk that was, before another took over its node id.
+    /// The node id that a removed disk had, if that id is in use with another disk.
     pub fn spent(&self, storage: StorageId) -> Option<NodeId> {
         self.spent.get(&storage).copied()
     }
 
-    /// All nodes, removed ones too, in order of their ids.
+    /// All nodes by id, including removed ones.
     pub fn nodes(&self) -> &Map<NodeId, Arc<Node>> {
         &self.nodes
     }
 
-    /// Whose disk that is.
+    /// The node that has this disk.
     pub fn node_of(&self, storage: StorageId) -> Option<NodeId> {
         let mut nodes = self.nodes.iter();
         nodes.find(|(_, node)| node.storage == storage).map(|(id, _)| *id)
     }
 
-    /// Whether the node with that disk was removed. One that has not registered yet was not.
+    /// Whether the node with this disk was removed. `false` for a disk that has not registered yet.
     pub fn disk_is_removed(&self, storage: StorageId) -> bool {
         let node = self.node_of(storage).and_then(|node| self.node(node));
         self.spent(storage).is_some() || node.is_some_and(|n| n.state == NodeState::Removed)
     }
 
-    /// A topic by its id.
     pub fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.topics.get(&id)
     }
 
-    /// A topic by its name.
     pub fn topic_named(&self, name: &str) -> Option<&Arc<Topic>> {
         self.topics.get(self.names.get(name)?)
     }
 
-    /// All topics, in order of their names.
+    /// All topics in the order of their names.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.names.iter().map(|(name, id)| {
             self.topics.get(id).unwrap_or_else(|| panic!("{name} names the topic {id}"))
         })
     }
 
-    /// How many topics there are.
     pub fn topics_total(&self) -> usize {
         self.topics.len()
     }
 
-    /// A partition.
     pub fn partition(&self, of: TopicPartition) -> Option<&Arc<Partition>> {
         self.topics.get(&of.topic)?.partition(of.partition)
     }
@@ -137,46 +141,56 @@ impl Metadata {
         })
     }
 
-    /// How many partitions all topics have together.
     pub fn partitions_total(&self) -> usize {
         self.partitions
     }
 
-    /// What is set for every node.
+    /// The configs that apply to all nodes.
     pub fn cluster_configs(&self) -> &BTreeMap<String, String> {
         &self.cluster_configs
     }
 
-    /// The first producer id that was not handed out.
+    /// What may be written, because every node of the cluster can read it.
+    pub fn features(&self) -> Features {
+        self.features
+    }
+
+    /// The users, rules and tokens. The pointer changes when one of them does.
+    pub fn security(&self) -> &Arc<Security> {
+        &self.security
+    }
+
+    /// The least producer id that was not reserved.
     pub fn next_producer(&self) -> ProducerId {
         self.next_producer
     }
 
-    /// Operations: the running ones and the last that ended, oldest first.
+    /// The running operations and the last ones that ended, oldest first.
     pub fn operations(&self) -> &Map<OperationId, Arc<Operation>> {
         &self.operations
     }
 
-    /// Whether that life of that node may write: it is the present one and is not fenced.
+    /// Whether the leader may write: its broker epoch is the current one of its node and is not
+    /// fenced.
     pub fn may_lead(&self, leader: Leader) -> bool {
         self.nodes
             .get(&leader.node)
-            .is_some_and(|node| node.state.serves() && node.incarnation == leader.incarnation)
+            .is_some_and(|node| node.state.serves() && node.broker_epoch == leader.broker_epoch)
     }
 
-    /// Whether a node with that disk is in the cluster.
-    pub fn may_store(&self, member: Member) -> bool {
+    /// Whether the replica's node is in the cluster and has the same disk.
+    pub fn may_store(&self, replica: ReplicaId) -> bool {
         self.nodes
-            .get(&member.node)
-            .is_some_and(|node| node.storage == member.storage && node.state != NodeState::Removed)
+            .get(&replica.node)
+            .is_some_and(|node| node.storage == replica.storage && node.state != NodeState::Removed)
     }
 
-    /// The epoch for the first segments of a new topic of that name.
+    /// The leader epoch for the first segments of a new topic with this name.
     pub(crate) fn first_epoch(&self, name: &str) -> Epoch {
         self.tombstones.get(name).copied().unwrap_or(self.epoch_floor)
     }
 
-    /// Notes that `leader` has one open segment more.
+    /// Counts one more open segment of `leader`.
     pub(crate) fn lease_given(&mut self, leader: Leader) {
         match self.leases.get_mut(&leader) {
             Some(count) => *count += 1,
@@ -184,7 +198,7 @@ impl Metadata {
         }
     }
 
-    /// Notes that `leader` has one open segment less.
+    /// Counts one open segment of `leader` less.
     pub(crate) fn lease_taken(&mut self, leader: Leader) {
         let count = self.leases.get_mut(&leader).expect("a leader of an open segment is counted");
         *count -= 1;
@@ -193,7 +207,7 @@ impl Metadata {
         }
     }
 
-    /// `leases` as the chains have it.
+    /// Computes `leases` from the chains.
     pub(crate) fn count_leases(&self) -> Map<Leader, u32> {
         let mut counted: BTreeMap<Leader, u32> = BTreeMap::new();
         for (_, partition) in self.partitions() {
@@ -207,17 +221,17 @@ impl Metadata {
         topic.partitions.get_mut(&of.partition).map(Arc::make_mut)
     }
 
-    /// All invariants, of everything.
+    /// Checks all invariants of the whole state.
     ///
     /// # Errors
-    /// Which one does not hold.
+    /// The invariant that is broken.
     pub(crate) fn verify(&self) -> Result<(), &'static str> {
         if self.names.len() != self.topics.len() {
             return Err("names and topics do not agree");
         }
         let mut partitions = 0;
         for (name, id) in &self.names {
-            let topic = self.topics.get(id).ok_or("a name of no topic")?;
+            let topic = self.topics.get(id).ok_or("a name has no topic")?;
             if topic.id != *id || topic.name != *name || topic.partitions.is_empty() {
                 return Err("names and topics do not agree");
             }
@@ -238,18 +252,21 @@ impl Metadata {
         if self.leases != self.count_leases() {
             return Err("leases were miscounted");
         }
+        if self.features.level() != FeatureLevel::of(&self.cluster_configs) {
+            return Err("the feature level differs from the one in the configs");
+        }
         self.verify_nodes()?;
-        self.verify_members()
+        self.verify_replicas()
     }
 
     fn verify_nodes(&self) -> Result<(), &'static str> {
         let mut storages: Vec<StorageId> = self.nodes.iter().map(|(_, n)| n.storage).collect();
         storages.sort_unstable();
         if storages.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Err("a storage belongs to two nodes");
+            return Err("two nodes have the same storage");
         }
         if storages.iter().any(|storage| self.spent.get(storage).is_some()) {
-            return Err("a spent storage belongs to a node");
+            return Err("a node has a storage that was removed");
         }
         let at_odds = |node: &Node| match node.state {
             NodeState::Active => node.drains,
@@ -257,34 +274,35 @@ impl Metadata {
             NodeState::Fenced | NodeState::Removed => false,
         };
         if self.nodes.iter().any(|(_, node)| at_odds(node)) {
-            return Err("a node's state does not go with whether it drains");
+            return Err("a node's state contradicts whether it drains");
         }
         Ok(())
     }
 
-    /// That whoever is named by a segment is in the cluster, and leads in no life to come.
-    fn verify_members(&self) -> Result<(), &'static str> {
+    /// Checks that the nodes of leaders and replicas are in the cluster, and that no leader has a
+    /// broker epoch that is still to come.
+    fn verify_replicas(&self) -> Result<(), &'static str> {
         for (leader, _) in &self.leases {
-            let node = self.nodes.get(&leader.node).ok_or("a leader is no node")?;
-            if leader.incarnation > node.incarnation {
-                return Err("a leader's life has not begun");
+            let node = self.nodes.get(&leader.node).ok_or("a leader is not in the cluster")?;
+            if leader.broker_epoch > node.broker_epoch {
+                return Err("a leader has a broker epoch that was never registered");
             }
         }
-        let mut seen: Option<&[Member]> = None;
+        let mut seen: Option<&[ReplicaId]> = None;
         for (_, partition) in self.partitions() {
             for segment in partition.chain() {
-                let members = segment.members();
+                let replicas = segment.replicas();
                 // Neighbours mostly share one list.
-                if seen.is_some_and(|seen| std::ptr::eq(seen, members)) {
+                if seen.is_some_and(|seen| std::ptr::eq(seen, replicas)) {
                     continue;
                 }
-                if members.len() > MEMBERS_MAX {
-                    return Err("a segment has too many members");
+                if replicas.len() > REPLICAS_MAX {
+                    return Err("a segment has too many replicas");
                 }
-                if !members.iter().all(|member| self.may_store(*member)) {
-                    return Err("a member is not in the cluster");
+                if !replicas.iter().all(|replica| self.may_store(*replica)) {
+                    return Err("a replica is not in the cluster");
                 }
-                seen = Some(members);
+                seen = Some(replicas);
             }
         }
         Ok(())

@@ -1,47 +1,46 @@
-//! What the cluster knows of a node.
+//! What the metadata records about a node.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Incarnation, NodeId, StorageId, TimestampMs};
+pub use walrus_types::ReplicaId;
+use walrus_types::{BrokerEpoch, NodeId, StorageId, TimestampMs};
 
 use crate::limits::{FENCE_FORGOTTEN_AFTER_MS, LEASES_WAIT_MS_MAX, LEASES_WAIT_MS_MIN};
 
-/// Where something listens.
+/// A host and port that other nodes or clients connect to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Address {
-    /// A name or an address, as it is to be told to others.
+    /// A host name or IP address.
     pub host: String,
-    /// The port.
     pub port: u16,
 }
 
-/// The three doors of a node.
+/// The addresses of a node's three listeners.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Addresses {
-    /// Kafka clients.
+    /// For Kafka clients.
     pub client: Address,
-    /// Other nodes.
+    /// For other nodes.
     pub peer: Address,
-    /// The admin API.
+    /// For the admin API.
     pub admin: Address,
 }
 
-/// What a node may do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeState {
-    /// Leads and stores.
+    /// Leads and stores segments.
     Active,
-    /// Still serves, but is given nothing new.
+    /// Still serves its partitions, but gets no new segments.
     Draining,
-    /// Its incarnation may not write; the next one may.
+    /// Its broker epoch may not write. The node has to register again with a new one.
     Fenced,
-    /// Gone for good, with its disk. An empty disk may take its node id and is another node then.
+    /// Removed for good, with its disk. Its node id can be used again with an empty disk.
     Removed,
 }
 
 impl NodeState {
-    /// Whether the node's present life leads and serves.
+    /// Whether the node may lead and serve partitions in its current broker epoch.
     pub fn serves(self) -> bool {
         match self {
             Self::Active | Self::Draining => true,
@@ -50,60 +49,54 @@ impl NodeState {
     }
 }
 
-/// A node that has registered.
+/// A registered node.
 ///
-/// Invariant: one that is active does not drain, one that is draining does.
+/// Invariant: an active node has `drains` unset, a draining node has it set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// The disk that belongs to it. A node whose disk was lost is another node.
+    /// The id of its disk. Another disk under the same node id is another replica (M2).
     pub storage: StorageId,
-    /// Its present life. What an earlier one leads is to be sealed.
-    pub incarnation: Incarnation,
-    /// What it may do.
+    /// Its current broker epoch. Open segments of earlier epochs have to be sealed.
+    pub broker_epoch: BrokerEpoch,
     pub state: NodeState,
-    /// Where it stands, for placement and for clients that ask by rack.
+    /// Used for placement, and for consumers that read from the nearest replica.
     pub rack: Option<String>,
-    /// Where it listens.
     pub addresses: Addresses,
-    /// Configs of this node alone.
+    /// The configs that are set for this node.
     pub configs: BTreeMap<String, String>,
-    /// An operator wants it emptied. Holds over its lives: a fenced one comes back draining.
+    /// An operator drains the node. This outlasts restarts: a fenced node comes back draining.
     pub drains: bool,
-    /// How often it was fenced of late.
     pub fences: Fences,
 }
 
-/// How often a node was fenced of late, and how long it waits for leases because of that.
+/// How often a node was fenced in a row, and how long it may lead nothing because of that (L1).
 ///
-/// The first fence costs no wait: a node that restarts is to lead again at once. Times come from
-/// commands and so from several clocks, which may differ; what is far away from the last fence, on
-/// either side, never makes a node wait longer.
+/// After the first fence there is no wait, so that a node can lead again right after a restart. The
+/// times come from the clocks of several nodes, which may differ. A fence far from the last one,
+/// before or after it, starts a new count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Fences {
-    /// How many in a row.
+    /// The number of fences in a row.
     pub count: u8,
-    /// When the last one was; means nothing when there was none.
+    /// The time of the last fence, if `count` is not 0.
     pub last: TimestampMs,
 }
 
 impl Fences {
-    /// With one more. A command without a time does not count.
+    /// Counts a fence at the time `at`.
     pub(crate) fn and_one(self, at: TimestampMs) -> Self {
-        if at == TimestampMs::NONE {
-            return self;
-        }
         let in_a_row = self.count > 0 && at.0.abs_diff(self.last.0) < FENCE_FORGOTTEN_AFTER_MS;
         Self { count: if in_a_row { self.count.saturating_add(1) } else { 1 }, last: at }
     }
 
-    /// How long the node waits for leases, from its last fence on.
+    /// How long the node may lead nothing after its last fence.
     pub fn wait_ms(self) -> u64 {
         let Some(doublings) = self.count.checked_sub(2) else { return 0 };
         let doubled = 1_u64.checked_shl(doublings.into()).unwrap_or(u64::MAX);
         LEASES_WAIT_MS_MIN.saturating_mul(doubled).min(LEASES_WAIT_MS_MAX)
     }
 
-    /// When it may be given leases again, if it waits at `now`.
+    /// The time from which the node may lead again, if it has to wait at `now`.
     pub fn leases_from(self, now: TimestampMs) -> Option<TimestampMs> {
         let wait = self.wait_ms();
         let waits = now.0.abs_diff(self.last.0) < wait;
@@ -111,20 +104,10 @@ impl Fences {
     }
 }
 
-/// One holder of a segment: a node with the disk that it had then.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Member {
-    /// The node.
-    pub node: NodeId,
-    /// Its disk.
-    pub storage: StorageId,
-}
-
-/// Who appends to an open segment: one life of one node.
+/// The leader of a segment: a node in one broker epoch (I1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Leader {
-    /// The node.
     pub node: NodeId,
-    /// Its life.
-    pub incarnation: Incarnation,
+    /// Its broker epoch.
+    pub broker_epoch: BrokerEpoch,
 }

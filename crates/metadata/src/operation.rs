@@ -1,130 +1,119 @@
-//! What operators have the cluster do, beyond one command: it is begun once, goes on whoever is
-//! the controller, and ends once.
+//! Operations: long-running changes that an operator starts. An operation starts once, continues
+//! when another node becomes the controller, and ends once.
 //!
-//! Metadata keeps what was asked, by whom and why, and what came of it. How far an operation is
-//! stands nowhere: it is read off the nodes and chains that it changes, so nothing can disagree.
+//! The metadata records what was requested, by whom and why, and the result. The progress is not
+//! recorded: it follows from the nodes and segments that the operation changes, so it cannot
+//! contradict them.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{
     Epoch, NodeId, Offset, OperationId, PlanId, StorageId, TimestampMs, TopicPartition,
 };
 
-/// What is done.
+/// What an operation does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
-    /// Empties a node: what it leads and writes goes elsewhere.
+    /// Moves all leaderships and open segments away from a node.
     Drain(NodeId),
-    /// Lets a node take part again.
+    /// Places new segments on the node again.
     Undrain(NodeId),
-    /// Takes a node out for good, once it is drained and no segment needs it.
+    /// Removes a node for good, after it is drained and no segment needs it.
     Remove {
-        /// Which node.
         node: NodeId,
-        /// On which disk: an empty one under its id is another node.
+        /// Its disk. A node that returns with an empty disk is another one.
         storage: StorageId,
     },
-    /// Rolls partitions over.
+    /// Rolls partitions.
     Rollover(Rollover),
-    /// Has another voter lead the metadata group.
+    /// Makes another voter the leader of the metadata quorum.
     TransferRaft {
-        /// Which.
+        /// The new leader.
         to: NodeId,
     },
-    /// Seals a segment without the votes that its seal needs.
+    /// Seals a segment without the replicas that a forced seal needs (L19).
     UnsafeSeal {
-        /// Of which partition.
         partition: TopicPartition,
-        /// Which segment.
+        /// The leader epoch of the segment.
         epoch: Epoch,
-        /// Where it is to end, as the plan told.
+        /// The end of the segment, as shown in the plan.
         end: Offset,
     },
 }
 
-/// Open segments that are to be sealed, one after the other.
+/// Open segments that are sealed at a limited rate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollover {
-    /// Which, each with the epoch that is to end. Forgotten when the operation ends.
+    /// Emptied when the operation ends.
     pub targets: Vec<Target>,
-    /// How many they were.
+    /// The number of targets at the start.
     pub total: u32,
-    /// How many are begun in a minute at most.
+    /// The greatest number of rolls per minute.
     pub per_minute: u32,
 }
 
 /// An open segment that is to be sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
-    /// Of which partition.
     pub partition: TopicPartition,
-    /// Which. With a later one the target is reached.
+    /// The leader epoch of the segment. The target is reached when the partition has a later one.
     pub epoch: Epoch,
 }
 
 impl Rollover {
-    /// How many targets may have been begun so long after the beginning, the first of them at once.
+    /// How many targets may have been started after this time. The first one starts at once.
     pub fn due(&self, since_ms: u64) -> usize {
         let due = since_ms.saturating_mul(u64::from(self.per_minute.max(1))) / 60_000;
         usize::try_from(due.saturating_add(1)).unwrap_or(usize::MAX).min(self.targets.len())
     }
 }
 
-/// An operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// What is done.
     pub work: Work,
-    /// The plan that is carried out.
+    /// The plan that the operator confirmed.
     pub plan: PlanId,
-    /// Who asked for it, as they said.
+    /// The user who started the operation. The name is not verified.
     pub actor: String,
-    /// Why, as they said.
+    /// The reason that the user gave.
     pub reason: String,
-    /// How many segments it was to move, roll or copy when it began.
+    /// The number of segments that the plan moves, rolls or copies.
     pub segments: u64,
-    /// Whether the node drained before, and so goes on draining when the operation is cancelled.
+    /// Whether the node was draining before. If so, it continues to drain when the operation is
+    /// cancelled.
     pub drained_before: bool,
-    /// When it began.
     pub began_at: TimestampMs,
-    /// How it ended, when it has.
+    /// `None` while the operation is running.
     pub end: Option<End>,
 }
 
-/// The end of an operation.
+/// How and when an operation ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// How.
     pub outcome: Outcome,
-    /// When.
     pub at: TimestampMs,
 }
 
-/// What came of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// All of it was done.
+    /// Everything was done.
     Done,
-    /// Somebody took it back; what was done stays.
+    /// A user cancelled the operation. What was done until then stays.
     Cancelled {
-        /// Who, as they said.
+        /// The user. The name is not verified.
         by: String,
     },
-    /// It cannot be done any more.
-    Failed {
-        /// Why.
-        why: String,
-    },
+    /// The rest of the operation is impossible.
+    Failed { why: String },
 }
 
 impl Operation {
-    /// Whether it goes on.
     pub fn is_running(&self) -> bool {
         self.end.is_none()
     }
 }
 
 impl Work {
-    /// Whether `other` may not begin while this runs. A removal may take over from a drain, and to
+    /// Whether `other` must not start while this is running. A removal may replace a drain, and an
     /// undrain ends both.
     pub fn keeps_out(&self, other: &Self) -> bool {
         match (self, other) {
@@ -147,7 +136,7 @@ impl Work {
         }
     }
 
-    /// The node that it changes, if it changes one.
+    /// The node that the operation changes, if any.
     pub fn node(&self) -> Option<NodeId> {
         match self {
             Self::Drain(node) | Self::Undrain(node) | Self::Remove { node, .. } => Some(*node),
@@ -156,31 +145,25 @@ impl Work {
     }
 }
 
-/// Asks for an operation.
+/// Starts an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginOperation {
-    /// What is to be done.
     pub work: Work,
-    /// The plan that told what it comes to.
+    /// The plan that the operator confirmed.
     pub plan: PlanId,
-    /// Who asks.
+    /// The user who starts the operation. The name is not verified.
     pub actor: String,
-    /// Why.
     pub reason: String,
-    /// How many segments it is to move, roll or copy.
+    /// The number of segments that the plan moves, rolls or copies.
     pub segments: u64,
-    /// When.
     pub at: TimestampMs,
 }
 
-/// Says that an operation has ended.
+/// Records the end of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndOperation {
-    /// Which.
     pub id: OperationId,
-    /// How.
     pub outcome: Outcome,
-    /// When.
     pub at: TimestampMs,
 }
 
@@ -191,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn targets_are_begun_at_the_rate_that_was_asked_for() {
+    fn targets_start_at_the_requested_rate() {
         let target = |index| Target {
             partition: TopicPartition {
                 topic: TopicId(uuid::Uuid::nil()),
@@ -218,8 +201,8 @@ mod tests {
             (0, 60, 9_000, 0),
             (5, u32::MAX, u64::MAX, 5),
         ] {
-            let told = rollover(total, per_minute).due(since_ms);
-            assert_eq!(told, due, "{total} at {per_minute} a minute after {since_ms} ms");
+            let found = rollover(total, per_minute).due(since_ms);
+            assert_eq!(found, due, "{total} at {per_minute} a minute after {since_ms} ms");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A partition's chain: its sealed segments and the open one.
+//! The chain of a partition: its sealed segments and the open one.
 //!
 //! ```text
 //!   log start
@@ -7,9 +7,9 @@
 //!     sealed 3      sealed 5     open 6           where empty segments left the chain
 //! ```
 //!
-//! Owns the chain's invariants and the moves that change it: seal, prune, and who holds a sealed
-//! segment. Whether a move is allowed is judged in `apply/`. What a segment is stands in
-//! `segment.rs`.
+//! This file has the invariants of the chain and the steps that change it: a roll, a prune, and a
+//! change of replicas. The rules in `apply/` decide whether a step is allowed. `segment.rs` has the
+//! types of segments.
 
 use std::sync::Arc;
 
@@ -19,53 +19,46 @@ use walrus_types::{Epoch, NodeId, Offset};
 use crate::{
     limits::LOSSES_MAX,
     map::Map,
-    node::Member,
+    node::ReplicaId,
     segment::{Coverage, Digest, Loss, Open, Sealed, SealedAt, Segment, SegmentKey},
 };
 
-/// Where a partition is to be, while it is not all there: what somebody asked for by name.
+/// The nodes that a partition is assigned to, until it has reached them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Assignment {
-    /// The nodes that are to store all of it, in the order of its next segments' members.
+    /// The nodes that are to store the whole partition, in the order in which the next segments
+    /// list them.
     pub to: Vec<NodeId>,
-    /// The nodes that stored the open segment when it was asked for: where the partition goes
-    /// back to when somebody thinks better of it.
+    /// The nodes that stored the open segment when the partition was reassigned. A cancelled
+    /// reassignment goes back to them.
     pub from: Vec<NodeId>,
 }
 
-/// A partition. See the module's head for the picture.
+/// A partition. The picture is at the head of this file.
 ///
-/// Invariants: bases and epochs rise along the chain; a segment's base is the end of the one
-/// before it; no sealed segment is empty; the log start lies past the first segment's base and, if
-/// that is sealed, before its end; no loss is of the open segment or lies below the log start.
+/// Invariants: bases and epochs rise along the chain; a segment begins at the end of the one before
+/// it; no sealed segment is empty; the log start offset is not below the base of the first segment
+/// and, if that one is sealed, below its end; losses are of sealed segments and not below the log
+/// start offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition {
     pub(crate) sealed: Map<SegmentKey, Sealed>,
     pub(crate) open: Open,
     pub(crate) log_start: Offset,
-    /// By the segment that was sealed, which is in the chain only if something of it was found.
+    /// By the segment that was sealed. It is in the chain only if some of its records were found.
     pub(crate) losses: Map<SegmentKey, Loss>,
     pub(crate) assignment: Option<Arc<Assignment>>,
 }
 
-/// How far an epoch reached, as OffsetForLeaderEpoch asks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochEnd {
-    /// The epoch that the answer is about.
-    pub epoch: Epoch,
-    /// Where its offsets end; `None` for the open segment, whose end only its leader knows.
-    pub end: Option<Offset>,
-}
-
 impl Partition {
-    /// A partition with nothing in it.
+    /// A partition without records.
     pub(crate) fn new(open: Open) -> Self {
         let log_start = open.key.base;
         let (sealed, losses) = (Map::default(), Map::default());
         Self { sealed, open, log_start, losses, assignment: None }
     }
 
-    /// The segment that takes appends.
+    /// The segment that accepts appends.
     pub fn open(&self) -> &Open {
         &self.open
     }
@@ -75,39 +68,38 @@ impl Partition {
         &self.sealed
     }
 
-    /// The whole chain, oldest first.
+    /// All segments, oldest first.
     pub fn chain(&self) -> impl Iterator<Item = Segment<'_>> {
         let sealed = self.sealed.iter().map(|(key, sealed)| Segment::Sealed(*key, sealed));
         sealed.chain([Segment::Open(&self.open)])
     }
 
-    /// How many segments the chain has.
+    /// The number of segments, including the open one.
     pub fn segments(&self) -> usize {
         self.sealed.len() + 1
     }
 
-    /// The first offset that may be read.
+    /// The first offset that can be read.
     pub fn log_start(&self) -> Offset {
         self.log_start
     }
 
-    /// What lossy seals may have lost, by the segment, from the log start on.
+    /// What lossy seals may have lost, from the log start offset on.
     pub fn losses(&self) -> &Map<SegmentKey, Loss> {
         &self.losses
     }
 
-    /// Where it is to be, while it is not all there.
+    /// The assignment, until the partition has reached its nodes.
     pub fn assignment(&self) -> Option<&Arc<Assignment>> {
         self.assignment.as_ref()
     }
 
-    /// Whether the chain has a segment of that key.
     pub fn contains(&self, key: SegmentKey) -> bool {
         self.open.key == key || self.sealed.get(&key).is_some()
     }
 
-    /// The segment that `offset` lies in; the open one for everything past the last seal, `None`
-    /// for what lies before the chain.
+    /// The segment of `offset`: the open one for every offset after the last seal, `None` for an
+    /// offset before the chain.
     pub fn segment_at(&self, offset: Offset) -> Option<Segment<'_>> {
         if offset >= self.open.key.base {
             return Some(Segment::Open(&self.open));
@@ -116,21 +108,9 @@ impl Partition {
         Some(Segment::Sealed(*key, sealed))
     }
 
-    /// How far the greatest epoch up to `asked` reached. An epoch before the whole chain ended
-    /// where the log starts now (as in Kafka's epoch cache). Epochs whose segments were empty
-    /// answer for the one before.
-    pub fn epoch_end(&self, asked: Epoch) -> EpochEnd {
-        if asked >= self.open.key.epoch {
-            return EpochEnd { epoch: self.open.key.epoch, end: None };
-        }
-        match self.sealed.last_where(|key| key.epoch <= asked) {
-            Some((key, sealed)) => EpochEnd { epoch: key.epoch, end: Some(sealed.end) },
-            None => EpochEnd { epoch: asked, end: Some(self.log_start) },
-        }
-    }
-
-    /// Seals the open segment and opens its successor, as one move. Answers whether the sealed
-    /// segment stays in the chain: an empty one, or one that was pruned as a whole, does not.
+    /// Seals the open segment and opens its successor in one step (I6). Returns whether the sealed
+    /// segment stays in the chain: it does not if it is empty or entirely below the log start
+    /// offset.
     pub(crate) fn roll(&mut self, at: SealedAt, coverage: &Coverage, next: Open) -> bool {
         let key = self.open.key;
         assert!(at.end >= key.base, "segment {key:?} sealed at {}, before its base", at.end);
@@ -140,19 +120,19 @@ impl Partition {
         let was = std::mem::replace(&mut self.open, next);
         let stays = at.end > key.base && at.end > self.log_start;
         if stays {
-            let members = match coverage.holders() {
-                Some(holders) if holders.len() < usize::from(was.w) => {
-                    let held = was.members.iter().filter(|member| holders.contains(member));
+            let replicas = match coverage.holders() {
+                Some(holders) if holders.len() < usize::from(was.write_quorum) => {
+                    let held = was.replicas.iter().filter(|replica| holders.contains(replica));
                     held.copied().collect()
                 }
-                Some(_) | None => was.members,
+                Some(_) | None => was.replicas,
             };
-            assert!(!members.is_empty(), "nobody holds {key:?}, sealed at {}", at.end);
+            assert!(!replicas.is_empty(), "{key:?}, sealed at {}, has no replicas", at.end);
             let sealed = Sealed {
                 end: at.end,
                 bytes: at.bytes,
                 max_timestamp: at.max_timestamp,
-                members,
+                replicas,
                 leader: was.leader.node,
                 reason: was.reason,
                 digest: None,
@@ -167,22 +147,22 @@ impl Partition {
         stays
     }
 
-    /// Gives a sealed segment other members, and its digest if it has none yet.
-    pub(crate) fn set_members(
+    /// Changes the replicas of a sealed segment, and sets its digest if it has none.
+    pub(crate) fn set_replicas(
         &mut self,
         key: SegmentKey,
-        members: Arc<[Member]>,
+        replicas: Arc<[ReplicaId]>,
         digest: Option<Digest>,
     ) {
-        assert!(!members.is_empty(), "nobody is to hold {key:?}");
+        assert!(!replicas.is_empty(), "{key:?} would have no replicas");
         let sealed = self.sealed.get_mut(&key).expect("the caller has seen that it is sealed");
         let known = sealed.digest;
         assert!(known.is_none() || digest.is_none_or(|new| known == Some(new)), "two digests");
-        sealed.members = members;
+        sealed.replicas = replicas;
         sealed.digest = known.or(digest);
     }
 
-    /// Raises the log start and drops the segments that lie below it as a whole; answers how many.
+    /// Raises the log start offset and drops the segments below it. Returns their number.
     pub(crate) fn prune(&mut self, log_start: Offset) -> u32 {
         self.log_start = self.log_start.max(log_start);
         let mut dropped = 0;
@@ -199,7 +179,7 @@ impl Partition {
         dropped
     }
 
-    /// Drops losses below the log start, and the oldest past the limit.
+    /// Deletes the losses below the log start offset, and the oldest ones above the limit.
     fn forget_losses(&mut self) {
         while let Some((key, loss)) = self.losses.first() {
             if loss.from >= self.log_start && self.losses.len() <= LOSSES_MAX {
@@ -210,7 +190,7 @@ impl Partition {
         }
     }
 
-    /// The invariants where the chain changes: at its two ends.
+    /// Asserts the invariants at both ends of the chain, where it changes.
     fn check_ends(&self) {
         if let Some((key, sealed)) = self.sealed.last() {
             let open = self.open.key;
@@ -226,10 +206,10 @@ impl Partition {
         }
     }
 
-    /// All invariants, link by link.
+    /// Checks all invariants, segment by segment. Used for snapshots.
     ///
     /// # Errors
-    /// Which one does not hold. What comes from a snapshot is checked with this.
+    /// The invariant that is broken.
     pub(crate) fn verify(&self) -> Result<(), &'static str> {
         let mut before: Option<(SegmentKey, Offset)> = None;
         for (key, sealed) in &self.sealed {
@@ -245,8 +225,8 @@ impl Partition {
             if before.is_none() && self.log_start >= sealed.end {
                 return Err("a sealed segment lies below the log start");
             }
-            if sealed.members.is_empty() {
-                return Err("nobody holds a sealed segment");
+            if sealed.replicas.is_empty() {
+                return Err("a sealed segment has no replicas");
             }
             before = Some((*key, sealed.end));
         }
@@ -256,25 +236,25 @@ impl Partition {
         }
         let base = self.sealed.first().map_or(open.key.base, |(key, _)| key.base);
         if base < Offset::ZERO || base > self.log_start || open.key.epoch < Epoch::FIRST {
-            return Err("the log starts outside its chain");
+            return Err("the log start offset is outside the chain");
         }
-        if !open.members.iter().any(|member| member.node == open.leader.node) {
-            return Err("a leader is no member");
+        if !open.replicas.iter().any(|replica| replica.node == open.leader.node) {
+            return Err("a leader is not a replica");
         }
-        if open.w == 0 || usize::from(open.w) > open.members.len() {
-            return Err("a write quorum is not of its members");
+        if open.write_quorum == 0 || usize::from(open.write_quorum) > open.replicas.len() {
+            return Err("a write quorum does not fit its replicas");
         }
         if self.losses.len() > LOSSES_MAX {
-            return Err("more losses than are kept");
+            return Err("a partition has too many losses");
         }
         if self.assignment.as_ref().is_some_and(|wish| wish.to.is_empty()) {
-            return Err("a partition is assigned to nobody");
+            return Err("a partition is assigned to no node");
         }
         for (key, loss) in &self.losses {
             let in_order = key.base <= loss.from && loss.from <= loss.seen;
             let of_chain = key.epoch < open.key.epoch && loss.from <= open.key.base;
             if !in_order || !of_chain || loss.from < self.log_start {
-                return Err("a loss is not of its chain");
+                return Err("a loss does not fit its chain");
             }
         }
         Ok(())

@@ -1,9 +1,9 @@
-//! What a controller asks: who leads what, what is left to be sealed, what has too few copies, what
-//! a node still holds.
+//! Queries of the controller: which node leads what, which segments have to be sealed or need more
+//! replicas, and what a node still stores.
 //!
-//! Leases are counted as they change, so questions about leaders that have none cost nothing, and
-//! others look at partitions only until the last is found. What asks for copies looks at every
-//! segment: it is for now and then.
+//! Leases are counted as they change, so a query about leaders without open segments costs nothing,
+//! and one about others stops at the last partition that it finds. Queries about copies look at
+//! every segment: do not call them often.
 
 use std::sync::Arc;
 
@@ -11,120 +11,144 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, SegmentId, TimestampMs, TopicPartition};
 
 use crate::{
-    limits::MEMBERS_MAX,
+    limits::REPLICAS_MAX,
     metadata::Metadata,
-    node::{Leader, Member, NodeState},
+    node::{Leader, NodeState, ReplicaId},
     partition::Partition,
     segment::{Open, Segment},
 };
 
-/// What a node is still needed for.
+/// What a node still leads and stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Holding {
-    /// Open segments that it leads, in whatever life.
+    /// The open segments that it leads, in any broker epoch.
     pub leads: u32,
-    /// Open segments that it is a member of.
+    /// The open segments that it stores.
     pub open: u32,
-    /// Sealed segments that it is a member of.
+    /// The sealed segments that it stores.
     pub sealed: u32,
-    /// One of them.
+    /// One of these segments, as an example.
     pub one: Option<SegmentId>,
 }
 
-/// A segment with fewer copies than there could be.
+/// A segment that has fewer replicas than it could have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Short {
-    /// Which.
     pub segment: SegmentId,
-    /// An open one is given members by a roll, a sealed one by a copy.
+    /// An open segment gets replicas with the next roll, a sealed one by copying.
     pub is_open: bool,
-    /// How many members count.
+    /// The number of replicas that count.
     pub copies: u8,
-    /// How many its topic wants, whether there are nodes for them or not.
+    /// The replication factor of the topic, even if there are not enough nodes for it.
     pub target: u8,
 }
 
-/// What there is to do until a partition is where it was assigned to.
+/// What remains to be done until a partition has reached the nodes that it is assigned to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outstanding {
-    /// Where it is to be, of the nodes that are still in the cluster.
+    /// The assigned nodes that are still in the cluster.
     pub to: Vec<NodeId>,
-    /// Those of them that lack some segment of it.
+    /// The assigned nodes that lack a segment of the partition.
     pub adding: Vec<NodeId>,
-    /// Others that hold some segment of it.
+    /// The other nodes that store a segment of the partition.
     pub removing: Vec<NodeId>,
-    /// Whether the open segment has those members in that order.
+    /// Whether the open segment has exactly the assigned replicas, in their order.
     pub is_open_there: bool,
 }
 
 impl Outstanding {
-    /// Whether nothing is left to do.
     pub fn is_done(&self) -> bool {
         self.adding.is_empty() && self.removing.is_empty() && self.is_open_there
     }
 }
 
 impl Metadata {
-    /// Who is to store a partition by its assignment: nothing where there is none. Nodes that left
-    /// the cluster are left out.
-    pub fn assigned(&self, partition: &Partition) -> Vec<Member> {
+    /// The replicas that the partition is assigned to, without those whose nodes have left the
+    /// cluster. Empty if there is no assignment.
+    pub fn assigned(&self, partition: &Partition) -> Vec<ReplicaId> {
         let to = partition.assignment.as_ref().map_or(&[][..], |assignment| &assignment.to);
         to.iter()
             .filter_map(|id| {
                 let node = self.nodes.get(id).filter(|node| node.state != NodeState::Removed)?;
-                Some(Member { node: *id, storage: node.storage })
+                Some(ReplicaId { node: *id, storage: node.storage })
             })
             .collect()
     }
 
-    /// What there is to do until that partition is where it was assigned to, if it is. Looks at
-    /// its whole chain.
+    /// What remains of a reassignment; `None` if there is none. Looks at the whole chain.
     pub fn outstanding(&self, partition: &Partition) -> Option<Outstanding> {
         partition.assignment.as_ref()?;
         let to = self.assigned(partition);
         let (mut adding, mut removing) = (Vec::new(), Vec::new());
         for segment in partition.chain() {
-            let members = segment.members();
-            let lacking = to.iter().filter(|member| !members.contains(member));
-            adding.extend(lacking.map(|member| member.node));
-            let over = members.iter().filter(|member| !to.contains(member));
-            removing.extend(over.map(|member| member.node));
+            let replicas = segment.replicas();
+            let lacking = to.iter().filter(|replica| !replicas.contains(replica));
+            adding.extend(lacking.map(|replica| replica.node));
+            let over = replicas.iter().filter(|replica| !to.contains(replica));
+            removing.extend(over.map(|replica| replica.node));
         }
         for list in [&mut adding, &mut removing] {
             list.sort_unstable();
             list.dedup();
         }
-        let Open { members, .. } = &partition.open;
-        let is_open_there = **members == *to;
-        let to = to.iter().map(|member| member.node).collect();
+        let Open { replicas, .. } = &partition.open;
+        let is_open_there = **replicas == *to;
+        let to = to.iter().map(|replica| replica.node).collect();
         Some(Outstanding { to, adding, removing, is_open_there })
     }
 
-    /// Whether placement should give that node leases: it is active, and if it was fenced
-    /// repeatedly, its wait is over. A preference: where nobody may, whoever
-    /// [may lead](Self::may_lead) is better than nobody.
+    /// Whether a topic with this name was deleted. The oldest names are not recorded any more.
+    pub fn was_deleted(&self, name: &str) -> bool {
+        self.tombstones.get(name).is_some()
+    }
+
+    /// Whether placement should let the node lead: it is active, and has waited long enough if it
+    /// was fenced repeatedly (L1). If there is no such node, one that [may lead](Self::may_lead) is
+    /// better than none.
     pub fn may_be_given_leases(&self, node: NodeId, now: TimestampMs) -> bool {
         self.nodes.get(&node).is_some_and(|node| {
             node.state == NodeState::Active && node.fences.leases_from(now).is_none()
         })
     }
 
-    /// How many nodes may be given segments.
+    /// The number of nodes on which segments can be placed.
     pub fn active_total(&self) -> usize {
         self.nodes.iter().filter(|(_, node)| node.state == NodeState::Active).count()
     }
 
-    /// Who leads open segments, and how many.
+    /// The leaders of open segments, with the number of these.
     pub fn leases(&self) -> impl Iterator<Item = (Leader, u32)> {
         self.leases.iter().map(|(leader, count)| (*leader, *count))
     }
 
-    /// How many open segments that node leads, in all its lives.
+    /// The number of open segments that the node leads, in all its broker epochs.
     pub fn leases_of(&self, node: NodeId) -> u32 {
         self.leases().filter(|(leader, _)| leader.node == node).map(|(_, count)| count).sum()
     }
 
-    /// The partitions whose open segment has such a leader. Free when there is none.
+    /// The time at which the newest segment was opened, by the clock of the node that proposed it.
+    pub fn newest_opening(&self) -> Option<TimestampMs> {
+        self.partitions().map(|(_, partition)| partition.open.opened_at).max()
+    }
+
+    /// Whether clients can use the partition: the leader of the open segment may write, or the
+    /// partition [is left to a node that serves](Self::is_left_to_its_node).
+    pub fn is_led(&self, partition: &Partition) -> bool {
+        self.may_lead(partition.open.leader) || self.is_left_to_its_node(partition)
+    }
+
+    /// Whether the only replica of the open segment is a node that led it and has restarted since.
+    /// That node seals the segment and opens the next one with the first request for the partition.
+    /// So a restart costs nothing for unused partitions.
+    pub fn is_left_to_its_node(&self, partition: &Partition) -> bool {
+        let Open { leader, replicas, .. } = &partition.open;
+        matches!(replicas[..], [only] if only.node == leader.node
+            && self.may_store(only)
+            && self.nodes.get(&only.node).is_some_and(|node| node.state.serves())
+            && !self.may_lead(*leader))
+    }
+
+    /// The partitions whose open segment has such a leader. Costs nothing if there is none.
     pub fn led_by(
         &self,
         which: impl Fn(Leader) -> bool,
@@ -132,23 +156,24 @@ impl Metadata {
         let led: u32 = self.leases().filter(|(leader, _)| which(*leader)).map(|(_, n)| n).sum();
         let led = usize::try_from(led).expect("no more than partitions");
         let by_leader = move |(_, partition): &(_, &Arc<Partition>)| which(partition.open.leader);
-        // Without any there is no partition to look at, and `take` asks for none.
+        // `take(0)` looks at no partition.
         self.partitions().filter(by_leader).take(led)
     }
 
-    /// The partitions whose open segment is led by a life that is past or fenced: they are to be
-    /// sealed, whenever it was that they were opened.
+    /// The partitions whose leader is fenced or has restarted. Their open segments have to be
+    /// sealed (M20).
     pub fn left_open(&self) -> impl Iterator<Item = (TopicPartition, &Arc<Partition>)> {
         self.led_by(|leader| !self.may_lead(leader))
     }
 
-    /// The segments that `node` is a member of. Looks at all there are.
+    /// The segments that the node stores. Looks at all segments.
     pub fn held_by(&self, node: NodeId) -> impl Iterator<Item = (TopicPartition, Segment<'_>)> {
-        self.segments()
-            .filter(move |(_, segment)| segment.members().iter().any(|member| member.node == node))
+        self.segments().filter(move |(_, segment)| {
+            segment.replicas().iter().any(|replica| replica.node == node)
+        })
     }
 
-    /// What `node` is still needed for. Looks at all segments.
+    /// What the node still leads and stores. Looks at all segments.
     pub fn holding(&self, node: NodeId) -> Holding {
         let mut holding = Holding { leads: self.leases_of(node), ..Holding::default() };
         for (partition, segment) in self.held_by(node) {
@@ -161,27 +186,28 @@ impl Metadata {
         holding
     }
 
-    /// Up to `limit` segments that have fewer members which `count` than their topic wants and
-    /// active nodes could hold, or lack a member that their partition is assigned to: single copies
-    /// first, those without any last, for nobody has what could be copied. Looks at all segments.
-    pub fn short_of_copies(&self, count: impl Fn(Member) -> bool, limit: usize) -> Vec<Short> {
+    /// Up to `limit` segments that need another replica: they have fewer replicas which `count`
+    /// than the replication factor and the active nodes allow, or lack an assigned one. Segments
+    /// with a single copy come first, and those without any last, because there is nothing to copy.
+    /// Looks at all segments.
+    pub fn short_of_copies(&self, count: impl Fn(ReplicaId) -> bool, limit: usize) -> Vec<Short> {
         let active = self.active_total();
-        let mut found: [Vec<Short>; MEMBERS_MAX + 1] = Default::default();
+        let mut found: [Vec<Short>; REPLICAS_MAX + 1] = Default::default();
         for (id, partition) in self.partitions() {
             let target = self.topics.get(&id.topic).map_or(0, |t| t.replicas_target);
             let assigned = self.assigned(partition);
             for segment in partition.chain() {
-                let members = segment.members();
-                let copies = members.iter().filter(|member| count(**member)).count();
+                let replicas = segment.replicas();
+                let copies = replicas.iter().filter(|replica| count(**replica)).count();
                 let is_wanted = copies < active.min(target.into())
-                    || assigned.iter().any(|member| !members.contains(member));
+                    || assigned.iter().any(|replica| !replicas.contains(replica));
                 if !is_wanted || found[copies].len() >= limit {
                     continue;
                 }
                 found[copies].push(Short {
                     segment: id_of(id, segment),
                     is_open: matches!(segment, Segment::Open(_)),
-                    copies: u8::try_from(copies).expect("no more than members"),
+                    copies: u8::try_from(copies).expect("no more than replicas"),
                     target,
                 });
             }

@@ -1,47 +1,48 @@
-//! One segment: what names it, what is kept of it while it is open and once it is sealed.
+//! A segment: its key, and what the metadata records about it while it is open and after it is
+//! sealed.
 //!
-//! Owns the shapes only. How segments make a chain stands in `partition.rs`, what may be sealed and
-//! how in `apply/partitions.rs`, what changes afterwards in `apply/members.rs`.
+//! This file has the types only. `partition.rs` joins segments to a chain, `apply/partitions.rs`
+//! has the rules for a seal, and `apply/replicas.rs` those for later changes.
 
 use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, NodeId, Offset, TimestampMs};
+use walrus_types::{Epoch, NodeId, Offset, TimestampMs, time::is_plausible};
 
-use crate::node::{Leader, Member};
+use crate::node::{Leader, ReplicaId};
 
-/// Why a segment was opened, and with it why the one before it was sealed.
+/// Why a segment was opened, which is also why the one before it was sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// The partition was made.
+    /// The partition was created.
     Created,
-    /// The one before held enough entries.
+    /// The previous segment reached the limit of records.
     Entries,
-    /// It held enough bytes.
+    /// The previous segment reached the limit of bytes.
     Bytes,
-    /// It had been open for long enough.
+    /// The previous segment was open for the longest time that is allowed.
     Age,
-    /// An operator asked.
+    /// An operator rolled the partition.
     Operator,
-    /// A config changed that a segment's record carries.
+    /// A config changed that applies to whole segments, such as `min.insync.replicas` (M11).
     Config,
-    /// Its leader was started anew.
+    /// The leader restarted.
     Restart,
-    /// Retention wanted its records gone, and only sealed segments go.
+    /// Retention can delete sealed segments only, and the records had expired.
     Retention,
-    /// Its leader was fenced.
+    /// The leader was fenced.
     Failover,
-    /// Its leader lived and could not reach its write quorum any more.
+    /// The leader could not reach its write quorum any more.
     QuorumLost,
-    /// A member is to be emptied.
+    /// A replica's node is being drained.
     Drain,
-    /// Another node has less to do.
+    /// Another node has less load.
     Balance,
-    /// It had fewer members than its topic wants.
+    /// The previous segment had fewer replicas than the replication factor.
     Widen,
-    /// A member was away.
+    /// A replica was unavailable.
     Narrow,
-    /// An operator went on without the members that a forced seal needs.
+    /// An operator sealed the previous segment without the replicas that a forced seal needs (L19).
     Unsafe,
 }
 
@@ -67,17 +68,17 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What names a segment within its partition. Both parts rise along a chain.
+/// Names a segment within its partition. Both parts rise along the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SegmentKey {
-    /// Its first offset.
+    /// The first offset.
     pub base: Offset,
-    /// Its epoch.
+    /// The leader epoch.
     pub epoch: Epoch,
 }
 
-/// XXH3-128 over a sealed segment's bytes. Kept as bytes, for a `u128` would want 16 more bytes of
-/// room in each record.
+/// The XXH3-128 hash of a sealed segment's bytes. Stored as an array, because the alignment of a
+/// `u128` would add 16 bytes to each [`Sealed`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Digest([u8; 16]);
 
@@ -105,57 +106,56 @@ impl fmt::Debug for Digest {
     }
 }
 
-/// What is known of a sealed segment beside its key. Chains are long: at most 64 bytes.
+/// What the metadata records about a sealed segment beside its key. Chains are long, so this has at
+/// most 64 bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
-    /// The end of its offsets, for good.
+    /// The offset after the last record. It never changes.
     pub end: Offset,
-    /// How many bytes it holds, for retention.
+    /// The size, for retention.
     pub bytes: u64,
-    /// The greatest timestamp in it, for retention and for search.
+    /// The greatest timestamp, for retention and for the search by time. [`SealedAt::new`] replaces
+    /// an implausible one.
     pub max_timestamp: TimestampMs,
-    /// Who holds it, or pulls what it lacks from one who does. Segments in a row with the same
-    /// members share one list.
-    pub members: Arc<[Member]>,
-    /// Who wrote it.
+    /// The replicas. Each one has the whole segment or copies the rest from another one (L3).
+    /// Successive segments with the same replicas share one list.
+    pub replicas: Arc<[ReplicaId]>,
+    /// The node that led the segment.
     pub leader: NodeId,
-    /// Why it was opened.
+    /// Why the segment was opened.
     pub reason: Reason,
-    /// Of all its bytes. Set once, some time after the seal.
+    /// The hash of all bytes. It is set once, some time after the seal.
     pub digest: Option<Digest>,
 }
 
 const _: () = assert!(size_of::<(SegmentKey, Sealed)>() <= 80);
 
-/// The one segment of a chain that takes appends.
+/// The segment of a chain that accepts appends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Open {
-    /// Which it is.
     pub key: SegmentKey,
-    /// Who alone writes it.
+    /// The only writer of the segment (I1).
     pub leader: Leader,
-    /// Who stores it; the leader's node is among them.
-    pub members: Arc<[Member]>,
-    /// How many members must have a batch durable before it is committed. Fixed for the
-    /// segment's life: seals count on it.
-    pub w: u8,
-    /// When it was opened, by the clock of who proposed it.
+    /// The replicas; the leader's node is one of them.
+    pub replicas: Arc<[ReplicaId]>,
+    /// How many replicas must have a batch on disk before it is committed. It never changes,
+    /// because seals depend on it (M11).
+    pub write_quorum: u8,
+    /// By the clock of the node that proposed the segment.
     pub opened_at: TimestampMs,
-    /// Why it was opened.
     pub reason: Reason,
 }
 
-/// A link of a chain.
+/// A segment of a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Segment<'a> {
     /// Its end is fixed.
     Sealed(SegmentKey, &'a Sealed),
-    /// It is the last and takes appends.
+    /// The last segment. It accepts appends.
     Open(&'a Open),
 }
 
 impl<'a> Segment<'a> {
-    /// Base and epoch.
     pub fn key(self) -> SegmentKey {
         match self {
             Self::Sealed(key, _) => key,
@@ -163,7 +163,7 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// Its end, if that is fixed.
+    /// The offset after the last record, unless the segment is open.
     pub fn end(self) -> Option<Offset> {
         match self {
             Self::Sealed(_, sealed) => Some(sealed.end),
@@ -171,15 +171,14 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// Who stores it.
-    pub fn members(self) -> &'a [Member] {
+    pub fn replicas(self) -> &'a [ReplicaId] {
         match self {
-            Self::Sealed(_, sealed) => &sealed.members,
-            Self::Open(open) => &open.members,
+            Self::Sealed(_, sealed) => &sealed.replicas,
+            Self::Open(open) => &open.replicas,
         }
     }
 
-    /// Whose node wrote it.
+    /// The node that leads or led the segment.
     pub fn leader(self) -> NodeId {
         match self {
             Self::Sealed(_, sealed) => sealed.leader,
@@ -187,7 +186,7 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// Why it was opened.
+    /// Why the segment was opened.
     pub fn reason(self) -> Reason {
         match self {
             Self::Sealed(_, sealed) => sealed.reason,
@@ -196,38 +195,50 @@ impl<'a> Segment<'a> {
     }
 }
 
-/// What the open segment turned out to hold.
+/// The end and the size of a segment that is being sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedAt {
-    /// Where its offsets end.
+    /// The offset after the last record.
     pub end: Offset,
-    /// How many bytes they take.
     pub bytes: u64,
-    /// The greatest timestamp in it, or none.
+    /// The greatest timestamp, or the time of the seal if that one is implausible.
     pub max_timestamp: TimestampMs,
 }
 
-/// How many members hold what is sealed.
+impl SealedAt {
+    /// Describes a segment that is sealed at the time `at`. Where the greatest timestamp,
+    /// `claimed`, is implausible, retention counts from the seal (L10).
+    #[must_use]
+    pub fn new(end: Offset, bytes: u64, claimed: TimestampMs, at: TimestampMs) -> Self {
+        let is_known = bytes == 0 || is_plausible(claimed) || !is_plausible(at);
+        let max_timestamp = if is_known { claimed } else { at };
+        Self { end, bytes, max_timestamp }
+    }
+}
+
+/// Which replicas have a segment up to its end when it is sealed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Coverage {
-    /// `w` of them or more hold all of it; the others pull what they lack.
+    /// At least a write quorum. The other replicas copy what they lack.
     Quorum,
-    /// Fewer than `w` could be reached in time, and these hold all of it. They are its members
-    /// from now on, so repair finds a segment with few copies and begins there.
-    Narrow(Vec<Member>),
-    /// Batches may have been committed that nobody who answered has: an operator went on without
-    /// enough answers, or disks forgot what they were not made to keep.
+    /// Fewer than a write quorum could be reached in time (M4). Only these stay replicas, so repair
+    /// finds a segment with few copies and starts with it.
+    Narrow(Vec<ReplicaId>),
+    /// Committed records may be missing on every replica that answered: an operator forced the seal
+    /// without enough answers (L19), or disks lost records that `walrus.durability` does not
+    /// protect (L17).
     Lossy {
-        /// Who holds what was found, if anybody. Fewer than `w` are its members from now on.
-        holders: Vec<Member>,
-        /// The greatest end of the segment that anybody ever told, or the end itself.
+        /// The replicas that have what was found, if there are any. If they are fewer than a write
+        /// quorum, only these stay replicas.
+        holders: Vec<ReplicaId>,
+        /// The greatest end of the segment that any node reported, or the decided end.
         seen: Offset,
     },
 }
 
 impl Coverage {
-    /// Who holds what is sealed, where that is recorded.
-    pub fn holders(&self) -> Option<&[Member]> {
+    /// The replicas that have the segment up to its end, if they were recorded.
+    pub fn holders(&self) -> Option<&[ReplicaId]> {
         match self {
             Self::Quorum => None,
             Self::Narrow(holders) | Self::Lossy { holders, .. } => Some(holders),
@@ -235,13 +246,13 @@ impl Coverage {
     }
 }
 
-/// What a lossy seal may have lost: records of that segment from `from` on. The successor uses
-/// those offsets again.
+/// What a lossy seal may have lost: the records of the segment from `from` on. The successor uses
+/// these offsets again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
-    /// The end that was decided.
+    /// The decided end.
     pub from: Offset,
-    /// The greatest end that anybody ever told. When it is `from`, nothing is known to be missing,
-    /// and something may be.
+    /// The greatest end that any node reported. If it equals `from`, no missing record is known,
+    /// but there may be some.
     pub seen: Offset,
 }

@@ -1,10 +1,10 @@
-//! Where partitions are to be. What that brings about is done by rolls and by changes of members,
-//! each judged on its own.
+//! Assignments: on which nodes a partition shall be. Rolls and changes of replicas move it there,
+//! and each of them is checked on its own.
 
 use std::sync::Arc;
 
 use crate::{
-    command::Assign, limits::MEMBERS_MAX, metadata::Metadata, node::NodeState,
+    command::Assign, limits::REPLICAS_MAX, metadata::Metadata, node::NodeState,
     partition::Assignment, reply::AssignRefusal,
 };
 
@@ -22,7 +22,7 @@ impl Metadata {
         if let Some(assignment) = &assign.assignment {
             let topic = self.topics.get_mut(&assign.partition.topic);
             let topic = topic.expect("it has the partition");
-            let target = u8::try_from(assignment.to.len()).expect("no more than members may be");
+            let target = u8::try_from(assignment.to.len()).expect("no more than replicas may be");
             if topic.replicas_target != target {
                 Arc::make_mut(topic).replicas_target = target;
             }
@@ -33,9 +33,9 @@ impl Metadata {
     fn judge_assignment(&self, assignment: &Assignment) -> Result<(), AssignRefusal> {
         let Assignment { to, from } = assignment;
         let is_twice = |(at, node)| to[..at].contains(node);
-        let is_list = (1..=MEMBERS_MAX).contains(&to.len()) && from.len() <= MEMBERS_MAX;
+        let is_list = (1..=REPLICAS_MAX).contains(&to.len()) && from.len() <= REPLICAS_MAX;
         if !is_list || to.iter().enumerate().any(is_twice) {
-            return Err(AssignRefusal::Nodes { limit: MEMBERS_MAX as u64 });
+            return Err(AssignRefusal::Nodes { limit: REPLICAS_MAX as u64 });
         }
         for node in to {
             let known = self.nodes.get(node).filter(|known| known.state != NodeState::Removed);

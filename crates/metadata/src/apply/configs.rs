@@ -1,9 +1,11 @@
-//! Configs: strings under names. Their bounds are judged here, their meaning where they are used.
+//! Configs are pairs of strings. Their limits are checked here; what a value means is checked
+//! before a command is proposed.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     command::{ConfigResource, SetConfigs},
+    features::{FeatureLevel, Features},
     limits::{CONFIG_KEY_BYTES_MAX, CONFIG_VALUE_BYTES_MAX, CONFIGS_MAX},
     metadata::Metadata,
     reply::{ConfigBounds, ConfigRefusal, UnknownTopic},
@@ -14,7 +16,15 @@ impl Metadata {
         let changes = set.changes.iter().map(|(key, value)| (key, value.as_ref()));
         match set.resource {
             ConfigResource::Cluster => {
-                self.cluster_configs = Arc::new(change(&self.cluster_configs, changes)?);
+                let configs = change(&self.cluster_configs, changes)?;
+                let (known, given) = (self.features.level(), FeatureLevel::of(&configs));
+                // At level 1 there is no lower level, so nodes that do not know this refusal never
+                // need it.
+                if given < known {
+                    return Err(ConfigRefusal::LowerLevel { known: known.0, given: given.0 });
+                }
+                self.cluster_configs = Arc::new(configs);
+                self.features = Features(given);
             }
             ConfigResource::Node(node) => {
                 let known = self.nodes.get(&node).ok_or(ConfigRefusal::UnknownNode { node })?;
@@ -33,7 +43,7 @@ impl Metadata {
     }
 }
 
-/// `configs` with `changes`; `None` deletes.
+/// Returns `configs` with `changes`; `None` deletes a config.
 pub(super) fn change<'a>(
     configs: &BTreeMap<String, String>,
     changes: impl Iterator<Item = (&'a String, Option<&'a String>)>,

@@ -1,14 +1,17 @@
-//! The rules. Each command is judged here, against the state and nothing else.
+//! The rules: each command is checked against the current state, and nothing else.
 
 mod assign;
 mod configs;
-mod members;
 mod nodes;
 mod operations;
 mod partitions;
 mod placement;
+mod replicas;
 mod topics;
 
+use std::sync::Arc;
+
+use walrus_security::{Change, Refusal};
 use walrus_types::limits::{CHANGES_PER_COMMAND_MAX, PRODUCER_ID_BLOCK, TOPIC_PARTITIONS_MAX};
 
 use crate::{
@@ -17,19 +20,18 @@ use crate::{
     reply::{ProducerIdBlock, ProducerIdsSpent, Reply},
 };
 
-/// States of up to this many partitions, with up to this many segments in each, are checked as a
-/// whole after each command in debug builds; in greater ones the chains' ends are, where they
-/// change.
+/// In debug builds, all invariants are checked after each command while there are at most this many
+/// partitions with at most this many segments each. In larger states only the ends of changed
+/// chains are checked.
 const CHECKED_WHOLE_MAX: usize = 64;
 
 impl Metadata {
-    /// Applies one committed command.
+    /// Applies a committed command.
     ///
-    /// Total and pure: every command has an answer, and the same log gives the same state on every
-    /// node and after every restart.
+    /// The result depends only on the log: every node has the same state, also after a restart.
     ///
     /// # Panics
-    /// When `index` is not past everything applied: the log would be played twice.
+    /// If `index` is not greater than the last one: the log would be applied twice.
     pub fn apply(&mut self, index: u64, command: &Command) -> Reply {
         self.skip(index);
         let reply = match length_limit(command) {
@@ -48,13 +50,16 @@ impl Metadata {
             && self.partitions().all(|(_, partition)| partition.segments() <= CHECKED_WHOLE_MAX)
     }
 
-    /// Notes an entry of the log that is no command.
+    /// Records a log entry without a command.
     ///
     /// # Panics
-    /// When `index` is not past everything applied.
+    /// If `index` is not greater than the last one.
     pub fn skip(&mut self, index: u64) {
         let applied = self.applied;
-        assert!(index > applied, "entry {index} after {applied}: again, or out of log order");
+        assert!(
+            index > applied,
+            "log entry {index} follows {applied}: applied twice, or out of order"
+        );
         self.applied = index;
     }
 
@@ -80,13 +85,21 @@ impl Metadata {
             Command::ProducerIds => Reply::ProducerIds(self.hand_out_producer_ids()),
             Command::Fence(fence) => Reply::Fenced(self.fence(*fence)),
             Command::SetNodeState(set) => Reply::NodeStateSet(self.set_node_state(*set)),
-            Command::SetMembers(sets) => Reply::MembersSet(self.set_members(sets)),
+            Command::SetReplicas(sets) => Reply::ReplicasSet(self.set_replicas(sets)),
             Command::Assign(assigns) => {
                 Reply::Assigned(assigns.iter().map(|assign| self.assign(assign)).collect())
             }
             Command::BeginOperation(begin) => Reply::Operation(self.begin_operation(begin)),
             Command::EndOperation(end) => Reply::Operation(self.end_operation(end)),
+            Command::ChangeSecurity(changes) => {
+                Reply::SecurityChanged(self.change_security(changes))
+            }
         }
+    }
+
+    fn change_security(&mut self, changes: &[Change]) -> Vec<Result<bool, Refusal>> {
+        let security = Arc::make_mut(&mut self.security);
+        changes.iter().map(|change| security.apply(change)).collect()
     }
 
     fn hand_out_producer_ids(&mut self) -> Result<ProducerIdBlock, ProducerIdsSpent> {
@@ -97,7 +110,7 @@ impl Metadata {
     }
 }
 
-/// The limit that a command's list is past, if it is.
+/// The limit that the command's list exceeds, if it does.
 fn length_limit(command: &Command) -> Option<usize> {
     let all = CHANGES_PER_COMMAND_MAX;
     let of_topic = usize::try_from(TOPIC_PARTITIONS_MAX).expect("a positive constant");
@@ -114,8 +127,9 @@ fn length_limit(command: &Command) -> Option<usize> {
         Command::SetConfigs(sets) => (sets.len(), all),
         Command::Roll(rolls) => (rolls.len(), all),
         Command::Prune(prunes) => (prunes.len(), all),
-        Command::SetMembers(sets) => (sets.len(), all),
+        Command::SetReplicas(sets) => (sets.len(), all),
         Command::Assign(assigns) => (assigns.len(), all),
+        Command::ChangeSecurity(changes) => (changes.len(), all),
     };
     (length > limit).then_some(limit)
 }

@@ -1,4 +1,4 @@
-//! Nodes that begin a life, are fenced, drain and go.
+//! Nodes that register, are fenced, drained and removed.
 //!
 //! ```text
 //!            drain              fence                register
@@ -15,15 +15,15 @@ use crate::{
     command::{Fence, NodeChange, Register, SetNodeState},
     limits::{HOST_BYTES_MAX, NODES_MAX, STORAGES_SPENT_MAX},
     metadata::Metadata,
-    node::{Fences, Leader, Node, NodeState},
+    node::{Addresses, Fences, Leader, Node, NodeState},
     queries::Holding,
     reply::{FenceRefusal, Fenced, NodeStateRefusal, RegisterRefusal, Registered},
 };
 
 impl Metadata {
-    /// A new incarnation ends the one before: whatever that leads is to be sealed, and no Roll
-    /// names it as leader any more. If that is something, the node went down and was back before
-    /// anybody fenced it, which counts as a fence.
+    /// A new broker epoch replaces the one before it, which may lead nothing any more: its open
+    /// segments have to be sealed. If there are any, the node crashed and returned before the
+    /// controller fenced it. That counts as a fence.
     pub(super) fn register(&mut self, new: &Register) -> Result<Registered, RegisterRefusal> {
         self.judge_registration(new)?;
         let replaced = self.nodes.get(&new.node).filter(|node| node.storage != new.storage);
@@ -32,7 +32,7 @@ impl Metadata {
         }
         let mut node = Node {
             storage: new.storage,
-            incarnation: new.incarnation,
+            broker_epoch: new.broker_epoch,
             state: NodeState::Active,
             rack: new.rack.clone(),
             addresses: new.addresses.clone(),
@@ -41,7 +41,7 @@ impl Metadata {
             fences: Fences::default(),
         };
         if let Some(known) = self.nodes.get(&new.node).filter(|node| node.storage == new.storage) {
-            let last = Leader { node: new.node, incarnation: known.incarnation };
+            let last = Leader { node: new.node, broker_epoch: known.broker_epoch };
             let crashed = known.state.serves() && self.leases.get(&last).is_some();
             node.fences = if crashed { known.fences.and_one(new.at) } else { known.fences };
             node.configs.clone_from(&known.configs);
@@ -57,8 +57,8 @@ impl Metadata {
         if let Some(ours) = self.cluster.filter(|ours| *ours != new.cluster) {
             return Err(RegisterRefusal::OtherCluster { ours, given: new.cluster });
         }
-        let doors = &new.addresses;
-        let hosts = [&doors.client.host, &doors.peer.host, &doors.admin.host];
+        let Addresses { client, peer, admin } = &new.addresses;
+        let hosts = [&client.host, &peer.host, &admin.host];
         if hosts.into_iter().chain(&new.rack).any(|host| host.len() > HOST_BYTES_MAX) {
             return Err(RegisterRefusal::TooLong { limit: HOST_BYTES_MAX as u64 });
         }
@@ -86,22 +86,22 @@ impl Metadata {
                 return Err(RegisterRefusal::OtherStorage { known, given });
             }
         }
-        // With another disk too: fences and segments name a life by node id and incarnation, so
-        // those of one node id are never used again.
-        if new.incarnation <= known.incarnation {
-            let (known, given) = (known.incarnation, new.incarnation);
-            return Err(RegisterRefusal::PastIncarnation { known, given });
+        // Also with another disk: fences and segments name a leader by node id and broker epoch, so
+        // no node id has the same broker epoch twice.
+        if new.broker_epoch <= known.broker_epoch {
+            let (known, given) = (known.broker_epoch, new.broker_epoch);
+            return Err(RegisterRefusal::StaleBrokerEpoch { known, given });
         }
         Ok(())
     }
 
-    /// From now on that life is named by no Roll, and what it leads is to be sealed.
+    /// From now on no new segment may have this leader, and its open segments have to be sealed.
     pub(super) fn fence(&mut self, fence: Fence) -> Result<Fenced, FenceRefusal> {
-        let Fence { node: id, incarnation: given, at } = fence;
+        let Fence { node: id, broker_epoch: given, at } = fence;
         let node = self.nodes.get(&id).ok_or(FenceRefusal::UnknownNode { node: id })?;
-        let known = node.incarnation;
+        let known = node.broker_epoch;
         if known != given {
-            return Err(FenceRefusal::OtherIncarnation { known, given });
+            return Err(FenceRefusal::OtherBrokerEpoch { known, given });
         }
         match node.state {
             NodeState::Active | NodeState::Draining => {}
@@ -110,20 +110,20 @@ impl Metadata {
         }
         let fences = node.fences.and_one(at);
         self.put_node(id, Node { state: NodeState::Fenced, fences, ..Node::clone(node) });
-        let leader = Leader { node: id, incarnation: given };
+        let leader = Leader { node: id, broker_epoch: given };
         Ok(Fenced { leads: self.leases.get(&leader).copied().unwrap_or(0) })
     }
 
-    /// What is so already is answered like a change: who asks again, asks for a state.
+    /// A repeated command succeeds and changes nothing.
     pub(super) fn set_node_state(
         &mut self,
         set: SetNodeState,
     ) -> Result<NodeState, NodeStateRefusal> {
         let SetNodeState { node: id, expected, change } = set;
         let node = self.nodes.get(&id).ok_or(NodeStateRefusal::UnknownNode { node: id })?;
-        let known = node.incarnation;
+        let known = node.broker_epoch;
         if let Some(given) = expected.filter(|expected| *expected != known) {
-            return Err(NodeStateRefusal::OtherIncarnation { known, given });
+            return Err(NodeStateRefusal::OtherBrokerEpoch { known, given });
         }
         let (state, drains) = match (change, node.state) {
             (NodeChange::Remove, NodeState::Removed) => (NodeState::Removed, node.drains),
@@ -136,7 +136,7 @@ impl Metadata {
                 }
                 (NodeState::Removed, node.drains)
             }
-            // A fenced node is not brought back by this: only its next life is.
+            // The node stays fenced until it registers with a new broker epoch.
             (NodeChange::Drain, NodeState::Fenced) => (NodeState::Fenced, true),
             (NodeChange::Undrain, NodeState::Fenced) => (NodeState::Fenced, false),
             (NodeChange::Drain, NodeState::Active | NodeState::Draining) => {

@@ -1,4 +1,4 @@
-//! Operations that begin and end. What they do in between is proposed by whoever carries them out.
+//! The start and the end of operations. The controller proposes the commands in between.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::{
 };
 
 impl Metadata {
-    /// What is asked of a node's state is done with it. The plan that was carried out already is
-    /// answered with its operation.
+    /// Also changes the state of the node, if the operation needs that. If the plan was carried out
+    /// before, the command returns that operation.
     pub(super) fn begin_operation(
         &mut self,
         asked: &BeginOperation,
@@ -33,7 +33,7 @@ impl Metadata {
         let mut end = None;
         match work {
             Work::Drain(node) => self.operate_on_node(node, NodeChange::Drain)?,
-            // Of one that was removed before its vote may be left to end.
+            // The node is removed already, but may still be a voter of the metadata quorum.
             Work::Remove { node, .. } if self.is_removed(node) => {}
             Work::Remove { node, .. } => self.operate_on_node(node, NodeChange::Drain)?,
             Work::Undrain(node) => {
@@ -55,7 +55,7 @@ impl Metadata {
         self.nodes.get(&node).is_some_and(|known| known.state == NodeState::Removed)
     }
 
-    /// Who lets a node take part again takes back whatever was to empty it.
+    /// An undrain cancels the running operations that were to empty or remove the node.
     fn supersede(&mut self, node: NodeId, actor: &str, at: TimestampMs) {
         let running = self.operations.iter().filter(|(_, known)| known.is_running());
         let of_node = running.filter(|(_, known)| known.work.node() == Some(node));
@@ -112,7 +112,7 @@ impl Metadata {
         Ok(())
     }
 
-    /// The ended ones that are past the limit, oldest first.
+    /// Deletes the ended operations above the limit, oldest first.
     fn forget_operations(&mut self) {
         let surplus = self.operations.len().saturating_sub(OPERATIONS_MAX);
         let ended = self.operations.iter().filter(|(_, known)| !known.is_running());
@@ -122,7 +122,7 @@ impl Metadata {
         }
     }
 
-    /// One that was cancelled leaves its node as it was, unless that is gone for good by then.
+    /// A cancelled operation restores the state of its node, unless that was removed meanwhile.
     pub(super) fn end_operation(
         &mut self,
         asked: &EndOperation,

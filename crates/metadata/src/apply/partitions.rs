@@ -1,4 +1,4 @@
-//! Rolls and prunes: the two ways a chain changes.
+//! The two commands that change a chain: roll and prune.
 
 use walrus_types::{TimestampMs, planted};
 
@@ -11,8 +11,8 @@ use crate::{
 };
 
 impl Metadata {
-    /// Seals and opens as one move, so that a partition is never without an open segment and its
-    /// end is decided once: the next Roll finds another epoch open.
+    /// Seals the open segment and opens its successor in one step (I6). So a partition always has
+    /// an open segment, and an end is decided once: the next Roll finds another epoch (I5).
     pub(super) fn roll(&mut self, roll: &Roll) -> Result<Rolled, RollRefusal> {
         let of = roll.partition;
         let topic = self.topics.get(&of.topic).ok_or(RollRefusal::UnknownPartition)?;
@@ -26,11 +26,11 @@ impl Metadata {
             let (base, log_start) = (open.key.base, partition.log_start);
             return Err(RollRefusal::End { base, log_start });
         }
-        // The fence is in the metadata before anybody seals in a leader's place.
+        // The controller seals in place of a leader only after the leader was fenced here.
         let was = open.leader;
         if is_forced(roll.reason) && self.may_lead(was) {
-            let (node, incarnation) = (was.node, was.incarnation);
-            return Err(RollRefusal::LeaderLives { node, incarnation });
+            let (node, broker_epoch) = (was.node, was.broker_epoch);
+            return Err(RollRefusal::LeaderLives { node, broker_epoch });
         }
         if open.key.epoch.0 == i32::MAX {
             return Err(RollRefusal::EpochsSpent);
@@ -38,7 +38,7 @@ impl Metadata {
         let key = SegmentKey { base: roll.sealed.end, epoch: open.key.epoch.next() };
         let why = (roll.reason, roll.at);
         let next =
-            self.open_segment(key, &roll.next, topic.replicas_target, Some(&open.members), why)?;
+            self.open_segment(key, &roll.next, topic.replicas_target, Some(&open.replicas), why)?;
         let leads = next.leader;
         let partition = self.partition_mut(of).expect("it was looked up above");
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
@@ -49,7 +49,7 @@ impl Metadata {
         Ok(Rolled { epoch: key.epoch, stays })
     }
 
-    /// Raises the log start. Repeated or late within the same epoch it changes nothing.
+    /// Raises the log start offset. A repeated or late command of the same epoch changes nothing.
     pub(super) fn prune(&mut self, prune: &Prune) -> Result<Pruned, PruneRefusal> {
         let partition = self.partition(prune.partition).ok_or(PruneRefusal::UnknownPartition)?;
         let current = partition.open.key.epoch;
@@ -65,16 +65,19 @@ impl Metadata {
     }
 }
 
-/// Whether who is said to hold the open segment can do so, and goes with why it is sealed.
+/// Checks that the recorded holders are replicas and fit the reason of the seal.
 fn judge_coverage(open: &Open, roll: &Roll) -> Result<(), CoverageRefusal> {
     let holders = roll.coverage.holders().unwrap_or_default();
-    let once = |(at, holder)| !holders[..at].contains(holder) && open.members.contains(holder);
-    if holders.len() > open.members.len() || !holders.iter().enumerate().all(once) {
+    let once = |(at, holder)| !holders[..at].contains(holder) && open.replicas.contains(holder);
+    if holders.len() > open.replicas.len() || !holders.iter().enumerate().all(once) {
         return Err(CoverageRefusal::Holders);
     }
     match roll.coverage {
-        Coverage::Narrow(_) if !(1..usize::from(open.w)).contains(&holders.len()) => {
-            Err(CoverageRefusal::Count { given: holders.len() as u64, w: open.w })
+        Coverage::Narrow(_) if !(1..usize::from(open.write_quorum)).contains(&holders.len()) => {
+            Err(CoverageRefusal::Count {
+                given: holders.len() as u64,
+                write_quorum: open.write_quorum,
+            })
         }
         Coverage::Lossy { seen, .. } if !is_forced(roll.reason) || seen < roll.sealed.end => {
             Err(CoverageRefusal::Loss)
@@ -86,13 +89,13 @@ fn judge_coverage(open: &Open, roll: &Roll) -> Result<(), CoverageRefusal> {
     }
 }
 
-/// Whether it is somebody else than its leader who seals.
+/// Whether the controller seals in place of the leader.
 fn is_forced(reason: Reason) -> bool {
     matches!(reason, Reason::Failover | Reason::Unsafe)
 }
 
-/// Whether the open segment can have ended so: not before what it or the log starts with; with
-/// bytes that somebody holds if something of it is to stay, and with none if it has no offsets.
+/// Whether the open segment can have this end: not below its base or the log start offset. If
+/// records remain, it has bytes and a replica that holds them; without offsets it has no bytes.
 fn is_end(partition: &Partition, sealed: SealedAt, coverage: &Coverage) -> bool {
     let SealedAt { end, bytes, max_timestamp } = sealed;
     let base = partition.open.key.base;

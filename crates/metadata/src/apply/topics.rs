@@ -1,4 +1,4 @@
-//! Topics that come and go.
+//! Creation and deletion of topics.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,7 +10,7 @@ use walrus_types::{
 use super::configs::change;
 use crate::{
     command::{AddPartitions, NewTopic, Placement},
-    limits::{MEMBERS_MAX, TOMBSTONES_MAX},
+    limits::{REPLICAS_MAX, TOMBSTONES_MAX},
     map::Map,
     metadata::Metadata,
     partition::Partition,
@@ -33,8 +33,8 @@ impl Metadata {
         if self.topics.get(&new.id).is_some() {
             return Err(CreateRefusal::IdTaken);
         }
-        if new.replicas_target == 0 || usize::from(new.replicas_target) > MEMBERS_MAX {
-            return Err(CreateRefusal::ReplicasTarget { limit: MEMBERS_MAX as u64 });
+        if new.replicas_target == 0 || usize::from(new.replicas_target) > REPLICAS_MAX {
+            return Err(CreateRefusal::ReplicasTarget { limit: REPLICAS_MAX as u64 });
         }
         self.judge_count(0, new.partitions.len())?;
         let first_epoch = self.first_epoch(&new.name);
@@ -79,7 +79,7 @@ impl Metadata {
         Ok(())
     }
 
-    /// The chain goes, the spent epochs stay known under the name: see [`Topic::first_epoch`].
+    /// The next leader epoch stays recorded under the topic's name, see [`Topic::first_epoch`].
     pub(super) fn delete_topic(&mut self, id: TopicId) -> Result<(), UnknownTopic> {
         let topic = self.topics.remove(&id).ok_or(UnknownTopic { topic: id })?;
         let named = self.names.remove(&topic.name);
@@ -92,8 +92,8 @@ impl Metadata {
         Ok(())
     }
 
-    /// Past the limit all tombstones are given up for one floor, which no new topic begins below:
-    /// epochs are plenty, memory is not.
+    /// Records the next leader epoch for a deleted name. Above the limit, one epoch for all names
+    /// replaces all tombstones: there are many epochs, but little memory.
     fn bury(&mut self, name: Arc<str>, epoch: Epoch) {
         self.tombstones.insert(name, epoch);
         if self.tombstones.len() > TOMBSTONES_MAX {
@@ -103,7 +103,7 @@ impl Metadata {
         }
     }
 
-    /// Puts new partitions behind those that `topic` has; says which one is refused.
+    /// Adds partitions to `topic`. An error names the partition that was refused.
     fn place_all(
         &self,
         topic: &mut Topic,
@@ -111,14 +111,14 @@ impl Metadata {
         at: TimestampMs,
     ) -> Result<(), (u32, PlacementRefusal)> {
         let key = SegmentKey { base: Offset::ZERO, epoch: topic.first_epoch };
-        let mut members = None;
+        let mut replicas = None;
         for placement in placements {
             let number = u32::try_from(topic.partitions.len()).expect("few partitions");
             let target = topic.replicas_target;
             let open = self
-                .open_segment(key, placement, target, members.as_ref(), (Reason::Created, at))
+                .open_segment(key, placement, target, replicas.as_ref(), (Reason::Created, at))
                 .map_err(|why| (number, why))?;
-            members = Some(Arc::clone(&open.members));
+            replicas = Some(Arc::clone(&open.replicas));
             let index = PartitionIndex(number.try_into().expect("few partitions"));
             topic.partitions.insert(index, Arc::new(Partition::new(open)));
         }
@@ -140,7 +140,7 @@ impl Metadata {
     }
 }
 
-/// Kafka's rule for the names of topics.
+/// Kafka's rule for topic names.
 fn is_name(name: &str) -> bool {
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     (1..=TOPIC_NAME_BYTES_MAX).contains(&name.len())

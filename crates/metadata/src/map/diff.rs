@@ -1,28 +1,23 @@
-//! What differs between two maps, found without a look at the nodes that they share.
+//! Finds the differences between two maps without looking at the nodes that they share.
 
 use std::{cmp::Ordering, slice, sync::Arc};
 
 use super::{Children, Map, Node};
 
-/// One difference between two maps.
+/// A difference between two maps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change<'a, V> {
-    /// Only the newer has it.
+    /// Only the newer map has the key.
     Added(&'a V),
-    /// Only the older has it.
+    /// Only the older map has the key.
     Removed(&'a V),
-    /// Both have it, with other values.
-    Changed {
-        /// What the older has.
-        old: &'a V,
-        /// What the newer has.
-        new: &'a V,
-    },
+    /// Both maps have the key, with different values.
+    Changed { old: &'a V, new: &'a V },
 }
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// What differs from `old`, in order of the keys; values that are the `same` do not. Costs as
-    /// much as there are differences.
+    /// Calls `each` for every difference from `old`, in the order of the keys. `same` compares two
+    /// values. The cost depends on the number of differences.
     pub fn diff<'a>(
         &'a self,
         old: &'a Self,
@@ -38,7 +33,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
                     now.skip();
                     was.skip();
                 }
-                // The higher node is opened first, so that equals meet at their own height.
+                // Opens the higher node first, so that shared nodes are compared at the same height.
                 (Some(At::Node(a)), Some(At::Node(b))) => {
                     let (a, b) = (a.height(), b.height());
                     if a >= b {
@@ -82,7 +77,8 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     }
 }
 
-/// Where [`Map::diff`] stands in one of its maps: in front of a node not yet opened, or an entry.
+/// The position of [`Map::diff`] in one of the maps: before a node that is not opened yet, or
+/// before an entry.
 struct Cursor<'a, K, V> {
     root: Option<&'a Arc<Node<K, V>>>,
     above: Vec<Children<'a, K, V>>,

@@ -1,12 +1,12 @@
-//! An ordered map whose clone costs nothing and shares what does not change.
+//! An ordered map whose clones are cheap and share what has not changed.
 //!
-//! A B-tree of reference-counted nodes. A change copies the nodes on the way to it that a clone
-//! still shares, a few kilobytes whatever the size of the map, and edits in place those that none
-//! does. So a reader may hold a view for as long as it likes, a snapshot is a clone, and what
-//! differs between two views is found without a look at what they share.
+//! It is a B-tree of reference-counted nodes. A change copies the nodes on its path that a clone
+//! still shares, a few kilobytes for any size of the map, and edits the other ones in place. So a
+//! reader can keep a version as long as it likes, a snapshot is a clone, and the differences
+//! between two versions are found without looking at shared nodes.
 //!
-//! Nodes split when they are full and go when they are empty; they are never merged. Metadata
-//! grows at the end of its chains and is pruned at their front, which leaves no thin nodes behind.
+//! Nodes are split when they are full and removed when they are empty, but never merged. Metadata
+//! grows at the end of its chains and is pruned at their front, so that leaves no thin nodes.
 
 mod diff;
 #[cfg(test)]
@@ -16,17 +16,18 @@ use std::{borrow::Borrow, fmt, slice, sync::Arc};
 
 pub use diff::Change;
 
-/// The most entries of a node.
+/// The greatest number of entries of a node.
 const FANOUT: usize = 32;
 
-/// A persistent ordered map. See the module's head.
+/// A persistent ordered map.
 pub struct Map<K, V> {
     root: Option<Arc<Node<K, V>>>,
     len: usize,
 }
 
-/// Invariant: a node is never empty, a branch's children are all of one height and each key in it
-/// but the first is at most the least key below its child and greater than all before it.
+/// Invariants: no node is empty; the children of a branch have the same height; each key of a
+/// branch except the first is not greater than the least key below its child, and greater than all
+/// keys before it.
 #[derive(Clone)]
 enum Node<K, V> {
     Leaf(Vec<(K, V)>),
@@ -60,17 +61,15 @@ impl<K: PartialEq, V: PartialEq> PartialEq for Map<K, V> {
 impl<K: Eq, V: Eq> Eq for Map<K, V> {}
 
 impl<K, V> Map<K, V> {
-    /// How many entries there are.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The entries, in order of their keys.
+    /// The entries in the order of their keys.
     pub fn iter(&self) -> Iter<'_, K, V> {
         let mut iter = Iter { above: Vec::new(), leaf: [].iter() };
         if let Some(root) = &self.root {
@@ -89,14 +88,14 @@ impl<K, V> Map<K, V> {
         self.root.as_deref().map(Node::last)
     }
 
-    /// The last entry whose key `holds`, which must be true up to some key and false after it.
+    /// The last entry whose key satisfies `holds`. `holds` must be true up to some key and false
+    /// after it.
     pub fn last_where(&self, holds: impl Fn(&K) -> bool) -> Option<(&K, &V)> {
         self.root.as_deref().and_then(|root| root.last_where(&holds))
     }
 }
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// What is stored under `key`.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -113,7 +112,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    /// What is stored under `key`, to be changed. Copies what is shared on the way, if it is there.
+    /// Copies the shared nodes on the path to the entry, if it exists.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -134,7 +133,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    /// Stores `value` under `key` and answers what was there.
+    /// Returns the previous value of `key`.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         let Some(root) = &mut self.root else {
             self.root = Some(Arc::new(Node::Leaf(vec![(key, value)])));
@@ -154,7 +153,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         None
     }
 
-    /// Takes out what is stored under `key`.
+    /// Returns the removed value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -218,7 +217,8 @@ impl<K, V> Node<K, V> {
             Self::Branch(children) => {
                 let at = children.partition_point(|(key, _)| holds(key)).saturating_sub(1);
                 let found = children[at].1.last_where(holds);
-                // The child's key may stand for an entry that is gone; then the one before is last.
+                // The entry of the child's key may have been removed. Then the last entry of the
+                // child before it is the result.
                 match at.checked_sub(1) {
                     Some(before) if found.is_none() => Some(children[before].1.last()),
                     _ => found,
@@ -235,7 +235,7 @@ impl<K, V> Node<K, V> {
     }
 }
 
-/// Which child `key` belongs below.
+/// The index of the child that has `key`, if any has.
 fn child_of<K: Borrow<Q>, Q: Ord + ?Sized, C>(children: &[(K, C)], key: &Q) -> usize {
     children.partition_point(|(least, _)| least.borrow() <= key).saturating_sub(1)
 }
@@ -243,7 +243,7 @@ fn child_of<K: Borrow<Q>, Q: Ord + ?Sized, C>(children: &[(K, C)], key: &Q) -> u
 enum Inserted<K, V> {
     Replaced(V),
     Added,
-    /// Added, and the node was full: its right part, with the least key in it.
+    /// The entry was added and the node was full: its right half, with the least key of that.
     Split(K, Arc<Node<K, V>>),
 }
 
@@ -279,8 +279,8 @@ fn split_of<K: Clone, V, E>(
     }
 }
 
-/// Puts `entry` at `at`; answers the right part when that takes two nodes. What is appended to a
-/// full node starts a new one, so a map that grows at its end has full nodes.
+/// Inserts `entry` at the index `at`. Returns the right half if the node was full. An entry after
+/// the last one of a full node gets a new node, so a map that grows at its end has full nodes.
 fn place<E>(entries: &mut Vec<E>, at: usize, entry: E) -> Option<Vec<E>> {
     if entries.len() < FANOUT {
         entries.insert(at, entry);
@@ -297,7 +297,7 @@ fn place<E>(entries: &mut Vec<E>, at: usize, entry: E) -> Option<Vec<E>> {
     Some(right)
 }
 
-/// Takes `key` out; the caller has seen that it is there. May leave `node` empty.
+/// Removes `key`, which must exist. May leave `node` empty.
 fn remove_below<K: Ord + Clone + Borrow<Q>, V: Clone, Q: Ord + ?Sized>(
     node: &mut Arc<Node<K, V>>,
     key: &Q,
@@ -322,10 +322,10 @@ fn remove_below<K: Ord + Clone + Borrow<Q>, V: Clone, Q: Ord + ?Sized>(
     }
 }
 
-/// The children of a branch that are still ahead.
+/// The children of a branch that the iterator has not visited.
 type Children<'a, K, V> = slice::Iter<'a, (K, Arc<Node<K, V>>)>;
 
-/// The entries of a [`Map`], in order.
+/// Iterates over the entries of a [`Map`] in the order of their keys.
 pub struct Iter<'a, K, V> {
     above: Vec<Children<'a, K, V>>,
     leaf: slice::Iter<'a, (K, V)>,

@@ -63,7 +63,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn it_holds_what_a_btree_map_holds(steps in steps()) {
+    fn the_map_equals_a_btree_map_after_any_changes(steps in steps()) {
         let (mut map, mut model) = (Map::default(), BTreeMap::new());
         for step in &steps {
             take(step, &mut map, &mut model);
@@ -72,7 +72,7 @@ proptest! {
     }
 
     #[test]
-    fn a_clone_never_changes_and_differs_by_what_was_done(
+    fn a_clone_never_changes_and_the_diff_lists_later_changes(
         before in steps(),
         after in steps(),
     ) {
@@ -114,7 +114,7 @@ fn a_map_that_grows_at_its_end_has_full_leaves() {
 }
 
 #[test]
-fn a_diff_looks_only_at_what_is_not_shared() {
+fn a_diff_skips_shared_subtrees() {
     use std::cell::Cell;
 
     thread_local!(static COMPARED: Cell<u32> = const { Cell::new(0) });

@@ -1,4 +1,4 @@
-//! What commands cost while a reader holds the view before. Run with
+//! The cost of commands while a reader holds the previous version. Run with
 //! `cargo test -p walrus-metadata --release -- --ignored --nocapture cost`.
 
 #![expect(clippy::disallowed_methods, reason = "this measures")]
@@ -94,7 +94,7 @@ fn cost_of_questions(state: &Metadata) {
         ("left open, all", &|| fenced.left_open().count()),
         ("leases of a node", &|| state.leases_of(NodeId(1)) as usize),
         ("what a node holds", &|| state.holding(NodeId(1)).open as usize),
-        ("short of copies", &|| state.short_of_copies(|member| member.node.0 > 1, 100).len()),
+        ("short of copies", &|| state.short_of_copies(|replica| replica.node.0 > 1, 100).len()),
     ];
     for (what, ask) in questions {
         let start = Instant::now();

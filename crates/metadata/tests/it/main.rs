@@ -1,15 +1,21 @@
-//! The rules of metadata, command by command, and what must hold after any sequence of them.
+//! The rules of metadata, command by command, and the invariants after any sequence of commands.
 
 #[cfg(test)]
 mod cost;
+#[cfg(test)]
+mod features;
 #[cfg(test)]
 mod queries;
 #[cfg(test)]
 mod random;
 #[cfg(test)]
+mod released;
+#[cfg(test)]
 mod rules_assign;
 #[cfg(test)]
-mod rules_lives;
+mod rules_epochs;
+#[cfg(test)]
+mod rules_fences;
 #[cfg(test)]
 mod rules_nodes;
 #[cfg(test)]
@@ -22,11 +28,5 @@ mod rules_seals;
 mod rules_topics;
 #[cfg(test)]
 mod snapshot;
-#[cfg(test)]
-mod v1;
-#[cfg(test)]
-mod v2;
-#[cfg(test)]
-mod v3;
 #[cfg(test)]
 mod world;

@@ -1,20 +1,20 @@
-//! What a controller asks.
+//! The queries of the controller.
 
 use walrus_metadata::{
-    AddPartitions, Command, Coverage, Leader, Member, Metadata, NodeState, Reason, Roll, Short,
+    AddPartitions, Command, Coverage, Leader, Metadata, NodeState, Reason, ReplicaId, Roll, Short,
 };
-use walrus_types::{Epoch, Incarnation, NodeId, Offset, SegmentId};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, SegmentId};
 
 use crate::world::{
-    NOW, apply, fence, member, new_topic, on, partition, register, roll, topic, world,
+    NOW, apply, fence, new_topic, on, partition, register, replica, roll, topic, world,
 };
 
 fn leases(state: &Metadata) -> Vec<(i32, u64, u32)> {
-    state.leases().map(|(leader, n)| (leader.node.0, leader.incarnation.0, n)).collect()
+    state.leases().map(|(leader, n)| (leader.node.0, leader.broker_epoch.0, n)).collect()
 }
 
 #[test]
-fn leases_are_counted_by_life_through_every_command_that_moves_them() {
+fn leaderships_are_counted_by_broker_epoch_through_every_command() {
     let mut state = world(3);
     assert_eq!(leases(&state), [(1, 1, 1)]);
     let create = Command::CreateTopics(vec![new_topic(2, "u", 3, &[2, 1, 3])]);
@@ -27,7 +27,7 @@ fn leases_are_counted_by_life_through_every_command_that_moves_them() {
     assert_eq!(leases(&state), [(1, 1, 2), (2, 1, 3), (3, 1, 1)]);
     apply(&mut state, &Command::Register(register(1, 2)));
     let mut moves = roll(1, 5, &[1, 2, 3]);
-    moves.next.leader.incarnation = Incarnation(2);
+    moves.next.leader.broker_epoch = BrokerEpoch(2);
     apply(&mut state, &Command::Roll(vec![moves]));
     assert_eq!(leases(&state), [(1, 1, 1), (1, 2, 1), (2, 1, 3), (3, 1, 1)]);
     assert_eq!(state.leases_of(NodeId(1)), 2);
@@ -46,24 +46,24 @@ fn leases_are_counted_by_life_through_every_command_that_moves_them() {
 }
 
 #[test]
-fn segments_with_too_few_copies_are_found_single_ones_first() {
+fn under_replicated_segments_are_listed_fewest_replicas_first() {
     // Epoch 1 on one node, epoch 2 on two, epoch 3 on three; epoch 4 is open, on four.
     let mut state = Metadata::default();
-    for (node, members) in
+    for (node, replicas) in
         [(1, &[1][..]), (2, &[1, 2][..]), (3, &[1, 2, 3][..]), (4, &[1, 2, 3, 4][..])]
     {
         apply(&mut state, &Command::Register(register(node, 1)));
         let step = match node {
-            1 => Command::CreateTopics(vec![new_topic(1, "t", 1, members)]),
-            _ => Command::Roll(vec![roll(node - 1, i64::from(node) * 10, members)]),
+            1 => Command::CreateTopics(vec![new_topic(1, "t", 1, replicas)]),
+            _ => Command::Roll(vec![roll(node - 1, i64::from(node) * 10, replicas)]),
         };
         apply(&mut state, &step);
     }
-    let active = |state: &Metadata, member: Member| {
-        state.node(member.node).is_some_and(|node| node.state == NodeState::Active)
+    let active = |state: &Metadata, replica: ReplicaId| {
+        state.node(replica.node).is_some_and(|node| node.state == NodeState::Active)
     };
     let found = |state: &Metadata, limit| {
-        let short = state.short_of_copies(|member| active(state, member), limit);
+        let short = state.short_of_copies(|replica| active(state, replica), limit);
         short.iter().map(|short| (short.segment.epoch.0, short.copies)).collect::<Vec<_>>()
     };
     assert_eq!(found(&state, 9), [(1, 1), (2, 2)]);
@@ -71,23 +71,23 @@ fn segments_with_too_few_copies_are_found_single_ones_first() {
     let short = state.short_of_copies(|_| true, 1);
     let segment = SegmentId { partition: partition(1, 0), base: Offset(0), epoch: Epoch(1) };
     assert_eq!(short, [Short { segment, is_open: false, copies: 1, target: 3 }]);
-    // What nobody has comes last, for there is nothing to copy; what cannot have more copies than
-    // there are nodes for them is not short.
+    // A segment without copies comes last, because there is nothing to copy. A segment with as many
+    // replicas as there are nodes is not in the list.
     apply(&mut state, &fence(1, 1));
     assert_eq!(found(&state, 9), [(2, 1), (3, 2), (1, 0)]);
     apply(&mut state, &fence(2, 1));
     assert_eq!(found(&state, 9), [(3, 1), (1, 0), (2, 0)]);
     let mut narrow = roll(4, 50, &[3, 4]);
-    (narrow.reason, narrow.coverage) = (Reason::Failover, Coverage::Narrow(vec![member(3)]));
+    (narrow.reason, narrow.coverage) = (Reason::Failover, Coverage::Narrow(vec![replica(3)]));
     apply(&mut state, &Command::Roll(vec![narrow]));
     assert_eq!(found(&state, 9), [(3, 1), (4, 1), (1, 0), (2, 0)]);
     apply(&mut state, &Command::Register(register(5, 1)));
-    let open = state.short_of_copies(|member| active(&state, member), 9);
+    let open = state.short_of_copies(|replica| active(&state, replica), 9);
     assert!(open.iter().any(|short| short.is_open && short.copies == 2), "a roll widens it");
 }
 
 #[test]
-fn what_a_node_holds_is_found_in_whole_chains() {
+fn all_segments_with_a_replica_on_a_node_are_listed() {
     let mut state = world(3);
     apply(&mut state, &Command::Register(register(4, 1)));
     let rolls =

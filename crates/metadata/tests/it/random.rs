@@ -1,16 +1,16 @@
-//! What holds after any sequence of commands, whoever sent them and however late they come.
+//! Invariants after any sequence of commands, whichever node sends them and however late they come.
 
 use proptest::prelude::*;
 use walrus_metadata::{
     AddPartitions, Assign, Assignment, BeginOperation, Command, ConfigResource, Coverage, Digest,
     EndOperation, Fence, Metadata, NewTopic, NodeChange, NodeState, Outcome, Partition, Placement,
-    Prune, Reason, Register, Roll, SetConfigs, SetMembers, Work,
+    Prune, Reason, Register, Roll, SetConfigs, SetReplicas, Work,
 };
-use walrus_types::{Epoch, Incarnation, NodeId, Offset, PlanId, TimestampMs, TopicPartition};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PlanId, TimestampMs, TopicPartition};
 
-use crate::world::{NOW, member, new_topic, on, register, sealed, set_state, topic, world};
+use crate::world::{NOW, new_topic, on, register, replica, sealed, set_state, topic, world};
 
-/// Who is to hold a new segment; a life of 0 stands for the present one.
+/// A random placement; a broker epoch of 0 stands for the current one.
 fn placement() -> impl Strategy<Value = Placement> {
     let nodes = prop_oneof![
         3 => Just(vec![1, 2, 3]),
@@ -21,28 +21,30 @@ fn placement() -> impl Strategy<Value = Placement> {
         1 => Just(vec![1]),
         1 => Just(vec![4]),
     ];
-    (nodes, prop_oneof![8 => Just(0), 1 => 1..4_u64], 0..20_u8).prop_map(|(nodes, life, w)| {
-        let mut placement = on(&nodes);
-        placement.leader.incarnation = Incarnation(life);
-        placement.w = if w == 0 { 0 } else { placement.w };
-        placement
-    })
+    (nodes, prop_oneof![8 => Just(0), 1 => 1..4_u64], 0..20_u8).prop_map(
+        |(nodes, life, write_quorum)| {
+            let mut placement = on(&nodes);
+            placement.leader.broker_epoch = BrokerEpoch(life);
+            placement.write_quorum = if write_quorum == 0 { 0 } else { placement.write_quorum };
+            placement
+        },
+    )
 }
 
-/// As `placement`, with the lives and disks that nodes have.
+/// Replaces the broker epoch 0 and the disks in `placement` by the current ones.
 fn present(mut placement: Placement, state: &Metadata) -> Placement {
     let leader = &mut placement.leader;
-    if leader.incarnation == Incarnation(0) {
-        leader.incarnation = state.node(leader.node).map_or(Incarnation(1), |n| n.incarnation);
+    if leader.broker_epoch == BrokerEpoch(0) {
+        leader.broker_epoch = state.node(leader.node).map_or(BrokerEpoch(1), |n| n.broker_epoch);
     }
-    for member in &mut placement.members {
-        member.storage = state.node(member.node).map_or(member.storage, |node| node.storage);
+    for replica in &mut placement.replicas {
+        replica.storage = state.node(replica.node).map_or(replica.storage, |node| node.storage);
     }
     placement
 }
 
-/// What is still to be aimed at a state: random names alone would be refused nearly always. What
-/// is not `exact` names another epoch, life or list of members than there is.
+/// A command before it is fitted to a state: with random names alone, nearly all would be refused. One
+/// that is not `exact` names an epoch, broker epoch or list of replicas that is not the current one.
 #[derive(Debug, Clone)]
 enum Step {
     Plain(Command),
@@ -66,7 +68,7 @@ fn step() -> impl Strategy<Value = Step> {
         4 => Just(Reason::Failover),
         1 => Just(Reason::Unsafe),
     ];
-    let members = prop::collection::vec(node(), 1..4);
+    let replicas = prop::collection::vec(node(), 1..4);
     let digest = prop::option::of(0..2_u128);
     prop_oneof![
         4 => command().prop_map(Step::Plain),
@@ -79,7 +81,7 @@ fn step() -> impl Strategy<Value = Step> {
         ),
         2 => (0..9_usize, exact(), -3..3_i64)
             .prop_map(|(pick, exact, past)| Step::Prune { pick, exact, past }),
-        4 => (0..40_usize, exact(), members, digest).prop_map(|(pick, exact, nodes, digest)| {
+        4 => (0..40_usize, exact(), replicas, digest).prop_map(|(pick, exact, nodes, digest)| {
             Step::Regroup { pick, exact, nodes, digest }
         }),
         2 => (0..8_usize, exact(), prop::collection::vec(node(), 0..4), any::<bool>())
@@ -115,7 +117,7 @@ fn command() -> impl Strategy<Value = Command> {
 
 fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
     let nth = |pick: usize| state.partitions().nth(pick % state.partitions_total().max(1));
-    let life = |node| state.node(NodeId(node)).map_or(0, |node| node.incarnation.0);
+    let life = |node| state.node(NodeId(node)).map_or(0, |node| node.broker_epoch.0);
     Some(match step {
         Step::Plain(command) => command.clone(),
         Step::Create { number, name, count, on } => {
@@ -135,15 +137,7 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
             Command::Prune(vec![Prune { partition, expected, log_start }])
         }
         Step::Regroup { pick, exact, nodes, digest } => {
-            let sealed = state.partitions().flat_map(|(place, partition)| {
-                partition.sealed().iter().map(move |(key, sealed)| (place, *key, sealed))
-            });
-            let sealed: Vec<_> = sealed.collect();
-            let (partition, segment, found) = sealed.get(pick % sealed.len().max(1)).copied()?;
-            let members = present(on(nodes), state).members;
-            let expected = if *exact { found.members.to_vec() } else { members.clone() };
-            let digest = digest.map(Digest::from);
-            Command::SetMembers(vec![SetMembers { partition, segment, expected, members, digest }])
+            Command::SetReplicas(vec![set_replicas(state, *pick, *exact, nodes, *digest)?])
         }
         Step::Assign { pick, exact, nodes, ends } => {
             let (partition, found) = nth(*pick)?;
@@ -155,7 +149,7 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
             Command::Assign(vec![Assign { partition, expected, assignment }])
         }
         Step::Register { node, exact, disk, at } => {
-            let storage = member(node + disk * 10).storage;
+            let storage = replica(node + disk * 10).storage;
             let new = register(*node, life(*node) + u64::from(*exact));
             Command::Register(Register { storage, at: *at, ..new })
         }
@@ -179,10 +173,29 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
             Command::EndOperation(EndOperation { id: *id, outcome, at: NOW })
         }
         Step::Fence { node, exact, at } => {
-            let incarnation = Incarnation(life(*node) + u64::from(!exact));
-            Command::Fence(Fence { node: NodeId(*node), incarnation, at: *at })
+            let broker_epoch = BrokerEpoch(life(*node) + u64::from(!exact));
+            Command::Fence(Fence { node: NodeId(*node), broker_epoch, at: *at })
         }
     })
+}
+
+/// Changes the replicas of a sealed segment.
+fn set_replicas(
+    state: &Metadata,
+    pick: usize,
+    exact: bool,
+    nodes: &[i32],
+    digest: Option<u128>,
+) -> Option<SetReplicas> {
+    let sealed = state.partitions().flat_map(|(place, partition)| {
+        partition.sealed().iter().map(move |(key, sealed)| (place, *key, sealed))
+    });
+    let sealed: Vec<_> = sealed.collect();
+    let (partition, segment, found) = sealed.get(pick % sealed.len().max(1)).copied()?;
+    let replicas = present(on(nodes), state).replicas;
+    let expected = if exact { found.replicas.to_vec() } else { replicas.clone() };
+    let digest = digest.map(Digest::from);
+    Some(SetReplicas { partition, segment, expected, replicas, digest })
 }
 
 fn a_roll(
@@ -195,8 +208,8 @@ fn a_roll(
 ) -> Roll {
     let open = found.open();
     let picked = |at: usize| mask & (1 << (at + 1)) != 0;
-    let holders = open.members.iter().enumerate().filter(|(at, _)| picked(*at));
-    let holders: Vec<_> = holders.map(|(_, member)| *member).collect();
+    let holders = open.replicas.iter().enumerate().filter(|(at, _)| picked(*at));
+    let holders: Vec<_> = holders.map(|(_, replica)| *replica).collect();
     let mut end = open.key.base.0 + past;
     let mut bytes = past.unsigned_abs() * 10;
     if reason == Reason::Unsafe && holders.is_empty() {
@@ -212,7 +225,7 @@ fn a_roll(
     Roll { partition, expected, sealed, coverage, next, reason, at: NOW }
 }
 
-/// What may never be undone, from one state to the next.
+/// Checks what no command may undo.
 fn check_step(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
     for (place, was) in old.partitions() {
         let Some(now) = new.partition(place) else { continue };
@@ -223,18 +236,18 @@ fn check_step(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
                 prop_assert!(sealed.end <= now.log_start(), "lost without a prune");
                 continue;
             };
-            let stays = sealed.members.iter().any(|member| kept.members.contains(member));
-            prop_assert!(stays, "all its members went at once");
+            let stays = sealed.replicas.iter().any(|replica| kept.replicas.contains(replica));
+            prop_assert!(stays, "all its replicas went at once");
             prop_assert!(sealed.digest.is_none() || kept.digest == sealed.digest);
-            let (members, digest) = (sealed.members.clone(), sealed.digest);
-            let as_it_was = walrus_metadata::Sealed { members, digest, ..kept.clone() };
+            let (replicas, digest) = (sealed.replicas.clone(), sealed.digest);
+            let as_it_was = walrus_metadata::Sealed { replicas, digest, ..kept.clone() };
             prop_assert_eq!(&as_it_was, sealed, "a sealed segment changed");
         }
         if now.open().key != was.open().key {
             prop_assert!(new.may_lead(now.open().leader), "a past life was given a segment");
             if let Some(sealed) = now.sealed().get(&was.open().key) {
-                let of_old = |member| was.open().members.contains(member);
-                prop_assert!(sealed.members.iter().all(of_old), "held by who was no member");
+                let of_old = |replica| was.open().replicas.contains(replica);
+                prop_assert!(sealed.replicas.iter().all(of_old), "held by who was no replica");
             }
         }
         for (key, loss) in was.losses() {
@@ -254,12 +267,12 @@ fn check_step(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
 fn check_nodes(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
     for (id, was) in old.nodes() {
         let now = new.node(*id).unwrap();
-        prop_assert!(now.incarnation >= was.incarnation);
+        prop_assert!(now.broker_epoch >= was.broker_epoch);
         if now.storage != was.storage {
             prop_assert_eq!(was.state, NodeState::Removed);
             prop_assert_eq!(new.spent(was.storage), Some(*id));
         }
-        if now.incarnation == was.incarnation {
+        if now.broker_epoch == was.broker_epoch {
             let final_state = matches!(was.state, NodeState::Fenced | NodeState::Removed);
             let may = !final_state || !now.state.serves();
             prop_assert!(may, "a life that was over serves again");
@@ -297,11 +310,11 @@ proptest! {
     }
 
     #[test]
-    fn foreign_bytes_are_refused_without_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn random_bytes_are_refused_without_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         drop(Command::decode(&bytes));
         drop(Metadata::decode(&bytes));
         // With a right checksum and version, so that the decoder itself is reached.
-        for version in [1, 2, 3] {
+        for version in 2..=5 {
             let mut body = vec![version];
             body.extend(&bytes);
             drop(Command::decode(&body));
@@ -323,9 +336,11 @@ fn a_command_played_twice_is_a_broken_log() {
 fn commands_of_another_version_are_refused_by_name() {
     let mut bytes = Command::Register(register(1, 1)).encode();
     type Damage = fn(&mut Vec<u8>);
-    let cases: [(Damage, &str); 4] = [
-        (|b| b[0] = 3, "format version 3 is not known here (this program reads up to 2)"),
-        (|b| b.push(0), "1 bytes too many"),
+    let cases: [(Damage, &str); 5] = [
+        (|b| b[0] = 4, "format version 4 is not supported: this walrusd reads 2 to 3"),
+        // Version 1 was never released.
+        (|b| b[0] = 1, "format version 1 is not supported: this walrusd reads 2 to 3"),
+        (|b| b.push(0), "1 bytes follow the end of the value"),
         (|b| b.truncate(9), "malformed: Hit the end of buffer, expected more data"),
         (Vec::clear, "malformed: Hit the end of buffer, expected more data"),
     ];

@@ -1,12 +1,12 @@
-//! Where partitions are to be: what may be asked for, and what is left to do.
+//! Reassignments: which ones are accepted, and what remains to be done.
 
 use walrus_metadata::{
     Assign, AssignRefusal, Assignment, Command, Metadata, NodeChange, Outstanding, Reply,
-    SetMembers, limits::MEMBERS_MAX,
+    SetReplicas, limits::REPLICAS_MAX,
 };
 use walrus_types::NodeId;
 
-use crate::world::{apply, member, on, partition, roll, set_state, world};
+use crate::world::{apply, on, partition, replica, roll, set_state, world};
 
 fn nodes(ids: &[i32]) -> Vec<NodeId> {
     ids.iter().map(|id| NodeId(*id)).collect()
@@ -28,7 +28,7 @@ fn assign(
     }
 }
 
-/// What is left to do, as `to +adding -removing`, with a `!` while the open segment is elsewhere.
+/// What remains to be done, as `to +adding -removing`, with a `!` while the open segment is elsewhere.
 fn left(state: &Metadata) -> String {
     let partition = state.partition(partition(1, 0)).unwrap();
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0.to_string()).collect::<String>();
@@ -44,11 +44,11 @@ fn a_partition_is_assigned_to_nodes_of_the_cluster_each_once() {
     let mut state = world(4);
     apply(&mut state, &set_state(4, NodeChange::Drain));
     let before = state.clone();
-    let limit = MEMBERS_MAX as u64;
+    let limit = REPLICAS_MAX as u64;
     for (to, expected) in [
         (&[][..], AssignRefusal::Nodes { limit }),
         (&[1, 1], AssignRefusal::Nodes { limit }),
-        (&[1; MEMBERS_MAX + 1], AssignRefusal::Nodes { limit }),
+        (&[1; REPLICAS_MAX + 1], AssignRefusal::Nodes { limit }),
         (&[1, 9], AssignRefusal::UnknownNode { node: NodeId(9) }),
     ] {
         assert_eq!(assign(&mut state, None, Some(wish(to))), Err(expected), "{to:?}");
@@ -60,7 +60,7 @@ fn a_partition_is_assigned_to_nodes_of_the_cluster_each_once() {
 }
 
 #[test]
-fn an_assignment_is_changed_by_who_knows_it() {
+fn an_assignment_changes_by_compare_and_set() {
     let mut state = world(4);
     assert_eq!(assign(&mut state, None, Some(wish(&[4, 1, 2]))), Ok(()));
     for stale in [None, Some(wish(&[1, 2, 3]))] {
@@ -76,7 +76,7 @@ fn an_assignment_is_changed_by_who_knows_it() {
 }
 
 #[test]
-fn as_many_nodes_as_are_named_are_what_the_topic_wants_from_then_on() {
+fn an_assignment_sets_the_replication_factor() {
     let mut state = world(3);
     for to in [&[2][..], &[3, 1], &[1, 2, 3]] {
         let known = state.partition(partition(1, 0)).unwrap().assignment().cloned();
@@ -89,7 +89,7 @@ fn as_many_nodes_as_are_named_are_what_the_topic_wants_from_then_on() {
 }
 
 #[test]
-fn what_is_left_is_what_lies_elsewhere() {
+fn remaining_work_is_the_segments_outside_the_assignment() {
     let mut state = world(4);
     assert_eq!(left(&state), "");
     // The first segment was on all four.
@@ -99,24 +99,24 @@ fn what_is_left_is_what_lies_elsewhere() {
     assign(&mut state, None, Some(wish(&[4, 2, 1]))).unwrap();
     assert_eq!(left(&state), "421 +4 -3!");
     let short = state.short_of_copies(|_| true, 9);
-    assert_eq!(short.len(), 2, "all but the first lack a member: {short:?}");
+    assert_eq!(short.len(), 2, "all but the first lack a replica: {short:?}");
     apply(&mut state, &Command::Roll(vec![roll(3, 20, &[4, 2, 1])]));
     assert_eq!(left(&state), "421 +4 -3");
     let chain = state.partition(partition(1, 0)).unwrap().clone();
     for (segment, sealed) in chain.sealed() {
-        let set = SetMembers {
+        let set = SetReplicas {
             partition: partition(1, 0),
             segment: *segment,
-            expected: sealed.members.to_vec(),
-            members: on(&[4, 2, 1]).members,
+            expected: sealed.replicas.to_vec(),
+            replicas: on(&[4, 2, 1]).replicas,
             digest: None,
         };
-        apply(&mut state, &Command::SetMembers(vec![set]));
+        apply(&mut state, &Command::SetReplicas(vec![set]));
     }
     assert_eq!(left(&state), "421 + -");
     assert_eq!(state.short_of_copies(|_| true, 9), []);
     let chain = state.partition(partition(1, 0)).unwrap();
     assert!(state.outstanding(chain).is_some_and(|outstanding| outstanding.is_done()));
     let assigned: Vec<_> = state.assigned(chain);
-    assert_eq!(assigned, [4, 2, 1].map(member));
+    assert_eq!(assigned, [4, 2, 1].map(replica));
 }

@@ -6,9 +6,9 @@ use walrus_metadata::{
     RegisterRefusal, Reply, SetConfigs, UnknownTopic,
     limits::{CONFIG_KEY_BYTES_MAX, CONFIG_VALUE_BYTES_MAX, CONFIGS_MAX, HOST_BYTES_MAX},
 };
-use walrus_types::{ClusterId, Incarnation, NodeId, StorageId};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
-use crate::world::{CLUSTER, apply, member, register, topic, world};
+use crate::world::{CLUSTER, apply, register, replica, topic, world};
 
 #[track_caller]
 fn check(state: &Metadata, change: impl Fn(&mut Register), expected: Result<(), RegisterRefusal>) {
@@ -26,18 +26,18 @@ fn check(state: &Metadata, change: impl Fn(&mut Register), expected: Result<(), 
 }
 
 #[test]
-fn a_node_registers_with_its_own_disk_in_a_new_life() {
+fn a_node_registers_with_its_own_disk_and_a_new_broker_epoch() {
     let state = world(2);
     let other = StorageId(Uuid::from_u128(99));
     let long = "x".repeat(HOST_BYTES_MAX + 1);
     check(&state, |_| {}, Ok(()));
-    check(&state, |r| r.incarnation = Incarnation(9), Ok(()));
-    for given in [0, 1].map(Incarnation) {
-        let known = Incarnation(1);
-        let refusal = RegisterRefusal::PastIncarnation { known, given };
-        check(&state, |r| r.incarnation = given, Err(refusal));
+    check(&state, |r| r.broker_epoch = BrokerEpoch(9), Ok(()));
+    for given in [0, 1].map(BrokerEpoch) {
+        let known = BrokerEpoch(1);
+        let refusal = RegisterRefusal::StaleBrokerEpoch { known, given };
+        check(&state, |r| r.broker_epoch = given, Err(refusal));
     }
-    let refusal = RegisterRefusal::OtherStorage { known: member(1).storage, given: other };
+    let refusal = RegisterRefusal::OtherStorage { known: replica(1).storage, given: other };
     check(&state, |r| r.storage = other, Err(refusal));
     let refusal = RegisterRefusal::StorageOfOther { owner: NodeId(1) };
     check(&state, |r| r.node = NodeId(7), Err(refusal));
@@ -56,11 +56,11 @@ fn the_first_registration_names_the_cluster() {
     apply(&mut state, &Command::Register(register(1, 1)));
     assert_eq!(state.cluster(), Some(CLUSTER));
     assert_eq!(state.node(NodeId(1)).unwrap().state, NodeState::Active);
-    assert_eq!(state.node_of(member(1).storage), Some(NodeId(1)));
+    assert_eq!(state.node_of(replica(1).storage), Some(NodeId(1)));
 }
 
 #[test]
-fn a_new_life_keeps_the_configs_of_its_node() {
+fn a_restart_keeps_the_configs_of_its_node() {
     let mut state = world(1);
     let resource = ConfigResource::Node(NodeId(1));
     let changes = vec![("k".into(), Some("v".into()))];
@@ -70,7 +70,7 @@ fn a_new_life_keeps_the_configs_of_its_node() {
 }
 
 #[test]
-fn configs_are_set_and_deleted_all_or_none() {
+fn configs_are_set_and_deleted_atomically() {
     let text = |bytes| "x".repeat(bytes);
     let set = |key: &str, value: &str| (key.to_owned(), Some(value.to_owned()));
     let many = |count: usize| (0..count).map(|n| set(&n.to_string(), "")).collect::<Vec<_>>();
@@ -109,7 +109,7 @@ fn configs_are_set_and_deleted_all_or_none() {
 }
 
 #[test]
-fn configs_of_what_is_not_there_are_refused_one_by_one() {
+fn configs_of_missing_resources_are_refused_one_by_one() {
     let mut state = world(1);
     let set = |resource| SetConfigs { resource, changes: vec![("a".into(), Some("1".into()))] };
     let reply = apply(

@@ -1,4 +1,4 @@
-//! Operations: what may begin beside what, what their ends leave, how many are kept.
+//! Operations: which ones exclude each other, what an end changes, and how many are kept.
 
 use walrus_metadata::{
     BeginOperation, Command, Difference, EndOperation, Metadata, NodeChange, NodeState,
@@ -7,7 +7,7 @@ use walrus_metadata::{
 };
 use walrus_types::{Epoch, NodeId, Offset, OperationId, PlanId, TimestampMs};
 
-use crate::world::{NOW, apply, member, partition, register, set_state, world};
+use crate::world::{NOW, apply, partition, register, replica, set_state, world};
 
 fn begin(state: &mut Metadata, plan: u64, work: Work) -> Result<OperationId, OperationRefusal> {
     let (actor, reason) = ("ann".to_owned(), "a disk is to be replaced".to_owned());
@@ -36,7 +36,7 @@ fn drain(node: i32) -> Work {
 }
 
 fn remove(node: i32) -> Work {
-    Work::Remove { node: NodeId(node), storage: member(node).storage }
+    Work::Remove { node: NodeId(node), storage: replica(node).storage }
 }
 
 fn rollover(targets: usize) -> Work {
@@ -53,7 +53,7 @@ fn is_draining(state: &Metadata, node: i32) -> bool {
 }
 
 #[test]
-fn a_drain_begins_with_its_operation_and_is_taken_back_with_it() {
+fn a_drain_starts_and_is_cancelled_with_its_operation() {
     for drained_before in [false, true] {
         let mut state = world(4);
         if drained_before {
@@ -75,7 +75,7 @@ fn a_drain_begins_with_its_operation_and_is_taken_back_with_it() {
 }
 
 #[test]
-fn a_node_that_was_drained_stays_so_when_its_operation_is_done() {
+fn a_drained_node_stays_drained_after_its_operation() {
     let mut state = world(4);
     let id = begin(&mut state, 1, drain(2)).unwrap();
     end(&mut state, id, Outcome::Done).unwrap();
@@ -93,7 +93,7 @@ fn a_plan_is_carried_out_once() {
 }
 
 #[test]
-fn what_begins_beside_what() {
+fn conflicting_operations_cannot_run_together() {
     let transfer = || Work::TransferRaft { to: NodeId(2) };
     let seal = |index, epoch| Work::UnsafeSeal {
         partition: partition(1, index),
@@ -127,7 +127,7 @@ fn what_begins_beside_what() {
 }
 
 #[test]
-fn to_undrain_a_node_ends_what_was_to_empty_it() {
+fn an_undrain_cancels_the_drain_and_the_removal_of_its_node() {
     let mut state = world(4);
     let drains = begin(&mut state, 1, drain(2)).unwrap();
     let removes = begin(&mut state, 2, remove(2)).unwrap();
@@ -151,7 +151,7 @@ fn a_cancelled_removal_that_took_over_a_drain_leaves_the_node_draining() {
 }
 
 #[test]
-fn of_a_removed_node_what_is_left_may_still_be_ended() {
+fn an_operation_of_a_removed_node_can_still_be_ended() {
     let mut state = world(3);
     apply(&mut state, &Command::Register(register(4, 1)));
     apply(&mut state, &set_state(4, NodeChange::Drain));
@@ -160,12 +160,12 @@ fn of_a_removed_node_what_is_left_may_still_be_ended() {
     end(&mut state, id, cancelled()).unwrap();
     assert_eq!(state.node(NodeId(4)).unwrap().state, NodeState::Removed);
     assert!(matches!(begin(&mut state, 2, drain(4)), Err(OperationRefusal::Node(_))));
-    let other = Work::Remove { node: NodeId(3), storage: member(9).storage };
+    let other = Work::Remove { node: NodeId(3), storage: replica(9).storage };
     assert_eq!(begin(&mut state, 3, other), Err(OperationRefusal::OtherStorage));
 }
 
 #[test]
-fn what_is_too_long_or_too_much_is_refused() {
+fn texts_and_lists_over_their_limits_are_refused() {
     let mut state = world(4);
     for targets in [0, OPERATION_TARGETS_MAX + 1] {
         let limit = OPERATION_TARGETS_MAX as u64;
@@ -194,7 +194,7 @@ fn what_is_too_long_or_too_much_is_refused() {
 }
 
 #[test]
-fn running_operations_are_never_forgotten_and_ended_ones_keep_no_targets() {
+fn running_operations_are_kept_and_ended_ones_keep_no_targets() {
     let mut state = world(4);
     let first = begin(&mut state, 1, rollover(3)).unwrap();
     let mut ended = Vec::new();

@@ -1,12 +1,12 @@
-//! Rolls, prunes, and what a chain answers.
+//! Rolls, prunes and queries of a chain.
 
 use std::sync::Arc;
 
 use walrus_metadata::{
-    Command, Difference, EpochEnd, Metadata, PlacementRefusal, Prune, PruneRefusal, Pruned, Reason,
-    Reply, Roll, RollRefusal, Rolled, SegmentKey,
+    Command, Difference, Metadata, PlacementRefusal, Prune, PruneRefusal, Pruned, Reason, Reply,
+    Roll, RollRefusal, Rolled, SegmentKey,
 };
-use walrus_types::{Epoch, Incarnation, NodeId, Offset};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset};
 
 use crate::world::{
     apply, chain, new_topic, partition, prune, register, roll, sealed, topic, world,
@@ -41,19 +41,19 @@ fn rolled_at(ends: &[i64]) -> Metadata {
 }
 
 #[test]
-fn a_roll_seals_and_opens_as_one_move() {
+fn a_roll_seals_one_segment_and_opens_the_next_atomically() {
     assert_eq!(chain(&rolled_at(&[5])), "1:[0,5) 2:[5,) start=0");
     assert_eq!(chain(&rolled_at(&[5, 9])), "1:[0,5) 2:[5,9) 3:[9,) start=0");
 }
 
 #[test]
-fn an_empty_segment_leaves_the_chain_and_its_epoch_stays_spent() {
+fn an_empty_segment_is_removed_and_its_epoch_is_never_reused() {
     assert_eq!(chain(&rolled_at(&[0])), "2:[0,) start=0");
     assert_eq!(chain(&rolled_at(&[5, 5, 5, 7])), "1:[0,5) 4:[5,7) 5:[7,) start=0");
 }
 
 #[test]
-fn a_sealed_segment_keeps_who_wrote_it_and_the_chain_keeps_the_reason() {
+fn a_sealed_segment_keeps_its_leader_and_the_partition_keeps_the_reason() {
     let mut state = world(3);
     let mut next = roll(1, 5, &[2, 1, 3]);
     next.reason = Reason::Operator;
@@ -64,15 +64,15 @@ fn a_sealed_segment_keeps_who_wrote_it_and_the_chain_keeps_the_reason() {
 }
 
 #[test]
-fn segments_in_a_row_with_the_same_members_share_one_list() {
+fn adjacent_segments_with_the_same_replicas_share_one_list() {
     let state = rolled_at(&[5, 9]);
     let partition = state.partition(partition(1, 0)).unwrap();
     let (_, last) = partition.sealed().last().unwrap();
-    assert!(Arc::ptr_eq(&last.members, &partition.open().members));
+    assert!(Arc::ptr_eq(&last.replicas, &partition.open().replicas));
 }
 
 #[test]
-fn a_roll_is_refused_unless_it_names_the_open_segment_and_an_end_it_can_have() {
+fn a_roll_must_name_the_open_segment_and_a_possible_end() {
     // Epoch 3 is open with base 9, and the log starts at 11.
     let mut start = rolled_at(&[5, 9]);
     assert!(pruned(&mut start, prune(3, 11)).is_ok());
@@ -101,7 +101,7 @@ fn a_roll_is_refused_unless_it_names_the_open_segment_and_an_end_it_can_have() {
 }
 
 #[test]
-fn a_roll_that_comes_again_is_refused() {
+fn a_repeated_roll_is_refused() {
     let mut state = world(1);
     let command = roll(1, 5, &[1]);
     assert!(rolled(&mut state, command.clone()).is_ok());
@@ -121,28 +121,28 @@ fn an_empty_segment_has_neither_bytes_nor_a_timestamp() {
 }
 
 #[test]
-fn a_past_life_gets_no_segment_and_rolls_are_judged_one_by_one() {
+fn an_old_broker_epoch_gets_no_segment_and_each_roll_is_checked_alone() {
     let mut state = world(1);
     apply(&mut state, &Command::CreateTopics(vec![new_topic(2, "u", 1, &[1])]));
     apply(&mut state, &Command::Register(register(1, 2)));
     let past = roll(1, 5, &[1]);
     let mut present = Roll { partition: partition(2, 0), ..past.clone() };
-    present.next.leader.incarnation = Incarnation(2);
+    present.next.leader.broker_epoch = BrokerEpoch(2);
     let reply = apply(&mut state, &Command::Roll(vec![past, present]));
-    let refusal = PlacementRefusal::PastIncarnation {
+    let refusal = PlacementRefusal::StaleBrokerEpoch {
         node: NodeId(1),
-        known: Incarnation(2),
-        given: Incarnation(1),
+        known: BrokerEpoch(2),
+        given: BrokerEpoch(1),
     };
     let expected = vec![Err(refusal.into()), Ok(Rolled { epoch: Epoch(2), stays: true })];
     assert_eq!(reply, Reply::Rolled(expected));
-    // Segments of the past life are there to be sealed, and it may not lead.
+    // The segments of the previous broker epoch have to be sealed, and it may lead nothing new.
     let left_open = state.partition(partition(1, 0)).unwrap().open().leader;
     assert!(!state.may_lead(left_open));
 }
 
 #[test]
-fn a_prune_drops_whole_segments_and_may_start_inside_one() {
+fn a_prune_deletes_whole_segments_and_may_start_inside_one() {
     let cases = [
         (0, 0, "1:[0,5) 4:[5,9) 5:[9,) start=0"),
         (4, 0, "1:[0,5) 4:[5,9) 5:[9,) start=4"),
@@ -163,7 +163,7 @@ fn a_prune_drops_whole_segments_and_may_start_inside_one() {
 }
 
 #[test]
-fn a_prune_that_saw_another_segment_is_refused() {
+fn a_prune_based_on_an_old_segment_is_refused() {
     let mut state = rolled_at(&[5]);
     let refused = Err(PruneRefusal::OtherEpoch { current: Epoch(2) });
     assert_eq!(pruned(&mut state, prune(1, 3)), refused);
@@ -172,7 +172,7 @@ fn a_prune_that_saw_another_segment_is_refused() {
 }
 
 #[test]
-fn an_offset_is_found_in_the_segment_that_has_it() {
+fn an_offset_is_found_in_its_segment() {
     let mut state = rolled_at(&[5, 5, 9]);
     let at = |state: &Metadata, offset| {
         let partition = state.partition(partition(1, 0)).unwrap();
@@ -188,32 +188,7 @@ fn an_offset_is_found_in_the_segment_that_has_it() {
 }
 
 #[test]
-fn an_epoch_ends_where_the_next_begins() {
-    // Epochs 2 and 3 were empty.
-    let mut state = rolled_at(&[5, 5, 5, 9]);
-    let ask = |state: &Metadata, asked| {
-        let partition = state.partition(partition(1, 0)).unwrap();
-        let EpochEnd { epoch, end } = partition.epoch_end(Epoch(asked));
-        (epoch.0, end.map(|end| end.0))
-    };
-    for (asked, expected) in [
-        (0, (0, Some(0))),
-        (1, (1, Some(5))),
-        (2, (1, Some(5))),
-        (3, (1, Some(5))),
-        (4, (4, Some(9))),
-        (5, (5, None)),
-        (6, (5, None)),
-    ] {
-        assert_eq!(ask(&state, asked), expected, "epoch {asked}");
-    }
-    assert!(pruned(&mut state, prune(5, 7)).is_ok());
-    assert_eq!(ask(&state, 1), (1, Some(7)), "before the chain");
-    assert_eq!(ask(&state, 4), (4, Some(9)));
-}
-
-#[test]
-fn a_diff_names_what_changed_and_what_to_unlink() {
+fn a_diff_lists_changed_partitions_and_deleted_segments() {
     let mut state = rolled_at(&[5, 9]);
     apply(&mut state, &Command::CreateTopics(vec![new_topic(2, "u", 2, &[1])]));
     let old = state.clone();

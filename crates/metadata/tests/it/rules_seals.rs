@@ -1,16 +1,16 @@
-//! Forced seals, what they could not reach, and who holds a segment afterwards.
+//! Forced seals, what they record, and the replicas of sealed segments.
 
 use std::sync::Arc;
 
 use walrus_metadata::{
-    Command, Coverage, CoverageRefusal, Difference, Digest, Loss, Member, MembersRefusal, Metadata,
-    PlacementRefusal, Reason, Reply, Roll, RollRefusal, Rolled, SegmentKey, SetMembers,
-    limits::{LOSSES_MAX, MEMBERS_MAX},
+    Command, Coverage, CoverageRefusal, Difference, Digest, Loss, Metadata, PlacementRefusal,
+    Reason, ReplicaId, ReplicasRefusal, Reply, Roll, RollRefusal, Rolled, SegmentKey, SetReplicas,
+    limits::{LOSSES_MAX, REPLICAS_MAX},
 };
-use walrus_types::{Epoch, Incarnation, NodeId, Offset};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset};
 
 use crate::world::{
-    apply, chain, fence, member, new_topic, on, partition, prune, register, roll, sealed,
+    apply, chain, fence, new_topic, on, partition, prune, register, replica, roll, sealed,
     set_state, world,
 };
 
@@ -21,19 +21,19 @@ fn rolled(state: &mut Metadata, roll: Roll) -> Result<Rolled, RollRefusal> {
     }
 }
 
-fn members(nodes: &[i32]) -> Vec<Member> {
-    nodes.iter().map(|node| member(*node)).collect()
+fn replicas(nodes: &[i32]) -> Vec<ReplicaId> {
+    nodes.iter().map(|node| replica(*node)).collect()
 }
 
 fn key(base: i64, epoch: i32) -> SegmentKey {
     SegmentKey { base: Offset(base), epoch: Epoch(epoch) }
 }
 
-/// Epoch 2 of members 1 to 5, with `w`, is open, and node 1, which leads it, is fenced.
-fn five(w: u8) -> Metadata {
+/// Epoch 2 of replicas 1 to 5, with `write_quorum`, is open, and node 1, which leads it, is fenced.
+fn five(write_quorum: u8) -> Metadata {
     let mut state = world(5);
     let mut next = roll(1, 0, &[1, 2, 3, 4, 5]);
-    (next.next.w, next.sealed) = (w, sealed(0, 0));
+    (next.next.write_quorum, next.sealed) = (write_quorum, sealed(0, 0));
     assert!(rolled(&mut state, next).is_ok());
     assert_eq!(chain(&state), "2:[0,) start=0");
     apply(&mut state, &fence(1, 1));
@@ -41,23 +41,23 @@ fn five(w: u8) -> Metadata {
 }
 
 fn narrow(holders: &[i32]) -> Coverage {
-    Coverage::Narrow(members(holders))
+    Coverage::Narrow(replicas(holders))
 }
 
 fn lossy(holders: &[i32], seen: i64) -> Coverage {
-    Coverage::Lossy { holders: members(holders), seen: Offset(seen) }
+    Coverage::Lossy { holders: replicas(holders), seen: Offset(seen) }
 }
 
 #[test]
-fn a_seal_that_reached_few_is_recorded_if_it_can_be_so() {
+fn a_narrow_seal_is_recorded_if_its_holders_are_valid() {
     use Reason::{Failover, Unsafe};
     let holders = Err(RollRefusal::Coverage(CoverageRefusal::Holders));
     let odd = Err(RollRefusal::Coverage(CoverageRefusal::Loss));
-    let count = |given, w| {
-        let why = CoverageRefusal::Count { given, w };
+    let count = |given, write_quorum| {
+        let why = CoverageRefusal::Count { given, write_quorum };
         Err(RollRefusal::Coverage(why))
     };
-    let of = |nodes: &[i32]| Ok(members(nodes));
+    let of = |nodes: &[i32]| Ok(replicas(nodes));
     let cases = [
         (4, Failover, Coverage::Quorum, of(&[1, 2, 3, 4, 5])),
         (4, Failover, narrow(&[3, 2]), of(&[2, 3])),
@@ -74,20 +74,20 @@ fn a_seal_that_reached_few_is_recorded_if_it_can_be_so() {
         (4, Unsafe, lossy(&[2], 6), odd.clone()),
         (4, Reason::Bytes, lossy(&[2], 9), odd.clone()),
         (4, Reason::QuorumLost, lossy(&[2], 9), odd),
-        // Disks forgot, and all answered: who lacks something pulls it from the others.
+        // Disks lost records, and all replicas answered: each one copies from the others.
         (4, Failover, lossy(&[3, 2, 1], 9), of(&[1, 2, 3])),
         (3, Failover, lossy(&[3, 2, 1], 9), of(&[1, 2, 3, 4, 5])),
         (3, Unsafe, lossy(&[2, 9], 9), holders),
     ];
-    for (w, reason, coverage, expected) in cases {
-        let mut state = five(w);
+    for (write_quorum, reason, coverage, expected) in cases {
+        let mut state = five(write_quorum);
         let mut next = roll(2, 7, &[2, 3, 4, 5]);
         (next.reason, next.coverage) = (reason, coverage.clone());
         let found = rolled(&mut state, next).map(|_| {
             let chain = state.partition(partition(1, 0)).unwrap();
-            chain.sealed().get(&key(0, 2)).unwrap().members.to_vec()
+            chain.sealed().get(&key(0, 2)).unwrap().replicas.to_vec()
         });
-        assert_eq!(found, expected, "{coverage:?} with {w}");
+        assert_eq!(found, expected, "{coverage:?} with {write_quorum}");
         let losses = state.partition(partition(1, 0)).unwrap().losses().iter();
         let losses: Vec<_> = losses.map(|(key, loss)| (*key, *loss)).collect();
         let expected = match coverage {
@@ -102,9 +102,9 @@ fn a_seal_that_reached_few_is_recorded_if_it_can_be_so() {
 }
 
 #[test]
-fn nobody_seals_in_the_place_of_a_leader_that_is_not_fenced() {
-    let (node, incarnation) = (NodeId(1), Incarnation(1));
-    let lives = Some(RollRefusal::LeaderLives { node, incarnation });
+fn a_failover_needs_a_fenced_or_restarted_leader() {
+    let (node, broker_epoch) = (NodeId(1), BrokerEpoch(1));
+    let lives = Some(RollRefusal::LeaderLives { node, broker_epoch });
     let restart = Command::Register(register(1, 2));
     let drain = set_state(1, walrus_metadata::NodeChange::Drain);
     let cases = [
@@ -114,7 +114,7 @@ fn nobody_seals_in_the_place_of_a_leader_that_is_not_fenced() {
         (Reason::Failover, Some(fence(1, 1)), None),
         (Reason::Unsafe, Some(fence(1, 1)), None),
         (Reason::Failover, Some(restart), None),
-        // What a leader proposed before it was fenced holds.
+        // A roll that the leader proposed before it was fenced is accepted.
         (Reason::Bytes, None, None),
         (Reason::QuorumLost, Some(fence(1, 1)), None),
     ];
@@ -133,7 +133,7 @@ fn nobody_seals_in_the_place_of_a_leader_that_is_not_fenced() {
 }
 
 #[test]
-fn a_segment_that_nobody_holds_ends_where_it_can_and_leaves_its_loss() {
+fn an_unsafe_seal_without_holders_ends_at_the_log_start_and_records_the_loss() {
     let end =
         |log_start: i64| Err(RollRefusal::End { base: Offset(0), log_start: Offset(log_start) });
     let gone = Ok(Rolled { epoch: Epoch(3), stays: false });
@@ -161,11 +161,11 @@ fn a_segment_that_nobody_holds_ends_where_it_can_and_leaves_its_loss() {
 }
 
 #[test]
-fn a_loss_is_remembered_until_it_is_pruned_and_so_many_at_most() {
+fn losses_are_kept_until_pruned_up_to_a_limit() {
     let mut state = world(2);
     let lost = |epoch: i32, life: u64, end: i64| {
         let mut next = roll(epoch, end, &[2, 1]);
-        next.next.leader.incarnation = Incarnation(life);
+        next.next.leader.broker_epoch = BrokerEpoch(life);
         (next.reason, next.coverage) = (Reason::Unsafe, lossy(&[], end));
         next.sealed = sealed(end, 0);
         next
@@ -188,7 +188,7 @@ fn a_loss_is_remembered_until_it_is_pruned_and_so_many_at_most() {
     assert!(losses(&state).is_empty());
 }
 
-/// Epoch 1 is sealed at 5, epoch 2 at 9, both of members 1, 2 and 3; nodes 4 and 5 are there.
+/// Epoch 1 is sealed at 5, epoch 2 at 9, both of replicas 1, 2 and 3; nodes 4 and 5 are there.
 fn sealed_twice() -> Metadata {
     let mut state = world(3);
     for node in [4, 5] {
@@ -200,35 +200,36 @@ fn sealed_twice() -> Metadata {
     state
 }
 
-fn set(base: i64, epoch: i32, nodes: &[i32]) -> SetMembers {
-    SetMembers {
+fn set(base: i64, epoch: i32, nodes: &[i32]) -> SetReplicas {
+    SetReplicas {
         partition: partition(1, 0),
         segment: key(base, epoch),
-        expected: members(&[1, 2, 3]),
-        members: members(nodes),
+        expected: replicas(&[1, 2, 3]),
+        replicas: replicas(nodes),
         digest: None,
     }
 }
 
-fn apply_sets(state: &mut Metadata, sets: Vec<SetMembers>) -> Vec<Result<(), MembersRefusal>> {
-    match apply(state, &Command::SetMembers(sets)) {
-        Reply::MembersSet(each) => each,
+fn apply_sets(state: &mut Metadata, sets: Vec<SetReplicas>) -> Vec<Result<(), ReplicasRefusal>> {
+    match apply(state, &Command::SetReplicas(sets)) {
+        Reply::ReplicasSet(each) => each,
         reply => panic!("{reply:?}"),
     }
 }
 
 #[test]
-fn members_of_sealed_segments_change_by_compare_and_set() {
-    use MembersRefusal::{NoneStays, Open, OtherMembers, UnknownPartition, UnknownSegment};
-    let expecting = |nodes: &[i32]| SetMembers { expected: members(nodes), ..set(0, 1, &[1]) };
+fn replicas_of_sealed_segments_change_by_compare_and_set() {
+    use ReplicasRefusal::{NoneStays, Open, OtherReplicas, UnknownPartition, UnknownSegment};
+    let expecting = |nodes: &[i32]| SetReplicas { expected: replicas(nodes), ..set(0, 1, &[1]) };
     let unknown = |node, disk| {
-        let storage = member(disk).storage;
-        Err(PlacementRefusal::UnknownMember { node: NodeId(node), storage }.into())
+        let storage = replica(disk).storage;
+        Err(PlacementRefusal::UnknownReplica { node: NodeId(node), storage }.into())
     };
-    let with_disk = |node, disk: i32| Member { storage: member(disk).storage, node: NodeId(node) };
-    let none = Err(PlacementRefusal::Members { limit: MEMBERS_MAX as u64 }.into());
-    let elsewhere = SetMembers { partition: partition(1, 7), ..set(0, 1, &[1]) };
-    let other_disk = SetMembers { members: vec![member(1), with_disk(4, 9)], ..set(0, 1, &[1]) };
+    let with_disk =
+        |node, disk: i32| ReplicaId { storage: replica(disk).storage, node: NodeId(node) };
+    let none = Err(PlacementRefusal::Replicas { limit: REPLICAS_MAX as u64 }.into());
+    let elsewhere = SetReplicas { partition: partition(1, 7), ..set(0, 1, &[1]) };
+    let other_disk = SetReplicas { replicas: vec![replica(1), with_disk(4, 9)], ..set(0, 1, &[1]) };
     let cases = [
         (set(0, 1, &[1, 2, 4]), Ok(())),
         (set(5, 2, &[4, 5, 3]), Ok(())),
@@ -240,8 +241,8 @@ fn members_of_sealed_segments_change_by_compare_and_set() {
         (set(0, 1, &[1, 4, 4]), none),
         (set(0, 1, &[1, 6]), unknown(6, 6)),
         (other_disk, unknown(4, 9)),
-        (expecting(&[1, 2]), Err(OtherMembers)),
-        (expecting(&[1, 3, 2]), Err(OtherMembers)),
+        (expecting(&[1, 2]), Err(OtherReplicas)),
+        (expecting(&[1, 3, 2]), Err(OtherReplicas)),
         (set(9, 3, &[1, 2, 4]), Err(Open)),
         (set(5, 1, &[1, 2, 4]), Err(UnknownSegment)),
         (set(0, 2, &[1, 2, 4]), Err(UnknownSegment)),
@@ -254,16 +255,16 @@ fn members_of_sealed_segments_change_by_compare_and_set() {
         assert_eq!(found[0], expected, "{set:?}");
         let now = state.partition(partition(1, 0)).unwrap();
         let was = before.partition(partition(1, 0)).unwrap();
-        let differs = expected.is_ok() && set.members != set.expected;
-        // What comes again is refused, and nobody is told of what did not change.
-        assert_eq!(found[1], if differs { Err(OtherMembers) } else { expected }, "{set:?}");
+        let differs = expected.is_ok() && set.replicas != set.expected;
+        // A repeated command is refused, and one that changes nothing gives no difference.
+        assert_eq!(found[1], if differs { Err(OtherReplicas) } else { expected }, "{set:?}");
         let told = if differs { vec![Difference::Partition(partition(1, 0))] } else { vec![] };
         assert_eq!(state.diff(&before), told);
         let regrouped = if differs { vec![set.segment] } else { vec![] };
         assert_eq!(now.regrouped_since(was), regrouped);
         assert_eq!(now.dropped_since(was), []);
         if differs {
-            assert_eq!(*now.sealed().get(&set.segment).unwrap().members, *set.members);
+            assert_eq!(*now.sealed().get(&set.segment).unwrap().replicas, *set.replicas);
         }
         assert_eq!(Metadata::decode(&state.encode()), Ok(state));
     }
@@ -274,7 +275,7 @@ fn a_digest_is_set_once() {
     let digest = |hash: u128| Some(Digest::from(hash));
     let other = |known: u128, given: u128| {
         let (known, given) = (Digest::from(known), Digest::from(given));
-        Err(MembersRefusal::OtherDigest { known, given })
+        Err(ReplicasRefusal::OtherDigest { known, given })
     };
     let great = u128::MAX - 1;
     let steps = [
@@ -286,7 +287,7 @@ fn a_digest_is_set_once() {
     ];
     let mut state = sealed_twice();
     for (digest, expected, then) in steps {
-        let set = SetMembers { digest, ..set(0, 1, &[1, 2, 3]) };
+        let set = SetReplicas { digest, ..set(0, 1, &[1, 2, 3]) };
         assert_eq!(apply_sets(&mut state, vec![set]), [expected]);
         let chain = state.partition(partition(1, 0)).unwrap();
         assert_eq!(chain.sealed().get(&key(0, 1)).unwrap().digest, then);
@@ -297,35 +298,35 @@ fn a_digest_is_set_once() {
 }
 
 #[test]
-fn segments_that_are_repaired_alike_share_one_list() {
+fn segments_with_equal_repairs_share_one_replica_list() {
     let mut state = sealed_twice();
     let sets = vec![set(0, 1, &[1, 2, 4]), set(5, 2, &[1, 2, 4])];
     assert_eq!(apply_sets(&mut state, sets), [Ok(()), Ok(())]);
-    let back = SetMembers { expected: members(&[1, 2, 4]), ..set(0, 1, &[1, 2, 3]) };
+    let back = SetReplicas { expected: replicas(&[1, 2, 4]), ..set(0, 1, &[1, 2, 3]) };
     let now = state.partition(partition(1, 0)).unwrap();
-    let lists: Vec<_> = now.sealed().iter().map(|(_, sealed)| &sealed.members).collect();
+    let lists: Vec<_> = now.sealed().iter().map(|(_, sealed)| &sealed.replicas).collect();
     assert!(Arc::ptr_eq(lists[0], lists[1]));
     // With those of other partitions in the same command.
     apply(&mut state, &Command::CreateTopics(vec![new_topic(2, "u", 2, &[1, 2, 3])]));
     let places = [0, 1].map(|index| partition(2, index));
     let rolls = places.map(|partition| Roll { partition, ..roll(1, 5, &[1, 2, 3]) });
     apply(&mut state, &Command::Roll(rolls.into()));
-    let sets = places.map(|partition| SetMembers { partition, ..set(0, 1, &[2, 1, 4]) });
+    let sets = places.map(|partition| SetReplicas { partition, ..set(0, 1, &[2, 1, 4]) });
     assert_eq!(apply_sets(&mut state, sets.into()), [Ok(()), Ok(())]);
     let lists = places.map(|place| {
         let (_, sealed) = state.partition(place).unwrap().sealed().first().unwrap();
-        Arc::clone(&sealed.members)
+        Arc::clone(&sealed.replicas)
     });
     assert!(Arc::ptr_eq(&lists[0], &lists[1]));
     // With the open segment's, too, which is the neighbour that most share.
     assert_eq!(apply_sets(&mut state, vec![back]), [Ok(())]);
     let now = state.partition(partition(1, 0)).unwrap();
     let (_, first) = now.sealed().first().unwrap();
-    assert!(Arc::ptr_eq(&first.members, &now.open().members));
+    assert!(Arc::ptr_eq(&first.replicas, &now.open().replicas));
 }
 
 #[test]
-fn a_narrow_seal_is_told_to_the_members_that_it_left_out() {
+fn a_diff_reports_a_narrow_seal_to_the_excluded_replicas() {
     let mut state = five(3);
     let before = state.clone();
     let mut next = roll(2, 7, &[2, 3, 4, 5]);
@@ -334,5 +335,5 @@ fn a_narrow_seal_is_told_to_the_members_that_it_left_out() {
     let now = state.partition(partition(1, 0)).unwrap();
     let was = before.partition(partition(1, 0)).unwrap();
     assert_eq!(now.regrouped_since(was), [key(0, 2)]);
-    assert_eq!(on(&[2, 3, 4, 5]).members, *now.open().members);
+    assert_eq!(on(&[2, 3, 4, 5]).replicas, *now.open().replicas);
 }

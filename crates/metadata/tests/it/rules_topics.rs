@@ -1,18 +1,18 @@
-//! Topics that are made, grown and deleted.
+//! Creation, growth and deletion of topics.
 
 use walrus_metadata::{
     AddPartitions, AddRefusal, Command, CreateRefusal, Metadata, NewTopic, PartitionCountRefusal,
     PlacementRefusal, Reply, TopicCreated, UnknownTopic,
-    limits::{MEMBERS_MAX, TOMBSTONES_MAX},
+    limits::{REPLICAS_MAX, TOMBSTONES_MAX},
 };
 use walrus_types::{
-    Epoch, Incarnation, NodeId, Offset, ProducerId,
+    BrokerEpoch, Epoch, NodeId, Offset, ProducerId,
     limits::{
         CHANGES_PER_COMMAND_MAX, PRODUCER_ID_BLOCK, TOPIC_NAME_BYTES_MAX, TOPIC_PARTITIONS_MAX,
     },
 };
 
-use crate::world::{NOW, apply, member, new_topic, on, partition, register, roll, topic, world};
+use crate::world::{NOW, apply, new_topic, on, partition, register, replica, roll, topic, world};
 
 fn create(state: &mut Metadata, new: NewTopic) -> Result<TopicCreated, CreateRefusal> {
     match apply(state, &Command::CreateTopics(vec![new])) {
@@ -27,7 +27,7 @@ fn delete(state: &mut Metadata, number: u128) {
 }
 
 #[test]
-fn a_topic_is_found_by_name_and_id_and_begins_empty() {
+fn a_topic_is_found_by_name_and_id_and_starts_empty() {
     let mut state = world(3);
     let mut new = new_topic(2, "second", 2, &[2, 3, 1]);
     new.configs = vec![("retention.ms".into(), "1".into())];
@@ -37,7 +37,7 @@ fn a_topic_is_found_by_name_and_id_and_begins_empty() {
     assert_eq!(found.configs()["retention.ms"], "1");
     assert_eq!(state.topic(topic(2)), Some(found));
     let open = state.partition(partition(2, 1)).unwrap().open();
-    assert_eq!((open.key.base, open.key.epoch, open.w), (Offset::ZERO, Epoch(1), 2));
+    assert_eq!((open.key.base, open.key.epoch, open.write_quorum), (Offset::ZERO, Epoch(1), 2));
     assert_eq!(open.leader.node, NodeId(2));
     let names: Vec<&str> = state.topics().map(|topic| &*topic.name).collect();
     assert_eq!(names, ["second", "t"]);
@@ -45,7 +45,7 @@ fn a_topic_is_found_by_name_and_id_and_begins_empty() {
 }
 
 #[test]
-fn names_are_as_kafka_allows_them() {
+fn topic_names_follow_kafkas_rules() {
     let longest = "x".repeat(TOPIC_NAME_BYTES_MAX);
     for name in ["a", "A.b_c-9", "...", "__consumer_offsets", &longest] {
         assert!(create(&mut world(1), new_topic(2, name, 1, &[1])).is_ok(), "{name:?}");
@@ -58,7 +58,7 @@ fn names_are_as_kafka_allows_them() {
 }
 
 #[test]
-fn topics_of_one_command_are_judged_one_by_one() {
+fn topics_of_one_command_are_checked_one_by_one() {
     let mut state = world(1);
     let command = Command::CreateTopics(vec![
         new_topic(2, "a", 1, &[1]),
@@ -72,7 +72,7 @@ fn topics_of_one_command_are_judged_one_by_one() {
     ]);
     let created = Ok(TopicCreated { epoch: Epoch::FIRST });
     let limit = u64::try_from(TOPIC_PARTITIONS_MAX).unwrap();
-    let target = CreateRefusal::ReplicasTarget { limit: MEMBERS_MAX as u64 };
+    let target = CreateRefusal::ReplicasTarget { limit: REPLICAS_MAX as u64 };
     let expected = vec![
         created.clone(),
         Err(CreateRefusal::NameTaken { id: topic(2) }),
@@ -97,16 +97,16 @@ fn a_list_past_the_limit_changes_nothing() {
 }
 
 #[test]
-fn a_segment_is_placed_on_registered_disks_and_led_by_a_present_life() {
-    let stale = PlacementRefusal::PastIncarnation {
+fn a_segment_needs_registered_disks_and_a_current_leader() {
+    let stale = PlacementRefusal::StaleBrokerEpoch {
         node: NodeId(1),
-        known: Incarnation(2),
-        given: Incarnation(1),
+        known: BrokerEpoch(2),
+        given: BrokerEpoch(1),
     };
-    let members = PlacementRefusal::Members { limit: MEMBERS_MAX as u64 };
-    let unknown = |node| PlacementRefusal::UnknownMember { node, storage: member(9).storage };
+    let replicas = PlacementRefusal::Replicas { limit: REPLICAS_MAX as u64 };
+    let unknown = |node| PlacementRefusal::UnknownReplica { node, storage: replica(9).storage };
     let mut good = on(&[1, 2, 3]);
-    good.leader.incarnation = Incarnation(2);
+    good.leader.broker_epoch = BrokerEpoch(2);
     let with = |change: fn(&mut walrus_metadata::Placement)| {
         let mut placement = good.clone();
         change(&mut placement);
@@ -114,20 +114,26 @@ fn a_segment_is_placed_on_registered_disks_and_led_by_a_present_life() {
     };
     let cases = [
         (good.clone(), None),
-        (with(|p| p.w = 3), None),
-        (with(|p| p.leader.incarnation = Incarnation(1)), Some(stale)),
-        (with(|p| p.members.clear()), Some(members.clone())),
-        (with(|p| p.members.push(member(1))), Some(members.clone())),
-        (with(|p| p.members.extend((4..18).map(member))), Some(members)),
-        (with(|p| p.members.push(member(9))), Some(unknown(NodeId(9)))),
-        (with(|p| p.members[1].storage = member(9).storage), Some(unknown(NodeId(2)))),
+        (with(|p| p.write_quorum = 3), None),
+        (with(|p| p.leader.broker_epoch = BrokerEpoch(1)), Some(stale)),
+        (with(|p| p.replicas.clear()), Some(replicas.clone())),
+        (with(|p| p.replicas.push(replica(1))), Some(replicas.clone())),
+        (with(|p| p.replicas.extend((4..18).map(replica))), Some(replicas)),
+        (with(|p| p.replicas.push(replica(9))), Some(unknown(NodeId(9)))),
+        (with(|p| p.replicas[1].storage = replica(9).storage), Some(unknown(NodeId(2)))),
         (
             with(|p| p.leader.node = NodeId(9)),
-            Some(PlacementRefusal::LeaderNoMember { node: NodeId(9) }),
+            Some(PlacementRefusal::LeaderNotReplica { node: NodeId(9) }),
         ),
-        (with(|p| p.members.truncate(2)), Some(PlacementRefusal::TooFew { given: 2, least: 3 })),
-        (with(|p| p.w = 1), Some(PlacementRefusal::Quorum { w: 1, members: 3 })),
-        (with(|p| p.w = 4), Some(PlacementRefusal::Quorum { w: 4, members: 3 })),
+        (with(|p| p.replicas.truncate(2)), Some(PlacementRefusal::TooFew { given: 2, least: 3 })),
+        (
+            with(|p| p.write_quorum = 1),
+            Some(PlacementRefusal::Quorum { write_quorum: 1, replicas: 3 }),
+        ),
+        (
+            with(|p| p.write_quorum = 4),
+            Some(PlacementRefusal::Quorum { write_quorum: 4, replicas: 3 }),
+        ),
     ];
     for (placement, refusal) in cases {
         let mut state = world(3);
@@ -165,7 +171,7 @@ fn a_segment_is_placed_on_registered_disks_and_led_by_a_present_life() {
 }
 
 #[test]
-fn partitions_are_added_behind_those_that_were_expected() {
+fn partitions_are_added_only_to_the_expected_count() {
     let mut state = world(1);
     let too_many = usize::try_from(TOPIC_PARTITIONS_MAX).unwrap();
     let limit = too_many as u64;
@@ -190,7 +196,7 @@ fn partitions_are_added_behind_those_that_were_expected() {
 }
 
 #[test]
-fn a_deleted_topic_is_gone_and_its_epochs_stay_spent() {
+fn a_deleted_topic_is_gone_and_its_epochs_are_never_reused() {
     let mut state = world(1);
     let command = Command::Roll(vec![roll(1, 5, &[1])]);
     apply(&mut state, &command);
@@ -235,7 +241,7 @@ fn names_past_the_limit_of_tombstones_share_a_floor() {
 }
 
 #[test]
-fn producer_ids_are_handed_out_once() {
+fn producer_ids_are_allocated_once() {
     let mut state = world(1);
     for block in 0..3 {
         let reply = apply(&mut state, &Command::ProducerIds);

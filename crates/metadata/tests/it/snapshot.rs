@@ -1,4 +1,4 @@
-//! A state as bytes and back.
+//! Snapshots are decoded to the state that was encoded.
 
 use walrus_metadata::{Command, Metadata, Roll, SnapshotError};
 use walrus_types::batch::crc32c;
@@ -16,7 +16,7 @@ fn long_chain(segments: i32) -> Metadata {
 }
 
 #[test]
-fn a_snapshot_gives_back_what_was_taken() {
+fn a_snapshot_round_trips() {
     let mut state = long_chain(100);
     apply(&mut state, &Command::CreateTopics(vec![new_topic(2, "gone", 3, &[1, 2, 3])]));
     apply(&mut state, &Command::DeleteTopics(vec![crate::world::topic(2)]));
@@ -36,7 +36,7 @@ fn a_sealed_segment_takes_about_thirty_bytes() {
 }
 
 #[test]
-fn a_damaged_snapshot_is_refused_wherever_it_is_damaged() {
+fn a_snapshot_with_any_damaged_byte_is_refused() {
     let bytes = long_chain(3).encode();
     for at in 0..bytes.len() {
         let mut damaged = bytes.clone();
@@ -49,17 +49,22 @@ fn a_damaged_snapshot_is_refused_wherever_it_is_damaged() {
 
 #[test]
 fn a_snapshot_of_another_version_is_refused_by_name() {
-    let mut bytes = long_chain(1).encode();
-    bytes.truncate(bytes.len() - 4);
-    bytes[0] = 9;
-    bytes.extend(crc32c(&bytes).to_le_bytes());
-    let expected =
-        "metadata snapshot: format version 9 is not known here (this program reads up to 4)";
-    assert_eq!(Metadata::decode(&bytes).unwrap_err().to_string(), expected);
+    // Versions 1 to 3 were never released.
+    for version in [0, 1, 2, 3, 6, 255] {
+        let mut bytes = long_chain(1).encode();
+        bytes.truncate(bytes.len() - 4);
+        bytes[0] = version;
+        bytes.extend(crc32c(&bytes).to_le_bytes());
+        let expected = format!(
+            "metadata snapshot cannot be read: format version {version} is not supported: this \
+             walrusd reads 4 to 5"
+        );
+        assert_eq!(Metadata::decode(&bytes).unwrap_err().to_string(), expected);
+    }
 }
 
 #[test]
-fn a_snapshot_never_panics_whatever_byte_is_changed_under_a_right_checksum() {
+fn a_changed_snapshot_with_a_valid_checksum_never_panics() {
     let state = long_chain(3);
     let mut bytes = state.encode();
     bytes.truncate(bytes.len() - 4);
@@ -76,12 +81,12 @@ fn a_snapshot_never_panics_whatever_byte_is_changed_under_a_right_checksum() {
 }
 
 #[test]
-fn decoded_segments_share_their_members_again() {
+fn decoded_segments_share_their_replicas_again() {
     let state = long_chain(10);
     let decoded = Metadata::decode(&state.encode()).unwrap();
     let (_, partition) = decoded.partitions().next().unwrap();
-    let members: Vec<_> = partition.sealed().iter().map(|(_, s)| s.members.as_ptr()).collect();
-    assert!(members[2..].iter().zip(&members[..8]).all(|(a, b)| a == b));
+    let replicas: Vec<_> = partition.sealed().iter().map(|(_, s)| s.replicas.as_ptr()).collect();
+    assert!(replicas[2..].iter().zip(&replicas[..8]).all(|(a, b)| a == b));
     let Roll { next, .. } = roll(1, 1, &[1, 2, 3]);
-    assert_eq!(partition.open().members.as_ref(), next.members);
+    assert_eq!(partition.open().replicas.as_ref(), next.replicas);
 }

@@ -1,24 +1,24 @@
-//! A small cluster to try commands on.
+//! A small cluster for the tests of commands.
 
 use uuid::Uuid;
 use walrus_metadata::{
-    Address, Addresses, Command, Coverage, Fence, Leader, Member, Metadata, NewTopic, NodeChange,
-    Placement, Prune, Reason, Register, Reply, Roll, SealedAt, SetNodeState,
+    Address, Addresses, Command, Coverage, Fence, Leader, Metadata, NewTopic, NodeChange,
+    Placement, Prune, Reason, Register, ReplicaId, Reply, Roll, SealedAt, SetNodeState,
 };
 use walrus_types::{
-    ClusterId, Epoch, Incarnation, NodeId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId,
+    BrokerEpoch, ClusterId, Epoch, NodeId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId,
     TopicPartition,
 };
 
 pub(crate) const CLUSTER: ClusterId = ClusterId(Uuid::from_u128(0xC1));
 pub(crate) const NOW: TimestampMs = TimestampMs(1_700_000_000_000);
 
-pub(crate) fn register(node: i32, incarnation: u64) -> Register {
+pub(crate) fn register(node: i32, broker_epoch: u64) -> Register {
     let door = |port| Address { host: format!("host-{node}"), port };
     Register {
         node: NodeId(node),
         storage: StorageId(Uuid::from_u128(node.unsigned_abs().into())),
-        incarnation: Incarnation(incarnation),
+        broker_epoch: BrokerEpoch(broker_epoch),
         cluster: CLUSTER,
         rack: None,
         addresses: Addresses { client: door(9091), peer: door(6001), admin: door(7071) },
@@ -26,24 +26,27 @@ pub(crate) fn register(node: i32, incarnation: u64) -> Register {
     }
 }
 
-pub(crate) fn fence(node: i32, incarnation: u64) -> Command {
-    Command::Fence(Fence { node: NodeId(node), incarnation: Incarnation(incarnation), at: NOW })
+pub(crate) fn fence(node: i32, broker_epoch: u64) -> Command {
+    Command::Fence(Fence { node: NodeId(node), broker_epoch: BrokerEpoch(broker_epoch), at: NOW })
 }
 
 pub(crate) fn set_state(node: i32, change: NodeChange) -> Command {
     Command::SetNodeState(SetNodeState { node: NodeId(node), expected: None, change })
 }
 
-pub(crate) fn member(node: i32) -> Member {
-    Member { node: NodeId(node), storage: StorageId(Uuid::from_u128(node.unsigned_abs().into())) }
+pub(crate) fn replica(node: i32) -> ReplicaId {
+    ReplicaId {
+        node: NodeId(node),
+        storage: StorageId(Uuid::from_u128(node.unsigned_abs().into())),
+    }
 }
 
-/// The first of `nodes` leads, in its first life; a majority commits.
+/// The first of `nodes` leads with broker epoch 1. The write quorum is a majority.
 pub(crate) fn on(nodes: &[i32]) -> Placement {
     Placement {
-        leader: Leader { node: NodeId(nodes[0]), incarnation: Incarnation(1) },
-        members: nodes.iter().map(|node| member(*node)).collect(),
-        w: u8::try_from(nodes.len() / 2 + 1).unwrap(),
+        leader: Leader { node: NodeId(nodes[0]), broker_epoch: BrokerEpoch(1) },
+        replicas: nodes.iter().map(|node| replica(*node)).collect(),
+        write_quorum: u8::try_from(nodes.len() / 2 + 1).unwrap(),
     }
 }
 
@@ -92,7 +95,7 @@ pub(crate) fn apply(state: &mut Metadata, command: &Command) -> Reply {
     state.apply(state.applied() + 1, command)
 }
 
-/// Nodes 1 to `nodes`, each in its first life, and topic 1, named `t`, with one partition on all.
+/// Nodes 1 to `nodes` with broker epoch 1, and topic 1, named `t`, with one partition on all nodes.
 pub(crate) fn world(nodes: i32) -> Metadata {
     let mut state = Metadata::default();
     for node in 1..=nodes {

@@ -1,15 +1,15 @@
-//! Nodes that are fenced, come back, drain and go.
+//! Nodes that are fenced, restart, drain and are removed.
 
 use uuid::Uuid;
 use walrus_metadata::{
-    Command, Fence, FenceRefusal, Fenced, Holding, Leader, Metadata, NodeChange, NodeState,
-    NodeStateRefusal, Register, RegisterRefusal, Reply, Roll, SetMembers, SetNodeState,
+    Command, Fence, FenceRefusal, Fenced, Holding, Leader, Metadata, NewTopic, NodeChange,
+    NodeState, NodeStateRefusal, Register, RegisterRefusal, Reply, Roll, SetNodeState, SetReplicas,
 };
-use walrus_types::{Epoch, Incarnation, NodeId, Offset, SegmentId, StorageId, TimestampMs};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, SegmentId, StorageId, TimestampMs};
 
 use crate::world::{
-    CLUSTER, NOW, apply, fence, member, new_topic, on, partition, prune, register, roll, set_state,
-    topic, world,
+    CLUSTER, NOW, apply, fence, new_topic, on, partition, prune, register, replica, roll,
+    set_state, topic, world,
 };
 
 const NODE: NodeId = NodeId(1);
@@ -43,7 +43,7 @@ fn registered(state: &mut Metadata, new: Register) -> Result<(), RegisterRefusal
     }
 }
 
-/// Node 4, which nothing names, in the given state.
+/// A cluster with node 4 in the given state. Node 4 leads and stores nothing.
 fn with_a_spare(wanted: NodeState) -> Metadata {
     let mut state = world(3);
     apply(&mut state, &Command::Register(register(4, 1)));
@@ -61,12 +61,12 @@ fn with_a_spare(wanted: NodeState) -> Metadata {
 }
 
 #[test]
-fn a_fence_ends_one_life_and_names_what_is_to_be_sealed() {
+fn a_fence_ends_one_broker_epoch_and_lists_the_segments_to_seal() {
     let mut state = world(3);
     apply(&mut state, &Command::CreateTopics(vec![new_topic(2, "u", 2, &[2, 1, 3])]));
     assert_eq!(fenced(&mut state, &fence(1, 1)), Ok(1));
-    assert!(!state.may_lead(Leader { node: NODE, incarnation: Incarnation(1) }));
-    assert!(state.may_store(member(1)), "its copies are good");
+    assert!(!state.may_lead(Leader { node: NODE, broker_epoch: BrokerEpoch(1) }));
+    assert!(state.may_store(replica(1)), "its copies are good");
     let left: Vec<_> = state.left_open().map(|(place, _)| place).collect();
     assert_eq!(left, [partition(1, 0)]);
     assert_eq!(fenced(&mut state, &fence(2, 1)), Ok(2));
@@ -74,10 +74,10 @@ fn a_fence_ends_one_life_and_names_what_is_to_be_sealed() {
 }
 
 #[test]
-fn a_fence_is_refused_unless_it_names_the_present_life_of_a_node_that_serves() {
+fn a_fence_must_name_the_current_broker_epoch_of_an_active_node() {
     let other = |known, given| {
-        let (known, given) = (Incarnation(known), Incarnation(given));
-        Err(FenceRefusal::OtherIncarnation { known, given })
+        let (known, given) = (BrokerEpoch(known), BrokerEpoch(given));
+        Err(FenceRefusal::OtherBrokerEpoch { known, given })
     };
     let cases = [
         (NodeState::Active, fence(4, 1), Ok(0)),
@@ -99,22 +99,22 @@ fn a_fence_is_refused_unless_it_names_the_present_life_of_a_node_that_serves() {
 }
 
 #[test]
-fn a_life_after_a_fence_serves_and_what_the_fenced_one_led_is_still_to_be_sealed() {
+fn a_restart_after_a_fence_is_active_and_its_old_segments_still_need_a_seal() {
     let mut state = world(3);
     assert_eq!(fenced(&mut state, &fence(1, 1)), Ok(1));
     assert_eq!(registered(&mut state, register(1, 2)), Ok(()));
     assert_eq!(state_of(&state, 1), NodeState::Active);
-    assert!(state.may_lead(Leader { node: NODE, incarnation: Incarnation(2) }));
+    assert!(state.may_lead(Leader { node: NODE, broker_epoch: BrokerEpoch(2) }));
     assert_eq!(state.left_open().count(), 1);
-    // The late fence of the earlier life does not hit this one.
-    let past = FenceRefusal::OtherIncarnation { known: Incarnation(2), given: Incarnation(1) };
+    // A late fence of the previous broker epoch does not fence the new one.
+    let past = FenceRefusal::OtherBrokerEpoch { known: BrokerEpoch(2), given: BrokerEpoch(1) };
     assert_eq!(fenced(&mut state, &fence(1, 1)), Err(past));
     apply(&mut state, &Command::Roll(vec![roll(1, 5, &[2, 1, 3])]));
     assert_eq!(state.left_open().count(), 0);
 }
 
-/// Fences of node 1 at these seconds, each followed by a new life; then how many seconds after
-/// the last it waits for leases.
+/// Fences node 1 at these seconds, with a restart after each one. `expected_s` is how many seconds after
+/// the last fence it may lead again.
 #[track_caller]
 fn check_wait(fences: &[i64], expected_s: i64) {
     let mut state = world(3);
@@ -122,8 +122,8 @@ fn check_wait(fences: &[i64], expected_s: i64) {
     let mut last = 0;
     for (life, second) in (1..).zip(fences) {
         last = second * 1_000;
-        let incarnation = Incarnation(life);
-        let fence = Fence { node: NODE, incarnation, at: at(last) };
+        let broker_epoch = BrokerEpoch(life);
+        let fence = Fence { node: NODE, broker_epoch, at: at(last) };
         apply(&mut state, &Command::Fence(fence));
         assert!(!state.may_be_given_leases(NODE, at(last + 1_000_000_000)), "it is fenced");
         assert_eq!(registered(&mut state, register(1, life + 1)), Ok(()));
@@ -139,7 +139,7 @@ fn check_wait(fences: &[i64], expected_s: i64) {
 }
 
 #[test]
-fn a_node_that_flaps_waits_for_leases_twice_as_long_each_time() {
+fn a_flapping_node_waits_twice_as_long_for_leadership_each_time() {
     check_wait(&[], 0);
     check_wait(&[0], 0);
     check_wait(&[0, 30], 5);
@@ -149,7 +149,7 @@ fn a_node_that_flaps_waits_for_leases_twice_as_long_each_time() {
     check_wait(&[0, 1, 2, 3, 4, 5, 6], 160);
     check_wait(&[0, 1, 2, 3, 4, 5, 6, 7], 300);
     check_wait(&[7; 300], 300);
-    // What lies ten minutes back is forgotten; a clock that is a little behind changes nothing.
+    // After ten minutes the count starts again. A clock that is a little behind changes nothing.
     check_wait(&[0, 599], 5);
     check_wait(&[0, 600], 0);
     check_wait(&[0, 30, 700, 710], 5);
@@ -157,7 +157,7 @@ fn a_node_that_flaps_waits_for_leases_twice_as_long_each_time() {
 }
 
 #[test]
-fn a_crash_that_nobody_noticed_in_time_counts_and_a_stop_in_order_does_not() {
+fn a_restart_of_a_leader_counts_as_a_fence_if_it_was_not_fenced() {
     let later = |life, seconds: i64| Register {
         at: TimestampMs(NOW.0 + seconds * 1_000),
         ..register(1, life)
@@ -171,16 +171,10 @@ fn a_crash_that_nobody_noticed_in_time_counts_and_a_stop_in_order_does_not() {
     assert_eq!(fenced(&mut state, &fence(1, 3)), Ok(0));
     assert_eq!(registered(&mut state, later(4, 3)), Ok(()));
     assert_eq!(count(&state), 2, "fenced, and not counted again when it came back");
-    let untimed = Register { at: TimestampMs::NONE, ..register(1, 5) };
-    let mut next = roll(1, 5, &[1, 2, 3]);
-    next.next.leader.incarnation = Incarnation(4);
-    apply(&mut state, &Command::Roll(vec![next]));
-    assert_eq!(registered(&mut state, untimed), Ok(()));
-    assert_eq!(count(&state), 2, "when it was is not known");
 }
 
 #[test]
-fn states_change_only_as_they_may() {
+fn node_states_allow_only_listed_transitions() {
     use NodeChange::{Drain, Remove, Undrain};
     use NodeState::{Active, Draining, Fenced, Removed};
     let gone = Err(NodeStateRefusal::Removed);
@@ -203,7 +197,7 @@ fn states_change_only_as_they_may() {
         let before = state.clone();
         assert_eq!(changed(&mut state, 4, change), expected, "{change:?} of {from:?}");
         assert_eq!(state_of(&state, 4), expected.unwrap_or(from));
-        // Nobody is told of what did not change.
+        // A command that changes nothing gives no difference.
         let node = |state: &Metadata| state.node(NodeId(4)).unwrap().as_ref().clone();
         assert_eq!(state.diff(&before).is_empty(), node(&state) == node(&before));
     }
@@ -212,7 +206,7 @@ fn states_change_only_as_they_may() {
 }
 
 #[test]
-fn a_node_that_was_looked_at_in_another_life_is_left_alone() {
+fn a_state_change_for_an_old_broker_epoch_is_refused() {
     let mut state = with_a_spare(NodeState::Fenced);
     assert_eq!(registered(&mut state, register(4, 2)), Ok(()));
     for (expected, change, answer) in [
@@ -221,11 +215,11 @@ fn a_node_that_was_looked_at_in_another_life_is_left_alone() {
         (1, NodeChange::Remove, Err((2, 1))),
         (2, NodeChange::Remove, Ok(NodeState::Removed)),
     ] {
-        let expected = Some(Incarnation(expected));
+        let expected = Some(BrokerEpoch(expected));
         let set = SetNodeState { node: NodeId(4), expected, change };
-        let answer = answer.map_err(|(known, given)| NodeStateRefusal::OtherIncarnation {
-            known: Incarnation(known),
-            given: Incarnation(given),
+        let answer = answer.map_err(|(known, given)| NodeStateRefusal::OtherBrokerEpoch {
+            known: BrokerEpoch(known),
+            given: BrokerEpoch(given),
         });
         let reply = apply(&mut state, &Command::SetNodeState(set));
         assert_eq!(reply, Reply::NodeStateSet(answer), "{set:?}");
@@ -233,13 +227,13 @@ fn a_node_that_was_looked_at_in_another_life_is_left_alone() {
 }
 
 #[test]
-fn a_node_that_drains_goes_on_draining_in_its_next_life() {
+fn a_draining_node_keeps_draining_after_a_restart() {
     for (changes, expected) in [
         (&[NodeChange::Drain][..], NodeState::Draining),
         (&[NodeChange::Drain, NodeChange::Undrain][..], NodeState::Active),
         (&[][..], NodeState::Active),
     ] {
-        // Asked for before the fence, and while the node was down.
+        // Requested before the fence, and while the node was down.
         for before in [true, false] {
             let mut state = world(3);
             let fence = [fence(1, 1)];
@@ -256,7 +250,7 @@ fn a_node_that_drains_goes_on_draining_in_its_next_life() {
 }
 
 #[test]
-fn a_node_is_removed_when_no_segment_names_it() {
+fn a_node_is_removed_when_it_has_no_replicas() {
     let mut state = world(3);
     apply(&mut state, &Command::Register(register(4, 1)));
     apply(&mut state, &Command::Roll(vec![roll(1, 5, &[1, 2, 3]), roll(2, 9, &[2, 1, 3])]));
@@ -285,23 +279,23 @@ fn a_node_is_removed_when_no_segment_names_it() {
     refused(Command::Roll(vec![roll(3, 12, &[2, 3, 4])]), holding);
     let holding = Holding { leads: 0, open: 0, sealed: 2, one: id(5, 2) };
     refused(Command::Prune(vec![prune(4, 6)]), holding);
-    let without = |base, epoch| SetMembers {
+    let without = |base, epoch| SetReplicas {
         partition: partition(1, 0),
         segment: walrus_metadata::SegmentKey { base: Offset(base), epoch: Epoch(epoch) },
-        expected: if epoch == 2 { on(&[1, 2, 3]).members } else { on(&[2, 1, 3]).members },
-        members: on(&[2, 3, 4]).members,
+        expected: if epoch == 2 { on(&[1, 2, 3]).replicas } else { on(&[2, 1, 3]).replicas },
+        replicas: on(&[2, 3, 4]).replicas,
         digest: None,
     };
     let holding = Holding { leads: 0, open: 0, sealed: 1, one: id(9, 3) };
-    refused(Command::SetMembers(vec![without(5, 2)]), holding);
-    apply(&mut state, &Command::SetMembers(vec![without(9, 3)]));
+    refused(Command::SetReplicas(vec![without(5, 2)]), holding);
+    apply(&mut state, &Command::SetReplicas(vec![without(9, 3)]));
     assert_eq!(state.holding(NODE), Holding::default());
     assert_eq!(changed(&mut state, 1, NodeChange::Remove), Ok(NodeState::Removed));
-    assert!(!state.may_store(member(1)));
+    assert!(!state.may_store(replica(1)));
 }
 
 #[test]
-fn a_removed_node_frees_its_node_id_for_an_empty_disk_and_its_disk_stays_spent() {
+fn the_id_of_a_removed_node_can_be_used_with_an_empty_disk_only() {
     let mut state = with_a_spare(NodeState::Fenced);
     let disk = |number: u128| StorageId(Uuid::from_u128(number));
     let wiped = |node, storage, life| Register { storage: disk(storage), ..register(node, life) };
@@ -314,9 +308,9 @@ fn a_removed_node_frees_its_node_id_for_an_empty_disk_and_its_disk_stays_spent()
     assert_eq!(registered(&mut state, wiped(5, 4, 2)), of_other);
     let of_other = Err(RegisterRefusal::StorageOfOther { owner: NODE });
     assert_eq!(registered(&mut state, wiped(4, 1, 2)), of_other);
-    // Lives of one node id are not used again either: fences are known by them.
-    let (known, given) = (Incarnation(1), Incarnation(1));
-    let past = RegisterRefusal::PastIncarnation { known, given };
+    // A node id never has the same broker epoch twice, because fences name it.
+    let (known, given) = (BrokerEpoch(1), BrokerEpoch(1));
+    let past = RegisterRefusal::StaleBrokerEpoch { known, given };
     assert_eq!(registered(&mut state, wiped(4, 40, 1)), Err(past));
 
     assert_eq!(registered(&mut state, wiped(4, 40, 2)), Ok(()));
@@ -331,25 +325,25 @@ fn a_removed_node_frees_its_node_id_for_an_empty_disk_and_its_disk_stays_spent()
 }
 
 #[test]
-fn only_nodes_that_may_be_given_segments_count_for_how_many_members_there_must_be() {
+fn only_nodes_that_accept_segments_count_for_the_required_replicas() {
     use walrus_metadata::{PlacementRefusal, Reply::Rolled};
     let down = |node| fence(node, 1);
     let drain = |node| set_state(node, NodeChange::Drain);
     let few = |given, least| Some(PlacementRefusal::TooFew { given, least });
-    let dead = |live, w| Some(PlacementRefusal::Dead { live, w });
-    // Of four nodes some go; the topic wants three members. Node 2 leads the next segment.
+    let dead = |live, write_quorum| Some(PlacementRefusal::Dead { live, write_quorum });
+    // Some of four nodes are fenced or removed; the replication factor is 3. Node 2 leads next.
     let cases: [(&[Command], &[i32], Option<PlacementRefusal>); 14] = [
         (&[], &[2, 3, 4], None),
         (&[], &[2, 3], few(2, 3)),
         (&[down(1)], &[2, 3, 4], None),
         (&[down(1)], &[2, 3], few(2, 3)),
-        // One that is fenced keeps its place for a while.
+        // A fenced node may stay a replica for a while.
         (&[down(1)], &[2, 3, 1], None),
         (&[down(1), down(3)], &[2, 4], None),
         (&[down(1), down(3)], &[2], few(1, 2)),
         (&[down(1), down(3)], &[2, 1, 3], dead(1, 2)),
         (&[down(1), down(3)], &[2, 1], dead(1, 2)),
-        // M5: the leader alone is left, and goes on alone.
+        // M5: the other nodes are fenced, so the leader may continue alone.
         (&[down(1), down(3), down(4)], &[2], None),
         (&[down(1), down(3), down(4)], &[2, 3], dead(1, 2)),
         (&[drain(1), drain(3)], &[2, 4], None),
@@ -366,4 +360,21 @@ fn only_nodes_that_may_be_given_segments_count_for_how_many_members_there_must_b
         let expected = refusal.map(Into::into);
         assert_eq!(found[0].clone().err(), expected, "{nodes:?} after {steps:?}");
     }
+}
+
+#[test]
+fn a_restarted_node_leads_again_only_where_it_has_the_only_replica() {
+    let mut state = world(3);
+    let single = NewTopic { replicas_target: 1, ..new_topic(2, "u", 1, &[1]) };
+    apply(&mut state, &Command::CreateTopics(vec![single]));
+    let led = |state: &Metadata| {
+        [partition(1, 0), partition(2, 0)]
+            .map(|place| state.is_led(state.partition(place).unwrap()))
+    };
+    assert_eq!(led(&state), [true, true]);
+    assert_eq!(fenced(&mut state, &fence(1, 1)), Ok(2));
+    assert_eq!(led(&state), [false, false], "its node is gone");
+    assert_eq!(registered(&mut state, register(1, 2)), Ok(()));
+    assert_eq!(led(&state), [false, true]);
+    assert!(state.is_left_to_its_node(state.partition(partition(2, 0)).unwrap()));
 }

@@ -1,0 +1,124 @@
+//! Feature levels: what nodes of several versions may send to each other and write.
+//!
+//! A level is a number. A release raises it when it writes or sends something that an older release
+//! cannot read. Two levels matter:
+//!
+//! - **The level of a node** is the newest one that its program knows. Nodes send it when they
+//!   connect; a node that sends none has level 1. It decides what may be sent to that node.
+//! - **The finalised level of the cluster** decides what may be written to the metadata log, to
+//!   snapshots and to disk, where any node may read it later. An operator raises it when every node
+//!   knows the next one, and it never goes back. Until then a node can return to its older program.
+//!
+//! The finalised level is the cluster config [`CONFIG`]. Nodes of level 1 store it like any other
+//! config.
+//!
+//! # How to add something that older nodes cannot read
+//!
+//! 1. Add a variant to [`Feature`] and its level to [`Feature::since`]. All features of one release
+//!    have the same level: raise [`FeatureLevel::NEWEST`] only if the current one was released.
+//! 2. Check the level before you write or send it. In the metadata log, in a snapshot and on disk:
+//!    `metadata.features().allows(Feature::X)`. In a message to one node:
+//!    `peer.level.knows(Feature::X)`.
+//! 3. A new [`Command`](crate::Command) returns its level from `Command::needs`, and is refused
+//!    before that level is finalised. New fields of a snapshot follow its image, see `snapshot.rs`.
+//! 4. Do not change what is written at an older level, and keep a test with such bytes.
+
+use std::{collections::BTreeMap, fmt};
+
+use serde::{Deserialize, Serialize};
+
+use crate::encoding::DecodeError;
+
+/// The cluster config with the finalised level, and the name of the feature in Kafka's tools.
+pub const CONFIG: &str = "walrus.version";
+
+/// A greater level includes all smaller ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FeatureLevel(pub u16);
+
+impl FeatureLevel {
+    /// The level of releases that send none.
+    pub const FIRST: Self = Self(1);
+    /// The newest level that this program knows.
+    pub const NEWEST: Self = Self(2);
+
+    /// Whether a node of this level can read what the feature writes.
+    pub fn knows(self, feature: Feature) -> bool {
+        self >= feature.since()
+    }
+
+    /// The finalised level in the configs of a cluster.
+    pub(crate) fn of(configs: &BTreeMap<String, String>) -> Self {
+        let level = configs.get(CONFIG).and_then(|level| level.parse().ok());
+        level.map_or(Self::FIRST, Self).max(Self::FIRST)
+    }
+
+    /// Checks that this program can read data of this level.
+    ///
+    /// # Errors
+    /// [`DecodeError::Level`], which says which version to start.
+    pub fn check_known(self) -> Result<(), DecodeError> {
+        if self <= Self::NEWEST { Ok(()) } else { Err(DecodeError::Level { needed: self }) }
+    }
+}
+
+impl Default for FeatureLevel {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for FeatureLevel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// What a cluster may write: the features up to its finalised level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Features(pub(crate) FeatureLevel);
+
+impl Features {
+    /// Whether every node of the cluster can read what the feature writes, now and later.
+    pub fn allows(self, feature: Feature) -> bool {
+        self.0.knows(feature)
+    }
+
+    pub const fn level(self) -> FeatureLevel {
+        self.0
+    }
+}
+
+/// Add new ones as described at the head of this file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Feature {
+    /// Heartbeats and their responses have full disks and clocks.
+    BeatDisksAndClocks,
+    /// Commands and snapshots begin with the level that a reader needs.
+    NamedLevels,
+    /// Topics have config values that a node of level 1 would replace by its defaults, and then
+    /// delete records: `cleanup.policy` with `compact`, and larger `max.message.bytes`.
+    TopicConfigValues,
+    /// Clients may have positions with an older epoch of the leadership that wrote the record.
+    /// Nodes of level 1 take such a position for one before a truncation.
+    LeadershipEpochs,
+    /// Requests between brokers for clients and operators have a connection of their own.
+    RequestLane,
+    /// The metadata has users, rules and tokens.
+    Security,
+}
+
+impl Feature {
+    /// The first level that includes the feature.
+    pub const fn since(self) -> FeatureLevel {
+        match self {
+            Self::BeatDisksAndClocks
+            | Self::NamedLevels
+            | Self::TopicConfigValues
+            | Self::LeadershipEpochs
+            | Self::RequestLane
+            | Self::Security => FeatureLevel(2),
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! Feature levels: what is written before and after one is finalised, and what an older program says.
+
+use walrus_metadata::{
+    Command, ConfigRefusal, ConfigResource, DecodeError, Feature, FeatureLevel, Metadata, Reply,
+    SetConfigs, features::CONFIG,
+};
+use walrus_types::batch::crc32c;
+
+use crate::world::{apply, world};
+
+fn finalise(level: Option<&str>) -> Command {
+    let changes = vec![(CONFIG.to_owned(), level.map(str::to_owned))];
+    Command::SetConfigs(vec![SetConfigs { resource: ConfigResource::Cluster, changes }])
+}
+
+#[test]
+fn the_feature_level_starts_at_one_and_never_decreases() {
+    let mut state = world(3);
+    let lower = |known, given| Err(ConfigRefusal::LowerLevel { known, given });
+    for (set, level, expected) in [
+        (Some("nonsense"), 1, Ok(())),
+        (Some("0"), 1, Ok(())),
+        (None, 1, Ok(())),
+        (Some("2"), 2, Ok(())),
+        (Some("2"), 2, Ok(())),
+        (Some("1"), 2, lower(2, 1)),
+        (None, 2, lower(2, 1)),
+        (Some("nonsense"), 2, lower(2, 1)),
+    ] {
+        assert_eq!(apply(&mut state, &finalise(set)), Reply::ConfigsSet(vec![expected]), "{set:?}");
+        assert_eq!(state.features().level(), FeatureLevel(level), "{set:?}");
+        assert_eq!(state.features().allows(Feature::NamedLevels), level >= 2, "{set:?}");
+    }
+}
+
+#[test]
+fn a_snapshot_is_of_the_released_version_until_the_second_level_is_finalised() {
+    let mut state = world(3);
+    for (set, version) in [(None, 4), (Some("1"), 4), (Some("2"), 5)] {
+        apply(&mut state, &finalise(set));
+        let bytes = state.encode();
+        assert_eq!(bytes[0], version, "{set:?}");
+        assert_eq!(Metadata::decode(&bytes).as_ref(), Ok(&state), "{set:?}");
+    }
+}
+
+#[test]
+fn a_command_of_a_later_feature_level_is_refused_with_the_version_to_install() {
+    let needed = FeatureLevel(FeatureLevel::NEWEST.0 + 1);
+    let later = u8::try_from(needed.0).unwrap();
+    let refused = Command::decode(&[3, later, 7]).unwrap_err();
+    assert_eq!(refused, DecodeError::Level { needed });
+    let words = refused.to_string();
+    assert!(words.contains("level 3 is needed") && words.contains("\n  next: "), "{words}");
+    let mut state = world(1);
+    apply(&mut state, &finalise(Some("2")));
+    let mut bytes = state.encode();
+    bytes.truncate(bytes.len() - 4);
+    bytes[1] = later;
+    bytes.extend(crc32c(&bytes).to_le_bytes());
+    let refused = Metadata::decode(&bytes).unwrap_err().to_string();
+    assert_eq!(refused, format!("metadata snapshot cannot be read: {words}"));
+    // A program that does not know the level that was finalised cannot go on either.
+    apply(&mut state, &finalise(Some("3")));
+    assert_eq!(state.features().level().check_known(), Err(DecodeError::Level { needed }));
+}
+
+#[test]
+fn a_command_of_a_known_feature_level_is_decoded() {
+    let released = Command::ProducerIds.encode();
+    assert_eq!(released[0], 2);
+    let levelled = [&[3, 2], &released[1..]].concat();
+    assert_eq!(Command::decode(&levelled), Ok(Command::ProducerIds));
+    for cut in 0..levelled.len() {
+        assert!(Command::decode(&levelled[..cut]).is_err(), "cut at {cut}");
+    }
+}
