@@ -1,22 +1,22 @@
-//! What can be set, and within which bounds.
+//! Configuration of the metadata log.
 
 use std::time::Duration;
 
 use walrus_storage::wal::WalConfig;
 
-/// The pace and the size of the metadata log.
 #[derive(Debug, Clone)]
 pub struct RaftConfig {
-    /// The ring that holds log and vote. Snapshots are taken when a quarter of it is in use, and
-    /// proposals wait when half of it is, so that there is always room to forget.
+    /// The WAL ring for log and vote. A snapshot is taken when a quarter of it is in use. Proposals
+    /// wait when half of it is in use, so that a snapshot can always be recorded.
     pub wal: WalConfig,
-    /// A snapshot is taken after this many entries, if the ring does not ask for it sooner.
+    /// A snapshot is taken after this number of entries, or earlier if the ring fills up.
     pub snapshot_entries: u64,
-    /// The largest command; an eighth of the ring if that is less.
+    /// The largest command; at most an eighth of the ring.
     pub command_bytes_max: usize,
-    /// How long a proposal is waited for before its outcome is called unknown.
+    /// A proposal without a result after this time returns
+    /// [`ProposeError::Unknown`](crate::ProposeError::Unknown).
     pub propose_timeout: Duration,
-    /// How long a start may take until this node leads.
+    /// The only voter of a quorum must be its leader within this time after the start.
     pub start_timeout: Duration,
 }
 

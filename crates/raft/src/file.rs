@@ -1,15 +1,15 @@
-//! Small files that are written whole and replaced whole.
+//! Small files that are always written and replaced as a whole.
 //!
 //! ```text
-//!  0  [u8; 8]  what it is
+//!  0  [u8; 8]  kind of file
 //!  8  u32      format version
 //! 12  u64      bytes of the body
 //! 20  u32      CRC-32C of bytes 0..20 and of the body's own CRC-32C
 //! 24  …        body
 //! ```
 //!
-//! Numbers are little-endian. A file is written beside its place, made durable and renamed, so a
-//! crash leaves the old one or the new one.
+//! Numbers are little-endian. A new file is written under another name, flushed and renamed, so a
+//! crash leaves either the old or the new one.
 
 use std::{
     io,
@@ -24,53 +24,27 @@ use walrus_types::batch::crc32c;
 const HEAD_BYTES: usize = 24;
 const CRC_AT: usize = 20;
 
-/// No file of these is larger: what claims to be is damaged.
+/// A file that claims to be larger is damaged.
 const FILE_BYTES_MAX: u64 = 4 << 30;
 
-/// What a file is: eight letters and the format that this program writes.
+/// The magic bytes and the format version that this program writes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Kind {
     pub(crate) magic: [u8; 8],
     pub(crate) version: u32,
 }
 
-/// Why a file could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
-    /// The disk said no.
     #[error("{}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
-    /// It is something else.
-    #[error("{} is no {expected} file", path.display())]
-    Kind {
-        /// The file.
-        path: PathBuf,
-        /// What it should be.
-        expected: String,
-    },
-    /// Another version of this program wrote it.
-    #[error("{} has format version {found}, this program reads {known}", path.display())]
-    Version {
-        /// The file.
-        path: PathBuf,
-        /// What it says.
-        found: u32,
-        /// What can be read.
-        known: u32,
-    },
-    /// Its bytes are not what was written.
+    Io { path: PathBuf, source: io::Error },
+    /// The magic bytes belong to another kind of file.
+    #[error("{} is not a {expected} file", path.display())]
+    Kind { path: PathBuf, expected: String },
+    #[error("{} has format version {found}, but this program supports version {known}", path.display())]
+    Version { path: PathBuf, found: u32, known: u32 },
     #[error("{} is damaged: {what}", path.display())]
-    Damaged {
-        /// The file.
-        path: PathBuf,
-        /// In what way.
-        what: String,
-    },
+    Damaged { path: PathBuf, what: String },
 }
 
 impl From<FileError> for io::Error {
@@ -84,7 +58,7 @@ impl From<FileError> for io::Error {
     }
 }
 
-/// Puts a file with `body` in its place, durably.
+/// Writes a file and replaces the old one durably.
 pub(crate) fn replace(
     disk: &Arc<dyn Disk>,
     dir: &Path,
@@ -111,7 +85,7 @@ pub(crate) fn replace(
     disk.sync_dir(dir)
 }
 
-/// The body of a file, or `None` when there is none.
+/// The body of a file, or `None` if it does not exist.
 pub(crate) fn read(
     disk: &Arc<dyn Disk>,
     path: &Path,
@@ -126,7 +100,7 @@ pub(crate) fn read(
     let damaged = |what: String| FileError::Damaged { path: path.into(), what };
     let length = file.len_bytes().map_err(at)?;
     let Some(length) = usize::try_from(length).ok().filter(|_| length <= FILE_BYTES_MAX) else {
-        return Err(damaged(format!("it has {length} bytes")));
+        return Err(damaged(format!("its size is {length} bytes")));
     };
     let mut bytes = vec![0; length];
     let found = file.read_at(&mut bytes, 0).map_err(at)?;
@@ -138,7 +112,7 @@ pub(crate) fn read(
 fn check(bytes: &[u8], kind: Kind, path: &Path) -> Result<(), FileError> {
     let damaged = |what: String| FileError::Damaged { path: path.into(), what };
     if bytes.len() < HEAD_BYTES {
-        return Err(damaged(format!("it has {} bytes", bytes.len())));
+        return Err(damaged(format!("its size is {} bytes", bytes.len())));
     }
     let (head, body) = bytes.split_at(HEAD_BYTES);
     if head[..8] != kind.magic {
@@ -152,16 +126,18 @@ fn check(bytes: &[u8], kind: Kind, path: &Path) -> Result<(), FileError> {
     }
     let length = u64::from(u32_at(head, 12)) | u64::from(u32_at(head, 16)) << 32;
     if length != body.len() as u64 {
-        return Err(damaged(format!("{} bytes of {length}", body.len())));
+        return Err(damaged(format!("it has {} of {length} bytes", body.len())));
     }
     let (stored, computed) = (u32_at(head, CRC_AT), checksum(bytes));
     if stored != computed {
-        return Err(damaged(format!("crc is {computed:#010x}, its head says {stored:#010x}")));
+        return Err(damaged(format!(
+            "its CRC is {computed:#010x}, the header says {stored:#010x}"
+        )));
     }
     Ok(())
 }
 
-/// Over everything but the checksum's own place.
+/// Covers everything except the checksum field.
 fn checksum(bytes: &[u8]) -> u32 {
     let mut covered = bytes[..CRC_AT].to_vec();
     covered.extend(crc32c(&bytes[HEAD_BYTES..]).to_le_bytes());

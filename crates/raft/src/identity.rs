@@ -1,5 +1,6 @@
-//! Whose log this is. A log that answers for another disk or another cluster would vote twice, or
-//! mix two histories; so it is named when it is made and asked on every start.
+//! The disk and the cluster that a metadata log belongs to. A log on another disk could vote twice,
+//! and a log of another cluster would mix two histories. So the identity is written when the log is
+//! created and checked at every start.
 
 use std::{path::Path, sync::Arc};
 
@@ -12,43 +13,32 @@ use crate::file::{self, FileError, Kind};
 const KIND: Kind = Kind { magic: *b"WALRUSID", version: 1 };
 const NAME: &str = "identity";
 
-/// The disk and the cluster that a log belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The disk, which is the member's id in Raft.
+    /// The disk, which is also the node's id in Raft.
     pub storage: StorageId,
-    /// The cluster.
     pub cluster: ClusterId,
 }
 
-/// Why a log is not to be used.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// It came here from another disk.
-    #[error("the metadata log in this folder belongs to storage {found}, this is storage {ours}")]
-    Storage {
-        /// This disk.
-        ours: StorageId,
-        /// What the log says.
-        found: StorageId,
-    },
-    /// It belongs to another cluster.
+    /// The log was copied from another disk.
+    #[error(
+        "the metadata log in this folder was copied from storage {found}, but this is storage {ours}"
+    )]
+    Storage { ours: StorageId, found: StorageId },
     #[error("the metadata log in this folder belongs to cluster {found}, not to {ours}")]
-    Cluster {
-        /// The cluster that was asked for.
-        ours: ClusterId,
-        /// What the log says.
-        found: ClusterId,
-    },
-    /// There is a log and nothing says whose.
-    #[error("there is a metadata log in this folder and no file that says whose it is")]
+    Cluster { ours: ClusterId, found: ClusterId },
+    /// The folder has a log but no identity file.
+    #[error(
+        "this folder has a metadata log but no `identity` file, so the log may belong to another cluster"
+    )]
     Unnamed,
-    /// It cannot be read.
     #[error(transparent)]
     File(#[from] FileError),
 }
 
-/// What the folder says, if there is a log in it.
+/// The identity of the log in `dir`, if there is one.
 pub(crate) fn find(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Option<Identity>, FileError> {
     let path = dir.join(NAME);
     let Some(body) = file::read(disk, &path, KIND)? else { return Ok(None) };
@@ -56,8 +46,8 @@ pub(crate) fn find(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Option<Identity>,
     identity.map(Some).map_err(|error| FileError::Damaged { path, what: error.to_string() })
 }
 
-/// Names a new log, or makes sure that the one that is there is `ours`.
-pub(crate) fn settle(
+/// Writes the identity of a new log, or checks that an existing one is `ours`.
+pub(crate) fn check_or_create(
     disk: &Arc<dyn Disk>,
     dir: &Path,
     ours: Identity,

@@ -1,21 +1,19 @@
-//! The log that metadata is agreed on: openraft, with its log, vote and snapshots on disk.
+//! The metadata quorum: openraft, with its log, vote and snapshots on disk.
 //!
-//! The one crate that knows openraft. [`MetadataNode`] takes commands, answers with what
-//! [`walrus_metadata::Metadata`] replied, and shows the state as it is now. What the commands
-//! mean is none of its business.
+//! No other crate uses openraft. [`MetadataNode`] replicates commands, returns the replies of
+//! [`walrus_metadata::Metadata`] and publishes the current state. It does not interpret commands.
 //!
 //! ```text
 //!  propose ─> openraft ─> log/ ──> WAL in raft_meta/wal/          append, flush, commit
-//!                │  └───> network.rs ─> Transport: the other members, whose group.rs answers
+//!                │  └───> network.rs ─> Transport ─> quorum.rs of the other nodes
 //!                └──────> machine.rs ─> Metadata::apply ─> views, replies
-//!                             └───────> snapshots.rs               then log/ forgets what is in it
+//!                             └───────> snapshots.rs               then log/ purges its entries
 //! ```
 //!
-//! Where to read next: `node.rs` for what others call, `log/mod.rs` for what is durable when.
+//! Where to read next: `node.rs` has the API, `log/mod.rs` says what is durable when.
 
 mod config;
 mod file;
-mod group;
 mod identity;
 mod log;
 mod machine;
@@ -25,8 +23,10 @@ mod metrics;
 mod network;
 mod node;
 mod propose;
+mod quorum;
+mod restart_guard;
 mod snapshots;
-mod standing;
+mod status;
 #[cfg(test)]
 mod suite;
 mod transport;
@@ -35,13 +35,13 @@ mod watch;
 
 pub use config::RaftConfig;
 pub use file::FileError;
-pub use group::Group;
 pub use identity::{Identity, IdentityError};
-pub use log::{Broken, LogOpenError};
-pub use membership::{Member, MembershipError, VOTERS_MAX};
-pub use node::{MetadataNode, OpenError, Opened, Start, VOTE_LEASE};
+pub use log::{LogInconsistency, LogOpenError};
+pub use membership::{MembershipError, QuorumMember, VOTERS_MAX};
+pub use node::{MetadataNode, OpenError, Opened, Start};
 pub use propose::ProposeError;
-pub use standing::{Reached, Standing};
-pub use transport::{Alone, CallError, Destination, Lane, Transport};
-pub use types::{RaftId, RaftPeer};
-pub use watch::Leadership;
+pub use quorum::Quorum;
+pub use restart_guard::VOTE_LEASE;
+pub use transport::{CallError, Destination, Lane, NoPeers, Transport};
+pub use types::{QuorumReplica, QuorumStatus, RaftId, RaftPeer};
+pub use watch::LeaderAndTerm;

@@ -1,4 +1,4 @@
-//! Committed entries become metadata here, and views of it go out.
+//! The state machine of Raft: applies committed entries to the metadata and publishes views of it.
 
 use std::{io, sync::Arc};
 
@@ -10,14 +10,14 @@ use openraft::{
     storage::{EntryResponder, RaftStateMachine},
 };
 use tokio::sync::watch;
-use walrus_metadata::{Command, Metadata};
+use walrus_metadata::{Command, DecodeError, Metadata};
 
 use crate::{
     snapshots::Snapshots,
-    types::{Answer, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig},
+    types::{AppliedReply, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig},
 };
 
-/// The state as of the last applied entry.
+/// The metadata as of the last applied entry.
 #[derive(Debug)]
 pub(crate) struct Machine {
     metadata: Metadata,
@@ -63,11 +63,10 @@ impl RaftStateMachine<TypeConfig> for Machine {
             let log_id = entry.log_id();
             let reply = match entry.payload {
                 EntryPayload::Normal(proposal) => {
-                    let command = Command::decode(&proposal.0).map_err(|error| {
-                        let what = format!("entry {log_id} of the metadata log: {error}");
-                        io::Error::new(io::ErrorKind::InvalidData, what)
-                    })?;
-                    Some(self.metadata.apply(log_id.index, &command))
+                    let command = Command::decode(&proposal.0).map_err(unreadable(log_id))?;
+                    let reply = self.metadata.apply(log_id.index, &command);
+                    self.metadata.features().level().check_known().map_err(unreadable(log_id))?;
+                    Some(reply)
                 }
                 EntryPayload::Membership(membership) => {
                     self.membership = StoredMembership::new(Some(log_id), membership);
@@ -75,14 +74,14 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 }
                 EntryPayload::Blank => None,
             };
-            // The very first entry, which founds the group, has index 0 and is never a command.
+            // The first entry creates the quorum. It has index 0 and is never a command.
             if reply.is_none() && log_id.index > 0 {
                 self.metadata.skip(log_id.index);
             }
             self.applied = Some(log_id);
-            answers.extend(responder.map(|responder| (responder, Answer(reply))));
+            answers.extend(responder.map(|responder| (responder, AppliedReply(reply))));
         }
-        // The view goes first: who has an answer sees what it did.
+        // The view comes first, so that a caller with a reply sees its effect.
         self.publish();
         for (responder, answer) in answers {
             responder.send(answer);
@@ -101,7 +100,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
         let snapshots = self.snapshots.clone();
         let to_write = meta.clone();
-        // At a restart openraft installs what it has just read from here.
+        // At a restart, openraft installs the snapshot that it has just read from here.
         blocking(move || match snapshots.newest() {
             Ok(Some(newest)) if newest.meta == to_write => Ok(()),
             _ => snapshots.write(&to_write, &state),
@@ -120,7 +119,16 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 }
 
-/// A view of the state, to be written down while the state goes on.
+/// This program cannot decode the entry. Skipping it would let this node's metadata diverge, so
+/// Raft stops.
+fn unreadable(log_id: LogId) -> impl Fn(DecodeError) -> io::Error {
+    move |error| {
+        let what = format!("entry {log_id} of the metadata log: {error}");
+        io::Error::new(io::ErrorKind::InvalidData, what)
+    }
+}
+
+/// A view of the metadata that is written while newer entries are applied.
 #[derive(Debug)]
 pub(crate) struct Builder {
     meta: SnapshotMeta,
@@ -143,7 +151,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     }
 }
 
-/// Runs what waits for the disk where that holds up nothing else.
+/// Runs disk access on a thread for blocking work.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

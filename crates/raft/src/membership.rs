@@ -1,11 +1,13 @@
-//! Who is in the group: members are taken in as learners, become voters, and go.
+//! The members of the metadata quorum: nodes join as learners (Kafka's observers), become voters,
+//! and leave.
 //!
-//! A learner has the log and the state and no vote. Only the leader changes the membership; a
-//! member that is asked to admit another one passes that on. Which learner should vote is for
-//! the shell to say: it knows which nodes are alive.
+//! A learner has the log and the state but no vote. Only the leader changes the membership; other
+//! members forward a request to add one. The caller decides which learner becomes a voter, because
+//! it knows which nodes are alive.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::{
     ChangeMembers, Instant as _, Raft,
     async_runtime::WatchReceiver as _,
@@ -14,80 +16,84 @@ use openraft::{
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    group::Group,
     machine::Machine,
     message::{NotProposed, Request, Response},
-    propose::{LOOK_AGAIN, ProposeError},
+    propose::{ProposeError, RETRY_AFTER},
+    quorum::Quorum,
     types::{RaftId, RaftPeer, TypeConfig},
 };
 
-/// The most members that vote. More make a commit slower and no cluster safer.
+/// The largest number of voters. More of them make a commit slower and the cluster no safer.
 pub const VOTERS_MAX: usize = 5;
 
-/// A member, as the log says and as the leader sees it.
+/// A member of the metadata quorum, as this node knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Member {
-    /// Its disk.
+pub struct QuorumMember {
+    /// The id of its disk.
     pub id: RaftId,
-    /// Its node and where that is.
     pub peer: RaftPeer,
-    /// Whether it votes.
+    /// Whether it is a voter. During a change of the voters: whether it is one both before and
+    /// after the change.
     pub votes: bool,
-    /// How many entries it lacks; only the leader knows.
+    /// Number of entries that it lacks. Only the leader knows.
     pub lag_entries: Option<u64>,
 }
 
-/// Why the membership was not changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
-    /// Another member leads, or none.
-    #[error("this node does not lead the metadata group")]
+    /// Another node is the leader, or there is none.
+    #[error("this node is not the leader of the metadata quorum")]
     NotLeader,
-    /// The change before this one is not through yet. Try again.
-    #[error("another change of the members is under way")]
+    /// The previous change is not finished. The caller may retry.
+    #[error("another change of the metadata quorum is in progress; try again")]
     UnderWay,
-    /// It cannot be, as the group stands.
+    /// The change is invalid for the current membership.
     #[error("{0}")]
     Refused(String),
-    /// It may or may not have happened. Only the membership can tell.
-    #[error("the outcome is not known: {0}")]
+    /// The change may or may not have happened. Only the membership tells.
+    #[error("the change of the metadata quorum may or may not have happened: {0}")]
     Unknown(String),
 }
 
-impl Group {
-    /// The members of the group, in order of their ids.
-    pub fn members(&self) -> Vec<Member> {
-        // Cloned at once: a borrow that is held stops the core.
+impl Quorum {
+    /// The members, ordered by id.
+    pub fn members(&self) -> Vec<QuorumMember> {
+        // Cloned at once, because a held borrow blocks openraft.
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
-        let voters: BTreeSet<RaftId> = membership.voter_ids().collect();
+        // Between the two steps of a change, Raft needs a majority of the old and of the new
+        // voters. A new voter does not count before the second step. Otherwise callers would take
+        // the quorum for safer than it is, and would not finish a change that its leader left
+        // unfinished.
+        let votes =
+            |id: &RaftId| membership.get_joint_config().iter().all(|voters| voters.contains(id));
         let last = metrics.last_log_index.map_or(0, |index| index + 1);
         let lag = |id: &RaftId| {
             let matched = *metrics.replication.as_ref()?.get(id)?;
             Some(last.saturating_sub(matched.map_or(0, |log_id| log_id.index + 1)))
         };
-        let member = |(id, peer): (&RaftId, &RaftPeer)| Member {
+        let member = |(id, peer): (&RaftId, &RaftPeer)| QuorumMember {
             id: *id,
             peer: peer.clone(),
-            votes: voters.contains(id),
+            votes: votes(id),
             lag_entries: lag(id),
         };
         membership.nodes().map(member).collect()
     }
 
-    /// Whether this member leads, as far as it knows.
-    pub fn leads(&self) -> bool {
+    /// Whether this node is the leader, as far as it knows.
+    pub fn is_leader(&self) -> bool {
         self.raft.is_leader()
     }
 
-    /// Who leads, as far as this member knows.
+    /// The leader, if this node knows one.
     pub fn leader(&self) -> Option<RaftId> {
         self.raft.metrics().borrow_watched().current_leader
     }
 
-    /// How long ago a majority of the voters last answered this member, if it leads: one that is
-    /// cut off does not know that another may lead.
-    pub fn quorum_age(&self) -> Option<Duration> {
+    /// Time since a majority of the voters last acknowledged this leader, or `None` on other nodes.
+    /// A leader that is cut off does not know that another node may have been elected.
+    pub fn quorum_ack_age(&self) -> Option<Duration> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let mut voters = metrics.membership_config.membership().voter_ids();
         let me = Some(metrics.id);
@@ -100,61 +106,76 @@ impl Group {
         metrics.last_quorum_acked.map(|acked| acked.elapsed())
     }
 
-    /// Waits until this member, which leads in `term`, has applied an entry of that term. Its own
-    /// is the first, and before it stands all that was ever committed: until then this member may
-    /// know less than its predecessor told others. Where it leads no more there may be no end.
+    /// Waits until this leader has applied an entry of its own `term`. The first one is its own,
+    /// and everything committed before precedes it: until then this node may know less than the
+    /// previous leader returned to clients. May never return if the node loses the leadership.
     ///
     /// # Errors
-    /// When the group stopped before.
-    pub async fn caught_up(&self, term: u64) -> Result<(), ProposeError> {
-        let applied = |metrics: &openraft::RaftMetrics<TypeConfig>| {
-            metrics.last_applied.is_some_and(|last| last.committed_leader_id().term >= term)
-        };
-        let waited = self.raft.wait(None).metrics(applied, "an entry of its term is applied").await;
-        waited.map(drop).map_err(|why| ProposeError::Stopped(why.to_string().into()))
+    /// When Raft has stopped.
+    pub fn caught_up(&self, term: u64) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            let applied = |metrics: &openraft::RaftMetrics<TypeConfig>| {
+                metrics.last_applied.is_some_and(|last| last.committed_leader_id().term >= term)
+            };
+            let waited =
+                self.raft.wait(None).metrics(applied, "an entry of its term is applied").await;
+            waited.map(drop).map_err(|why| ProposeError::Stopped(why.to_string().into()))
+        })
     }
 
-    /// Asks the others to let this member lead, if they know of no leader any more: sooner than it
-    /// would by itself. They refuse while the leader may be alive.
+    /// Starts an election at once instead of after a timeout. Voters refuse while the current
+    /// leader may be alive.
     ///
     /// # Errors
-    /// [`MembershipError::Unknown`] when the group has stopped.
-    pub async fn elect(&self) -> Result<(), MembershipError> {
-        let asked = self.raft.trigger().elect(true).await;
-        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+    /// [`MembershipError::Unknown`] when Raft has stopped.
+    pub fn elect(&self) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            let asked = self.raft.trigger().elect(true).await;
+            asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+        })
     }
 
-    /// Takes a member in, as a learner, through whoever leads. One that is in already stays as it
-    /// is. Answers the index of the entry that did it.
+    /// Adds a learner through the current leader. An existing member stays as it is. Returns the
+    /// index of the log entry.
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub async fn admit(&self, member: RaftId, peer: RaftPeer) -> Result<u64, MembershipError> {
-        let until = self.proposer.deadline();
-        loop {
-            let admitted = match admit_here(&self.raft, member, peer.clone()).await {
-                Err(NotProposed::NotLeader) => self.admit_there(member, &peer, until).await?,
-                known => Some(known),
-            };
-            match admitted {
-                Some(Ok(index)) => return Ok(index),
-                Some(Err(NotProposed::NotLeader)) | None => {}
-                Some(Err(NotProposed::Refused(why))) => return Err(MembershipError::Refused(why)),
-                Some(Err(NotProposed::Full | NotProposed::TooLarge { .. })) => {
-                    return Err(MembershipError::UnderWay);
+    pub fn add_learner(
+        &self,
+        member: RaftId,
+        peer: RaftPeer,
+    ) -> BoxFuture<'_, Result<u64, MembershipError>> {
+        Box::pin(async move {
+            let until = self.proposer.deadline();
+            loop {
+                let added = match add_learner_here(&self.raft, member, peer.clone()).await {
+                    Err(NotProposed::NotLeader) => {
+                        self.add_learner_there(member, &peer, until).await?
+                    }
+                    known => Some(known),
+                };
+                match added {
+                    Some(Ok(index)) => return Ok(index),
+                    Some(Err(NotProposed::NotLeader)) | None => {}
+                    Some(Err(NotProposed::Refused(why))) => {
+                        return Err(MembershipError::Refused(why));
+                    }
+                    Some(Err(NotProposed::Full | NotProposed::TooLarge { .. })) => {
+                        return Err(MembershipError::UnderWay);
+                    }
+                    Some(Err(NotProposed::Unknown)) => {
+                        return Err(MembershipError::Unknown("the leader did not respond".into()));
+                    }
                 }
-                Some(Err(NotProposed::Unknown)) => {
-                    return Err(MembershipError::Unknown("the leader did not say".into()));
+                if Instant::now() + RETRY_AFTER >= until {
+                    return Err(MembershipError::NotLeader);
                 }
+                sleep(RETRY_AFTER).await;
             }
-            if Instant::now() + LOOK_AGAIN >= until {
-                return Err(MembershipError::NotLeader);
-            }
-            sleep(LOOK_AGAIN).await;
-        }
+        })
     }
 
-    async fn admit_there(
+    async fn add_learner_there(
         &self,
         member: RaftId,
         peer: &RaftPeer,
@@ -166,74 +187,89 @@ impl Group {
             return Ok(None);
         };
         let Some(to) = self.proposer.other(Some((leader, known.peer))) else { return Ok(None) };
-        let request = Request::Admit(member, peer.clone());
+        let request = Request::AddLearner(member, peer.clone());
         match self.proposer.ask(to, &request, until).await {
             None | Some(Ok(Response::Failed(_))) => Ok(None),
-            Some(Ok(Response::Admitted(admitted))) => Ok(Some(admitted)),
+            Some(Ok(Response::LearnerAdded(added))) => Ok(Some(added)),
             Some(Ok(other)) => Err(MembershipError::Unknown(format!("{other:?}"))),
-            Some(Err(why)) => Err(MembershipError::Unknown(why)),
+            Some(Err(why)) => Err(MembershipError::Unknown(why.to_string())),
         }
     }
 
-    /// Gives a learner a vote. Only where this member leads.
+    /// Makes a learner a voter. Only on the leader.
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub async fn promote(&self, member: RaftId) -> Result<(), MembershipError> {
-        let voters = self.members().iter().filter(|member| member.votes).count();
-        if voters >= VOTERS_MAX {
-            let why = format!("{voters} members vote, and more than {VOTERS_MAX} may not");
-            return Err(MembershipError::Refused(why));
-        }
-        let change = ChangeMembers::AddVoterIds([member].into());
-        self.change(change).await
+    pub fn promote(&self, member: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            let voters = self.members().iter().filter(|member| member.votes).count();
+            if voters >= VOTERS_MAX {
+                let why = format!(
+                    "the metadata quorum has {voters} voters, and the limit is {VOTERS_MAX}"
+                );
+                return Err(MembershipError::Refused(why));
+            }
+            let change = ChangeMembers::AddVoterIds([member].into());
+            self.change(change).await
+        })
     }
 
-    /// Takes a member out of the group: its vote first, then its place. Only where this member
-    /// leads, and not itself: it hands the lead over first.
+    /// Removes a member: first its vote, then the member. Only on the leader, which cannot remove
+    /// itself.
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub async fn expel(&self, member: RaftId) -> Result<(), MembershipError> {
-        if member == *self.raft.node_id() {
-            let why = "the leader cannot take itself out: transfer the lead first".to_owned();
-            return Err(MembershipError::Refused(why));
-        }
-        let members = self.members();
-        let Some(known) = members.into_iter().find(|known| known.id == member) else {
-            return Ok(());
-        };
-        if known.votes {
-            self.change(ChangeMembers::RemoveVoters([member].into())).await?;
-        }
-        match self.change(ChangeMembers::RemoveNodes([member].into())).await {
-            // Somebody else took it out meanwhile.
-            Err(MembershipError::Refused(_)) if !self.has(member) => Ok(()),
-            changed => changed,
-        }
+    pub fn remove(&self, member: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            if member == *self.raft.node_id() {
+                let why = "the leader of the metadata quorum cannot be removed; \
+                           transfer the leadership first";
+                return Err(MembershipError::Refused(why.to_owned()));
+            }
+            if !self.has(member) {
+                return Ok(());
+            }
+            if self.has_any_vote(member) {
+                self.change(ChangeMembers::RemoveVoters([member].into())).await?;
+            }
+            match self.change(ChangeMembers::RemoveNodes([member].into())).await {
+                // Another task removed it in the meantime.
+                Err(MembershipError::Refused(_)) if !self.has(member) => Ok(()),
+                changed => changed,
+            }
+        })
+    }
+
+    /// Whether it is a voter before or after a change in progress.
+    fn has_any_vote(&self, member: RaftId) -> bool {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        metrics.membership_config.membership().voter_ids().any(|voter| voter == member)
     }
 
     fn has(&self, member: RaftId) -> bool {
         self.members().iter().any(|known| known.id == member)
     }
 
-    /// Asks a voter to lead. Only where this member leads; it may take a moment, or not happen.
+    /// Asks a voter to become the leader. Only on the leader. The transfer takes a moment and may
+    /// fail.
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub async fn transfer(&self, to: RaftId) -> Result<(), MembershipError> {
-        if !self.leads() {
-            return Err(MembershipError::NotLeader);
-        }
-        if !self.members().iter().any(|member| member.id == to && member.votes) {
-            let why = format!("storage {to} is no voter of the metadata group");
-            return Err(MembershipError::Refused(why));
-        }
-        let asked = self.raft.trigger().transfer_leader(to).await;
-        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+    pub fn transfer(&self, to: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move {
+            if !self.is_leader() {
+                return Err(MembershipError::NotLeader);
+            }
+            if !self.members().iter().any(|member| member.id == to && member.votes) {
+                let why = format!("storage {to} is not a voter of the metadata quorum");
+                return Err(MembershipError::Refused(why));
+            }
+            let asked = self.raft.trigger().transfer_leader(to).await;
+            asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+        })
     }
 
-    /// Makes a change, which may be made twice without harm: after those that are under way.
+    /// Makes a change after those in progress. Repeating a change does no harm.
     async fn change(&self, change: ChangeMembers<RaftId, RaftPeer>) -> Result<(), MembershipError> {
         let until = self.proposer.deadline();
         loop {
@@ -244,26 +280,26 @@ impl Group {
                 NotProposed::NotLeader => return Err(MembershipError::NotLeader),
                 NotProposed::Refused(why) => return Err(MembershipError::Refused(why)),
                 NotProposed::Unknown => {
-                    return Err(MembershipError::Unknown("it was not confirmed".into()));
+                    return Err(MembershipError::Unknown("Raft did not confirm it".into()));
                 }
                 NotProposed::Full | NotProposed::TooLarge { .. } => {
-                    if Instant::now() + LOOK_AGAIN >= until {
+                    if Instant::now() + RETRY_AFTER >= until {
                         return Err(MembershipError::UnderWay);
                     }
-                    sleep(LOOK_AGAIN).await;
+                    sleep(RETRY_AFTER).await;
                 }
             }
         }
     }
 }
 
-/// Takes a member in, if this one leads.
-pub(crate) async fn admit_here(
+/// Adds a learner if this node is the leader.
+pub(crate) async fn add_learner_here(
     raft: &Raft<TypeConfig, Machine>,
     member: RaftId,
     peer: RaftPeer,
 ) -> Result<u64, NotProposed> {
-    // From now on there is somebody to beat for, and elections to be held.
+    // With a second member, heartbeats and elections need their timers.
     raft.runtime_config().tick(true);
     match raft.add_learner(member, peer, false).await {
         Ok(response) => Ok(response.log_id.index),
@@ -274,7 +310,7 @@ pub(crate) async fn admit_here(
 fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> NotProposed {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => NotProposed::NotLeader,
-        // A change goes in two steps, and another one came before this or between the two.
+        // A change has two steps, and another change came before or between them.
         RaftError::APIError(
             ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))
             | ClientWriteError::PreconditionFailed(_),

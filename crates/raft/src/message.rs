@@ -1,11 +1,11 @@
-//! What members say to each other, and the bytes it travels as.
+//! Requests and responses between the members of the metadata quorum, and their encoding.
 //!
 //! ```text
 //!  0  u8   version (1)
 //!  1  …    postcard of [`Request`] or [`Response`]
 //! ```
 //!
-//! Postcard numbers an enum's variants in their order: new ones go to the end.
+//! Postcard encodes an enum's variant by its position, so new variants go to the end.
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -15,36 +15,33 @@ use openraft::raft::{
 use serde::{Deserialize, Serialize};
 use walrus_metadata::Reply;
 
-use crate::{
-    standing::Standing,
-    types::{Proposal, RaftId, RaftPeer, SnapshotMeta, TypeConfig, Vote, as_bytes},
+use crate::types::{
+    Proposal, QuorumStatus, RaftId, RaftPeer, SnapshotMeta, TypeConfig, Vote, as_bytes,
 };
 
-/// The version that is written, and the only one that is read.
+/// The only version that is written and read.
 const VERSION: u8 = 1;
 
-/// A request to a member.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Entries for its log, or none as a heartbeat.
+    /// AppendEntries of Raft; without entries it is a heartbeat.
     Append(AppendEntriesRequest<TypeConfig>),
-    /// Its vote.
+    /// RequestVote of Raft.
     Vote(VoteRequest<TypeConfig>),
-    /// Whether it would vote so.
+    /// Asks whether the member would grant its vote.
     PreVote(VoteRequest<TypeConfig>),
-    /// The state, for one whose next entries are gone from the leader's log.
+    /// The whole state, for a member whose next entries are purged from the leader's log.
     Snapshot(SnapshotRequest),
-    /// It is to lead.
+    /// The receiver becomes the leader.
     Transfer(TransferLeaderRequest<TypeConfig>),
-    /// A command to be proposed by the leader.
+    /// A command for the leader to propose.
     Propose(Proposal),
-    /// A member to be taken in by the leader, as a learner.
-    Admit(RaftId, RaftPeer),
-    /// How far the members are.
-    Standing,
+    /// A learner for the leader to add.
+    AddLearner(RaftId, RaftPeer),
+    /// The replication status of all members. Only the leader knows it.
+    QuorumStatus,
 }
 
-/// A whole state.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SnapshotRequest {
     pub(crate) vote: Vote,
@@ -53,72 +50,68 @@ pub(crate) struct SnapshotRequest {
     pub(crate) state: Bytes,
 }
 
-/// The answer to a [`Request`], by its kind.
+/// The response to a [`Request`]. The names correspond.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
-    /// To `Append`.
     Append(AppendEntriesResponse<TypeConfig>),
-    /// To `Vote` and `PreVote`.
+    /// Also the response to `PreVote`.
     Vote(VoteResponse<TypeConfig>),
-    /// To `Snapshot`.
     Snapshot(SnapshotResponse<TypeConfig>),
-    /// To `Transfer`.
     Transfer(TransferLeaderResponse<TypeConfig>),
-    /// To `Propose`.
     Proposed(Result<Proposed, NotProposed>),
-    /// To `Admit`: the index of the entry that took it in.
-    Admitted(Result<u64, NotProposed>),
-    /// To any: it could not be dealt with, for reasons that a person may read.
+    /// The index of the log entry that added the learner.
+    LearnerAdded(Result<u64, NotProposed>),
+    /// The request of any kind failed; the text is for people.
     Failed(String),
-    /// To `Standing`; nothing from a member that does not lead.
-    Standing(Option<Standing>),
+    /// `None` if the member is not the leader.
+    QuorumStatus(Option<QuorumStatus>),
 }
 
-/// A command that was applied.
+/// An applied command.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Proposed {
-    /// Where it stands in the log.
+    /// Its index in the log.
     pub(crate) index: u64,
     pub(crate) reply: Reply,
 }
 
-/// Why the asked member has no reply to a proposal.
+/// Why a member did not apply a proposal or a change of the membership.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum NotProposed {
-    /// It is larger than an entry may be.
-    TooLarge { bytes: u64, limit: u64 },
-    /// It does not lead.
+    TooLarge {
+        bytes: u64,
+        limit: u64,
+    },
     NotLeader,
-    /// Its log has no room now.
+    /// The log has no room now, or another change is in progress.
     Full,
     /// It may have been applied.
     Unknown,
-    /// It cannot be, as the group stands.
+    /// It is invalid for the current membership.
     Refused(String),
 }
 
-/// Why bytes are no message.
+/// Why bytes are not a valid message.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MessageError {
-    #[error("an empty message")]
+    #[error("the message is empty")]
     Empty,
-    #[error("version {0} of the metadata group's messages is not known here")]
+    #[error("the message has version {0}, but this node supports version {VERSION}")]
     Version(u8),
-    #[error("malformed: {0}")]
+    #[error("the message is malformed: {0}")]
     Malformed(#[from] postcard::Error),
-    #[error("{0} bytes too many")]
+    #[error("the message has {0} trailing bytes")]
     TooLong(usize),
 }
 
-/// The bytes of a request or a response.
 pub(crate) fn encode(message: &impl Serialize) -> Bytes {
     let bytes = postcard::to_extend(message, vec![VERSION]);
-    Bytes::from(bytes.expect("a message has only plain data"))
+    Bytes::from(bytes.expect("messages contain only plain data"))
 }
 
 /// Reads what [`encode`] wrote.
 ///
-/// Lists grow as their elements are read, so bytes that claim much make nobody allocate much.
+/// Lists grow as their elements are read, so a wrong length cannot cause a large allocation.
 pub(crate) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, MessageError> {
     match bytes.split_first() {
         Some((&VERSION, body)) => {
@@ -162,8 +155,8 @@ mod tests {
                 state: Bytes::from_static(b"state"),
             }),
             Request::Propose(command),
-            Request::Admit(RaftId::from(8), RaftPeer::default()),
-            Request::Standing,
+            Request::AddLearner(RaftId::from(8), RaftPeer::default()),
+            Request::QuorumStatus,
         ]
     }
 

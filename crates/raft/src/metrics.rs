@@ -1,4 +1,4 @@
-//! openraft's own figures as JSON, under its names, with node ids in the place of storage ids.
+//! openraft's metrics as JSON, with its own names but with node ids instead of storage ids.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,12 @@ use walrus_types::NodeId;
 
 use crate::types::TypeConfig;
 
-/// The figures, with every member named as people name nodes.
 pub(crate) fn to_json(metrics: &RaftMetrics<TypeConfig>) -> Value {
     let nodes = metrics.membership_config.membership().nodes();
     let names = nodes.map(|(member, peer)| (member.to_string(), peer.node)).collect();
     match serde_json::to_value(metrics) {
         Ok(value) => translate(value, &names),
-        Err(error) => Value::String(format!("metrics are not to be had: {error}")),
+        Err(error) => Value::String(format!("metrics are not available: {error}")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! openraft's requests, over the shell's [`Transport`].
+//! Sends openraft's requests through the broker's [`Transport`].
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,11 +18,15 @@ use crate::{
     types::{RaftId, RaftPeer, Snapshot, TypeConfig, Vote},
 };
 
-/// Makes connections to members.
+/// Timeout for a member to write entries to disk and acknowledge them. After it the leader sends
+/// them again, so it also limits how long a member stays behind after a network failure.
+const ENTRIES_MAX: Duration = Duration::from_millis(500);
+
+/// Creates a connection per member.
 #[derive(Debug)]
 pub(crate) struct Network(pub(crate) Arc<dyn Transport>);
 
-/// The way to one member.
+/// The connection to one member.
 #[derive(Debug)]
 pub(crate) struct Connection {
     to: Destination,
@@ -38,10 +42,10 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// What another member answered instead of what was asked.
+/// A response of another kind than the request.
 #[derive(Debug, thiserror::Error)]
-#[error("{to} answered: {said}")]
-struct Odd {
+#[error("unexpected response from {to}: {said}")]
+struct UnexpectedResponse {
     to: Destination,
     said: String,
 }
@@ -56,16 +60,16 @@ impl Connection {
         let bytes = message::encode(request);
         match self.transport.call(self.to.clone(), lane, bytes, limit).await {
             Ok(answer) => message::decode(&answer).map_err(|why| self.odd(why.to_string())),
-            // There is nothing at the other end for now: openraft waits before it tries again.
+            // Nobody listens at the other end: openraft waits before it retries.
             Err(why @ CallError::NotSent(_)) => Err(Unreachable::new(&why).into()),
             Err(why @ CallError::NoAnswer(_)) => Err(NetworkError::new(&why).into()),
         }
     }
 
-    /// An answer that is none. It comes from a member that is starting, stopping or of another
-    /// version, and asking again at once would not help.
+    /// An unexpected response. The member is starting, stopping or has another version, so an
+    /// immediate retry would not help.
     fn odd(&self, said: String) -> RPCError<TypeConfig> {
-        Unreachable::new(&Odd { to: self.to.clone(), said }).into()
+        Unreachable::new(&UnexpectedResponse { to: self.to.clone(), said }).into()
     }
 
     fn other(&self, response: Response) -> RPCError<TypeConfig> {
@@ -84,7 +88,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::Append(request), Lane::Control, option.soft_ttl()).await? {
+        // openraft's timeout for entries is that of a heartbeat. A member that needs longer,
+        // because of a slow flush or a slow network, would never acknowledge any.
+        let limit = if request.entries.is_empty() { option.soft_ttl() } else { ENTRIES_MAX };
+        match self.ask(&Request::Append(request), Lane::Control, limit).await? {
             Response::Append(answer) => Ok(answer),
             other => Err(self.other(other)),
         }
@@ -101,7 +108,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         }
     }
 
-    // The default grants, which would call a member that was never asked a supporter.
+    // The default implementation grants the pre-vote without asking the member.
     async fn pre_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,

@@ -1,4 +1,4 @@
-//! One member of the metadata group, as the rest of a node uses it.
+//! This node's part of the metadata quorum: the API for the rest of the broker.
 
 use std::{
     collections::BTreeMap,
@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures::future::BoxFuture;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy, async_runtime::WatchReceiver as _};
 use tokio::{sync::watch, task::JoinHandle};
 use walrus_metadata::{Command, Metadata, Reply};
@@ -16,96 +17,89 @@ use walrus_storage::{disk::Disk, wal::WalStats};
 use crate::{
     config::RaftConfig,
     file::FileError,
-    group::Group,
     identity::{self, Identity, IdentityError},
     log::{LogOpenError, LogStore},
     machine::Machine,
     metrics,
     network::Network,
-    propose::{ProposeError, Proposer, stopped},
+    propose::{ProposeError, Proposer, StopSignal, stopped},
+    quorum::Quorum,
+    restart_guard::{RestartGuard, VOTE_LEASE},
     snapshots::Snapshots,
     transport::Transport,
     types::{RaftId, RaftPeer, TypeConfig},
-    watch::{Leadership, Told, watch_over},
+    watch::{LeaderAndTerm, Signals, supervise},
 };
 
 const WAL_FOLDER: &str = "wal";
 
-/// So long after a voter has heard the leader it gives nobody else its vote, unless the leader
-/// itself hands over. So there is no other leader for as long after a majority was heard.
-pub const VOTE_LEASE: Duration = Duration::from_millis(450);
-
-/// A member of the metadata group. Dropping it without [`MetadataNode::shutdown`] is what a crash
-/// is: what was answered is durable, the rest is not promised.
+/// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is like
+/// a crash: returned results are durable, everything else is open.
 #[derive(Debug)]
 pub struct MetadataNode {
     raft: Raft<TypeConfig, Machine>,
     log: LogStore,
     views: watch::Receiver<Arc<Metadata>>,
-    told: Told,
+    signals: Signals,
     proposer: Proposer,
+    stop: watch::Sender<bool>,
+    restarted: RestartGuard,
     watcher: JoinHandle<()>,
+    /// Starts the election timers when [`RestartGuard`] permits it.
+    candidate: Option<JoinHandle<()>>,
 }
 
-/// What a member does whose folder has no group in it.
+/// What a node without a metadata log does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Start {
-    /// It founds one, of itself.
-    Found(RaftPeer),
-    /// It waits until a leader takes it in: see [`Group::admit`].
+    /// It creates a quorum with itself as the only voter.
+    Bootstrap(RaftPeer),
+    /// It waits until the leader adds it: see [`Quorum::add_learner`].
     Join,
 }
 
-/// What a start found.
+/// What [`MetadataNode::open`] found and did.
 #[derive(Debug, Clone)]
 pub struct Opened {
-    /// The group was founded just now.
-    pub founded: bool,
-    /// Entries that were in the log beside the snapshot.
+    /// Whether the quorum was created just now.
+    pub bootstrapped: bool,
+    /// Entries in the log after the snapshot.
     pub entries: u64,
     /// Bytes of the WAL that were replayed.
     pub wal_bytes: u64,
-    /// From the call to its return.
     pub took: Duration,
 }
 
-/// Why a member does not start.
+/// Why the metadata log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The folder belongs to something else.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The log cannot be used.
     #[error(transparent)]
     Log(#[from] LogOpenError),
-    /// The snapshot cannot be used.
     #[error(transparent)]
     Snapshot(#[from] FileError),
-    /// The log begins after the newest snapshot: what lies between is lost.
-    #[error("the metadata log in {} begins after entry {purged}, its newest snapshot ends at {snapshot:?}", dir.display())]
+    /// The log begins after the newest snapshot ends: the entries between them are lost.
+    #[error(
+        "metadata is lost: the log in {} starts after entry {purged}, but the newest snapshot {}",
+        dir.display(),
+        .snapshot.map_or_else(|| "is missing".to_owned(), |last| format!("ends at {last}"))
+    )]
     Gap {
-        /// The folder.
         dir: PathBuf,
-        /// The last entry that is gone from the log.
+        /// The last purged entry.
         purged: u64,
-        /// The last entry in the snapshot.
+        /// The last entry of the snapshot.
         snapshot: Option<u64>,
     },
-    /// The disk said no.
     #[error("{}: {source}", dir.display())]
-    Io {
-        /// The folder.
-        dir: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
-    /// The group did not start.
-    #[error("the metadata group did not start: {0}")]
+    Io { dir: PathBuf, source: io::Error },
+    #[error("the metadata quorum did not start: {0}")]
     Raft(String),
 }
 
 impl MetadataNode {
-    /// Whose metadata is in a folder; `None` when there is none yet. Blocks on the disk.
+    /// The identity of the metadata log in a folder; `None` if there is no log. Blocks on the disk.
     ///
     /// # Errors
     /// When the folder cannot be read.
@@ -113,62 +107,77 @@ impl MetadataNode {
         identity::find(disk, dir)
     }
 
-    /// Starts the member whose log is in `dir`. The only voter of its group returns when it leads
-    /// and has applied everything that was committed before; one of several at once, for the
-    /// others may be yet to start.
+    /// Opens the metadata log in `dir`. The only voter of a quorum returns when it is the leader
+    /// and has applied all committed entries. A node with other voters returns at once, because
+    /// those may start later.
     ///
     /// # Errors
-    /// When the folder belongs to another disk or cluster, or its contents cannot be used.
-    pub async fn open(
+    /// When the folder belongs to another disk or cluster, or its contents are damaged.
+    pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
         identity: Identity,
         start: Start,
         transport: Arc<dyn Transport>,
         config: RaftConfig,
-    ) -> Result<(Self, Opened), OpenError> {
-        let started = Instant::now();
+    ) -> BoxFuture<'static, Result<(Self, Opened), OpenError>> {
         let folder = dir.to_path_buf();
-        let for_files = config.clone();
-        let files = move || open_files(disk, &folder, identity, &for_files);
-        let opening = tokio::task::spawn_blocking(files).await;
-        let files = opening.map_err(|error| OpenError::Raft(error.to_string()))??;
-        let Files { log, snapshots, entries, wal_bytes } = files;
+        Box::pin(async move {
+            let started = Instant::now();
+            let for_files = config.clone();
+            let files = move || open_files(disk, &folder, identity, &for_files);
+            let opening = tokio::task::spawn_blocking(files).await;
+            let files = opening.map_err(|error| OpenError::Raft(error.to_string()))??;
+            let Files { log, snapshots, entries, wal_bytes } = files;
 
-        let (machine, views) = Machine::new(snapshots);
-        let id = RaftId::from(identity.storage);
-        let network = Network(Arc::clone(&transport));
-        let raft = raft_config(&config);
-        let raft = Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;
-        let (watcher, told) = watch_over(raft.clone(), log.clone());
-        let proposer = Proposer::new(raft.clone(), log.clone(), views.clone(), transport, &config);
-        let node = Self { raft, log, views, told, proposer, watcher };
-        let founded = node.begin(id, start, config.start_timeout).await?;
-        let opened = Opened { founded, entries, wal_bytes, took: started.elapsed() };
-        Ok((node, opened))
+            let restarted = RestartGuard::new(log.clone());
+            let (machine, views) = Machine::new(snapshots);
+            let id = RaftId::from(identity.storage);
+            let network = Network(Arc::clone(&transport));
+            let raft = raft_config(&config);
+            let raft =
+                Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;
+            let (watcher, signals) = supervise(raft.clone(), log.clone());
+            let (stop, stops) = watch::channel(false);
+            let (handle, stops) = (raft.clone(), StopSignal(stops));
+            let proposer =
+                Proposer::new(handle, log.clone(), views.clone(), transport, stops, &config);
+            let candidate = None;
+            let mut node =
+                Self { raft, log, views, signals, proposer, stop, restarted, watcher, candidate };
+            let bootstrapped = node.begin(id, start, config.start_timeout).await?;
+            let opened = Opened { bootstrapped, entries, wal_bytes, took: started.elapsed() };
+            Ok((node, opened))
+        })
     }
 
-    /// Founds the group if there is none and it is told to, and leads one of which it is the only
-    /// voter: that waits for nobody, so the election is asked for, not timed out into.
-    async fn begin(&self, id: RaftId, start: Start, limit: Duration) -> Result<bool, OpenError> {
-        let mut founded = false;
+    /// Creates the quorum if there is none and `start` says so. The only voter starts its election
+    /// at once instead of after a timeout, because it waits for nobody.
+    async fn begin(
+        &mut self,
+        id: RaftId,
+        start: Start,
+        limit: Duration,
+    ) -> Result<bool, OpenError> {
+        let mut bootstrapped = false;
         if !self.raft.is_initialized().await.map_err(not_started)? {
-            let Start::Found(peer) = start else {
+            let Start::Bootstrap(peer) = start else {
                 self.raft.runtime_config().tick(true);
                 return Ok(false);
             };
             let members = BTreeMap::from([(id, peer)]);
             self.raft.initialize(members).await.map_err(not_started)?;
-            founded = true;
+            bootstrapped = true;
         }
-        let members = self.group().members();
+        let members = self.quorum().members();
+        if members.iter().any(|member| member.votes && member.id != id) {
+            self.tick_when_allowed(id);
+            return Ok(false);
+        }
         if members.len() > 1 {
             self.raft.runtime_config().tick(true);
         }
-        if members.iter().any(|member| member.votes && member.id != id) {
-            return Ok(false);
-        }
-        if !founded {
+        if !bootstrapped {
             self.raft.trigger().elect(false).await.map_err(not_started)?;
         }
         let leads = |metrics: &openraft::RaftMetrics<TypeConfig>| {
@@ -179,94 +188,122 @@ impl MetadataNode {
         };
         let wait = self.raft.wait(Some(limit));
         wait.metrics(leads, "leads with all applied").await.map_err(not_started)?;
-        Ok(founded)
+        Ok(bootstrapped)
     }
 
-    /// A handle on this member that others may hold.
-    pub fn group(&self) -> Group {
-        Group { raft: self.raft.clone(), proposer: self.proposer.clone() }
+    /// Starts the election timers, after a delay if this voter was restarted.
+    fn tick_when_allowed(&mut self, id: RaftId) {
+        let Some(delay) = self.restarted.election_delay(id.0.as_u128()) else {
+            self.raft.runtime_config().tick(true);
+            return;
+        };
+        let raft = self.raft.clone();
+        self.candidate = Some(tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            raft.runtime_config().tick(true);
+        }));
     }
 
-    /// Proposes a command, through whoever leads, and answers with what the state machine replied.
-    /// Its effect is in [`MetadataNode::state`] by then. Proposals that run at the same time share flushes; one
-    /// that is dropped while it runs may still be applied.
+    pub fn quorum(&self) -> Quorum {
+        let (raft, proposer) = (self.raft.clone(), self.proposer.clone());
+        Quorum { raft, proposer, restarted: self.restarted.clone() }
+    }
+
+    /// Proposes a command through the current leader and returns the state machine's reply.
+    /// [`MetadataNode::state`] contains its effect by then. Concurrent proposals share flushes. A
+    /// dropped future may still take effect.
     ///
     /// # Errors
-    /// See [`ProposeError`] for which of them leave the outcome open.
-    pub async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
-        self.proposer.propose(command).await
+    /// [`ProposeError`] says which errors leave the result open.
+    pub fn propose<'a>(
+        &'a self,
+        command: &'a Command,
+    ) -> BoxFuture<'a, Result<Reply, ProposeError>> {
+        Box::pin(async move { self.proposer.propose(command).await })
     }
 
-    /// The metadata as it is now. It never changes; ask again to see what came since.
+    /// The current metadata: an immutable view. Call again for a newer one.
     pub fn state(&self) -> Arc<Metadata> {
         Arc::clone(&self.views.borrow())
     }
 
-    /// The metadata as it changes: wakes after every batch of applied entries.
-    /// [`Metadata::applied`] is the index of each view. Do not hold what is borrowed from it.
+    /// The metadata as it changes, once per batch of applied entries. [`Metadata::applied`] is the
+    /// index of each view. Do not hold the borrow.
     pub fn watch(&self) -> watch::Receiver<Arc<Metadata>> {
         self.views.clone()
     }
 
-    /// Waits until everything up to `index` is applied here.
+    /// Waits until this node has applied everything up to `index`.
     ///
     /// # Errors
-    /// When the group stopped before.
+    /// When Raft has stopped.
     pub async fn applied(&self, index: u64) -> Result<Arc<Metadata>, ProposeError> {
         let mut views = self.views.clone();
         match views.wait_for(|view| view.applied() >= index).await {
             Ok(view) => Ok(Arc::clone(&view)),
-            Err(_) => Err(ProposeError::Stopped("its state machine is gone".into())),
+            Err(_) => Err(ProposeError::Stopped("its state machine has stopped".into())),
         }
     }
 
-    /// Why the group is dead, once it is. The process must stop then: nothing is decided any more,
-    /// and only a restart finds out what was.
+    /// The reason why Raft has stopped for good, once it has. The process must stop then: only a
+    /// restart finds out what was committed.
     pub fn fatal(&self) -> watch::Receiver<Option<Arc<str>>> {
-        self.told.fatal.clone()
+        self.signals.fatal.clone()
     }
 
-    /// Who leads the group, as it changes. Do not hold what is borrowed from it.
-    pub fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.told.leadership.clone()
+    /// The leader of the metadata quorum, as it changes. Do not hold the borrow.
+    pub fn leadership(&self) -> watch::Receiver<LeaderAndTerm> {
+        self.signals.leadership.clone()
     }
 
-    /// openraft's metrics under openraft's names, members named by their node ids.
+    /// openraft's metrics under its own names, with node ids for members.
     pub fn metrics(&self) -> serde_json::Value {
-        // Cloned at once: a borrow that is held stops the core.
+        // Cloned at once, because a held borrow blocks openraft.
         let metrics = self.raft.metrics().borrow_watched().clone();
         metrics::to_json(&metrics)
     }
 
-    /// Figures of the log's WAL.
+    /// Statistics of the log's WAL.
     pub fn wal_stats(&self) -> WalStats {
         self.log.wal_stats()
     }
 
-    /// Takes a snapshot soon and forgets the log before it.
+    /// Starts a snapshot, after which the log before it is purged.
     ///
     /// # Errors
-    /// When the group stopped.
-    pub async fn snapshot(&self) -> Result<(), ProposeError> {
-        self.raft.trigger().snapshot().await.map_err(|fatal| stopped(&fatal))
+    /// When Raft has stopped.
+    pub fn snapshot(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(
+            async move { self.raft.trigger().snapshot().await.map_err(|fatal| stopped(&fatal)) },
+        )
     }
 
-    /// Stops in order: what is under way is finished, the WAL ends with its mark.
-    pub async fn shutdown(self) {
+    fn end_tasks(&self) {
         self.watcher.abort();
-        if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "the metadata group's core did not stop in order");
+        if let Some(candidate) = &self.candidate {
+            candidate.abort();
         }
-        let log = self.log.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
-            tracing::warn!(%error, "the metadata log was not closed in order");
-        }
+    }
+
+    /// Stops in order: finishes requests in progress and closes the WAL cleanly.
+    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            self.end_tasks();
+            self.stop.send_replace(true);
+            if let Err(error) = self.raft.shutdown().await {
+                tracing::warn!(%error, "Raft did not stop cleanly; the next start replays its log");
+            }
+            let log = self.log.clone();
+            if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
+                tracing::warn!(%error, "the metadata log was not closed; the next start replays it");
+            }
+        })
     }
 }
 
 impl Drop for MetadataNode {
     fn drop(&mut self) {
-        self.watcher.abort();
+        self.end_tasks();
     }
 }
 
@@ -291,7 +328,7 @@ fn open_files(
         Err(error) if error.kind() == io::ErrorKind::NotFound => false,
         Err(error) => return Err(at(error)),
     };
-    identity::settle(&disk, dir, identity, log_is_there)?;
+    identity::check_or_create(&disk, dir, identity, log_is_there)?;
     disk.create_dir_all(&wal_dir).map_err(at)?;
     let (log, opened) = LogStore::open(Arc::clone(&disk), &wal_dir, config)?;
     let snapshots = Snapshots::new(disk, dir);
@@ -312,28 +349,28 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
     let raft = Config {
         cluster_name: "walrus".into(),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
-        // Whoever lags gets the snapshot: the ring is small, and so is the state.
+        // A member that lags gets the snapshot: the ring is small, and so is the state.
         max_in_snapshot_log_to_keep: 0,
-        // Entries are bytes in memory, so one that carries 1,000 rolls counts as one.
+        // An entry may carry 1,000 rolls, so a request has few entries.
         max_payload_entries: 64,
-        // An idle leader is heard ten times a second, and missed after three times at the least:
-        // the time to live of leases, a second, must span an election.
+        // Ten heartbeats per second, and an election after three missed ones at the earliest: an
+        // election must be shorter than the lease of partition leaders, which is one second.
         heartbeat_interval: 100,
         election_timeout_min: 300,
         election_timeout_max: u64::try_from(VOTE_LEASE.as_millis()).unwrap_or(u64::MAX),
-        // A snapshot of the largest state, over a slow network.
+        // Enough for a snapshot of the largest state over a slow network.
         install_snapshot_timeout: 60_000,
         backoff: "20ms 40ms 80ms ..500ms".into(),
-        // The only voter needs no timers: it asks for its election and has nobody to beat for.
-        // They are set going when there is a second member.
+        // The only voter needs no timers: it starts its election itself and has no follower. They
+        // start with the second member.
         enable_tick: false,
-        // A new term commits what an earlier one left, so a restart never serves less than it
-        // answered before.
+        // A new term commits the entries of earlier ones, so a node never returns older metadata
+        // after a restart than before.
         enable_leader_restore: Some(false),
         enable_pre_vote: Some(true),
         ..Config::default()
     };
-    Arc::new(raft.validate().expect("constants that openraft accepts"))
+    Arc::new(raft.validate().expect("openraft accepts these constants"))
 }
 
 fn not_started(error: impl std::fmt::Display) -> OpenError {

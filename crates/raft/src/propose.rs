@@ -1,10 +1,10 @@
-//! Proposals: into the own log where this member leads, else to who does; and how many of them
-//! there may be at once.
+//! Proposals: to this node's log if it is the leader, else to the leader. Limits how many run at
+//! once.
 //!
-//! The ring that holds the log must never be full: the marker that makes room in it is written to
-//! it. So a proposal waits while half of the ring is in use, and those under way take an eighth
-//! at most, each counted as if it had a group of its own. The rest is for markers, votes, and the
-//! file of the ring that is only partly free.
+//! The WAL ring must never be full, because the marker that frees space in it is written to it as
+//! well. So proposals wait while half of the ring is in use, and those in progress take at most an
+//! eighth, each counted as if it had a WAL group of its own. The rest is for markers, votes, and
+//! the file of the ring that is only partly free.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,63 +16,95 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::{Instant, sleep, timeout_at},
 };
-use walrus_metadata::{Command, Metadata, Reply};
+use walrus_metadata::{Command, FeatureLevel, Metadata, Reply};
 use walrus_storage::disk::ALIGN_BYTES;
 
 use crate::{
     config::RaftConfig,
     log::{LogStore, Pressure},
     machine::Machine,
-    message::{self, NotProposed, Proposed, Request, Response},
+    message::{self, MessageError, NotProposed, Proposed, Request, Response},
     transport::{CallError, Destination, Lane, Transport},
     types::{Proposal, RaftId, RaftPeer, TypeConfig},
 };
 
-/// What a record takes in the ring beside the command's bytes, at most.
+/// The most that a WAL record needs in addition to the command.
 const OVERHEAD_BYTES: usize = 512;
 
 /// Why a proposal has no reply.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It was not proposed: larger than an entry may be. Split it.
-    #[error("a command of {bytes} bytes is over the limit of {limit}")]
-    TooLarge {
-        /// How large it is.
-        bytes: usize,
-        /// How large it may be.
-        limit: usize,
-    },
-    /// It was not proposed: another member leads, or none.
-    #[error("this node does not lead the metadata group; {}", .leader.as_ref().map_or_else(|| "nobody is known to".to_owned(), |(_, peer)| format!("{peer} does")))]
-    NotLeader {
-        /// Who does, if that is known.
-        leader: Option<(RaftId, RaftPeer)>,
-    },
-    /// It was not proposed: the log has no room until a snapshot is taken. Try again later.
-    #[error("the metadata log is full for now")]
+    /// Not proposed: the command is larger than an entry may be. The caller has to split it.
+    #[error("the metadata command has {bytes} bytes, and the limit is {limit}")]
+    TooLarge { bytes: usize, limit: usize },
+    /// Not proposed: some nodes of the cluster may not understand it yet.
+    #[error(
+        "this needs feature level {needs}, and the cluster has not finished its upgrade to that level\n  \
+         next: walrusctl cluster features"
+    )]
+    NotFinalised { needs: FeatureLevel },
+    /// Not proposed: another node is the leader, or there is none.
+    #[error("this node is not the controller; {}", who_is(.leader.as_ref()))]
+    NotLeader { leader: Option<(RaftId, RaftPeer)> },
+    /// Not proposed: the log has no room until the next snapshot. The caller may retry later.
+    #[error("the metadata log is full until its next snapshot; try again")]
     Full,
-    /// It may have been applied, or may yet be. Only the state can tell.
-    #[error("no answer from the metadata group in time; the command may still be applied")]
+    /// The command may have been applied, or may still be. Only the state tells.
+    #[error("the metadata quorum did not respond in time; the command may still be applied")]
     Unknown,
-    /// The group's core is dead, and the process must stop. The command may have been applied.
-    #[error("the metadata group stopped: {0}")]
+    /// Raft has failed and the process must stop. The command may have been applied.
+    #[error("the metadata quorum has stopped: {0}")]
     Stopped(Arc<str>),
 }
 
-/// Before a member that knows of no leader, or whose leader sent it away, looks again.
-pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(10);
+fn who_is(leader: Option<&(RaftId, RaftPeer)>) -> String {
+    leader.map_or_else(
+        || "the metadata quorum has no leader".to_owned(),
+        |(_, peer)| format!("{peer} is"),
+    )
+}
 
-/// Puts commands into the log, wherever its leader is.
+/// The wait of a node that knows no leader, or that got an error from it, before it tries again.
+pub(crate) const RETRY_AFTER: Duration = Duration::from_millis(10);
+
+/// Why a request to another member has no valid response. It may have had an effect.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RequestError {
+    #[error(transparent)]
+    Call(CallError),
+    #[error("invalid response: {0}")]
+    Response(MessageError),
+}
+
+/// Proposes commands, wherever the leader is.
 #[derive(Debug, Clone)]
 pub(crate) struct Proposer {
     raft: Raft<TypeConfig, Machine>,
     log: LogStore,
     views: watch::Receiver<Arc<Metadata>>,
     transport: Arc<dyn Transport>,
-    /// In units of [`ALIGN_BYTES`], the least that a group takes.
+    /// In units of [`ALIGN_BYTES`], the smallest WAL group.
     under_way: Arc<Semaphore>,
     command_bytes_max: usize,
     patience: Duration,
+    pub(crate) stops: StopSignal,
+}
+
+/// Set when the node shuts down. From then on nothing may call openraft, which would log an error.
+#[derive(Debug, Clone)]
+pub(crate) struct StopSignal(pub(crate) watch::Receiver<bool>);
+
+impl StopSignal {
+    /// The result of `work`, or `None` if the node shuts down first.
+    pub(crate) async fn unless<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut stops = self.0.clone();
+        tokio::select! {
+            biased;
+            // A dropped sender means that the node has shut down.
+            _ = stops.wait_for(|stops| *stops) => None,
+            done = work => Some(done),
+        }
+    }
 }
 
 impl Proposer {
@@ -81,9 +113,10 @@ impl Proposer {
         log: LogStore,
         views: watch::Receiver<Arc<Metadata>>,
         transport: Arc<dyn Transport>,
+        stops: StopSignal,
         config: &RaftConfig,
     ) -> Self {
-        // The ring keeps the size it was made with, whatever is configured.
+        // The ring keeps the size with which it was created, whatever the configuration says.
         let ring_bytes = usize::try_from(log.wal_stats().ring_bytes).unwrap_or(usize::MAX);
         let units = (ring_bytes / 8 / ALIGN_BYTES).clamp(1, Semaphore::MAX_PERMITS >> 3);
         let fits = (units * ALIGN_BYTES).saturating_sub(OVERHEAD_BYTES);
@@ -95,6 +128,7 @@ impl Proposer {
             under_way: Arc::new(Semaphore::new(units)),
             command_bytes_max: config.command_bytes_max.min(fits),
             patience: config.propose_timeout,
+            stops,
         }
     }
 
@@ -102,9 +136,13 @@ impl Proposer {
         Arc::clone(&self.views.borrow())
     }
 
-    /// Proposes until it is known what became of it or the time is up. The effect is in this
-    /// member's own view when it returns.
+    /// Proposes until the result is known or the timeout is over. This node's own state contains
+    /// the effect when it returns.
     pub(crate) async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
+        let needs = command.needs();
+        if needs > self.state().features().level() {
+            return Err(ProposeError::NotFinalised { needs });
+        }
         let proposal = Proposal(command.encode().into());
         let until = Instant::now() + self.patience;
         let Proposed { index, reply } = loop {
@@ -117,21 +155,21 @@ impl Proposer {
             {
                 break known?;
             }
-            if Instant::now() + LOOK_AGAIN >= until {
+            if Instant::now() + RETRY_AFTER >= until {
                 return Err(ProposeError::NotLeader { leader });
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(RETRY_AFTER).await;
         };
         let mut views = self.views.clone();
         let applied = timeout_at(until, views.wait_for(|view| view.applied() >= index)).await;
         match applied {
             Ok(Ok(_view)) => Ok(reply),
-            // It is decided, but who looks at this member's view would not see it.
+            // The command is committed, but this node's view does not contain it yet.
             Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
         }
     }
 
-    /// Proposes to this member's own log, if it leads.
+    /// Appends to this node's log if it is the leader.
     pub(crate) async fn propose_here(
         &self,
         proposal: Proposal,
@@ -143,37 +181,39 @@ impl Proposer {
         }
         let room = timeout_at(until, self.room(proposal.0.len())).await;
         let permit = room.map_err(|_elapsed| ProposeError::Full)?;
-        // On its own, so that it holds its place in the ring until it is written, even if nobody
-        // waits for it any more. It ends with the core at the latest.
-        let raft = self.raft.clone();
+        // In a task, so that it keeps its permit until it is written, even if the caller is gone.
+        // It ends with Raft at the latest.
+        let (raft, stops) = (self.raft.clone(), self.stops.clone());
         let writing = tokio::spawn(async move {
-            let written = raft.client_write(proposal).await;
+            let written = stops.unless(raft.client_write(proposal)).await;
             drop(permit);
             written
         });
         match timeout_at(until, writing).await {
-            Ok(Ok(Ok(written))) => {
+            Ok(Ok(None)) => Err(ProposeError::Stopped("this node is shutting down".into())),
+            Ok(Ok(Some(Ok(written)))) => {
                 let reply = written.data.0;
-                let reply = reply.expect("a command is answered with its reply, by apply");
+                let reply = reply.expect("apply returns a reply for every command");
                 Ok(Proposed { index: written.log_id.index, reply })
             }
-            Ok(Ok(Err(error))) => Err(refused(error)),
+            Ok(Ok(Some(Err(error)))) => Err(refused(error)),
             Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
         }
     }
 
-    /// How long a proposal may take from now on.
+    /// The end of the timeout of a proposal that starts now.
     pub(crate) fn deadline(&self) -> Instant {
         Instant::now() + self.patience
     }
 
-    /// The leader, if it is another member.
+    /// The leader, if it is another node.
     pub(crate) fn other(&self, leader: Option<(RaftId, RaftPeer)>) -> Option<Destination> {
         let (member, peer) = leader?;
         (member != *self.raft.node_id()).then_some(Destination { member, peer })
     }
 
-    /// Has the leader propose it. `None` when it did not: it leads no more, or is out of reach.
+    /// Forwards a proposal to the leader. `None` if it was not proposed: the node is no longer the
+    /// leader, or cannot be reached.
     async fn propose_there(
         &self,
         to: Destination,
@@ -189,38 +229,38 @@ impl Proposer {
                 let size = |bytes| usize::try_from(bytes).unwrap_or(usize::MAX);
                 Err(ProposeError::TooLarge { bytes: size(bytes), limit: size(limit) })
             }
-            // A member that says it cannot deal with requests has not acted on this one.
+            // `Failed` means that the member did nothing.
             Ok(Response::Failed(_)) => return None,
             Ok(_) | Err(_) => Err(ProposeError::Unknown),
         })
     }
 
-    /// Asks another member. `None` when the request did not leave this node.
+    /// Sends a request to another member. `None` if it did not leave this node.
     pub(crate) async fn ask(
         &self,
         to: Destination,
         request: &Request,
         until: Instant,
-    ) -> Option<Result<Response, String>> {
+    ) -> Option<Result<Response, RequestError>> {
         let limit = until.saturating_duration_since(Instant::now());
         let bytes = message::encode(request);
         match self.transport.call(to, Lane::Control, bytes, limit).await {
-            Ok(answer) => Some(message::decode(&answer).map_err(|why| why.to_string())),
+            Ok(answer) => Some(message::decode(&answer).map_err(RequestError::Response)),
             Err(CallError::NotSent(why)) => {
-                tracing::debug!(%why, "the leader of the metadata group is out of reach");
+                tracing::debug!(%why, "cannot reach the leader of the metadata quorum");
                 None
             }
-            Err(CallError::NoAnswer(why)) => Some(Err(why)),
+            Err(why @ CallError::NoAnswer(_)) => Some(Err(RequestError::Call(why))),
         }
     }
 
-    /// Waits until the ring takes so many bytes more.
+    /// Waits until the ring has room for this many bytes.
     async fn room(&self, bytes: usize) -> OwnedSemaphorePermit {
         let units = (bytes + OVERHEAD_BYTES).div_ceil(ALIGN_BYTES);
-        let units = u32::try_from(units).expect("a command is no longer than all places together");
+        let units = u32::try_from(units).expect("a command is no larger than all permits together");
         let places = Arc::clone(&self.under_way).acquire_many_owned(units).await;
         let places = places.expect("nobody closes the semaphore");
-        // After the places: what had them before is in the figures now.
+        // After the permits, so that the statistics include the proposals that held them before.
         self.log.gauge();
         let mut pressure = self.log.pressure();
         let room = pressure.wait_for(|pressure| *pressure != Pressure::Stop).await;
@@ -238,7 +278,7 @@ fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Propos
         RaftError::APIError(ClientWriteError::ForwardToLeader(forward)) => not_leader(forward),
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) => ProposeError::Unknown,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
-            unreachable!("a command is no membership change: {error}")
+            unreachable!("a command is not a membership change: {error}")
         }
         RaftError::APIError(ClientWriteError::PreconditionFailed(error)) => {
             unreachable!("a command has no precondition: {error}")

@@ -1,4 +1,5 @@
-//! Snapshots as files: the state as of one entry of the log, which needs none before it.
+//! Snapshot files: the metadata as of one log entry. The log before that entry is not needed any
+//! more.
 //!
 //! ```text
 //!  u32  bytes of the meta, little-endian
@@ -6,7 +7,7 @@
 //!  …    the state, as `Metadata::encode` writes it
 //! ```
 //!
-//! The two newest are kept; the older one is for the operator, not for recovery, for the log
+//! The two newest are kept. The older one is for the operator and not for recovery, because the log
 //! before the newest is purged.
 
 use std::{
@@ -27,7 +28,6 @@ const KIND: Kind = Kind { magic: *b"WALRUSMS", version: 1 };
 const PREFIX: &str = "snapshot-";
 const KEPT: usize = 2;
 
-/// The snapshots in a folder.
 #[derive(Debug, Clone)]
 pub(crate) struct Snapshots {
     disk: Arc<dyn Disk>,
@@ -39,7 +39,7 @@ impl Snapshots {
         Self { disk, dir: dir.into() }
     }
 
-    /// Makes a snapshot durable, then removes those that are too many. Blocks on the disk.
+    /// Writes a snapshot durably, then deletes old ones. Blocks on the disk.
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &[u8]) -> io::Result<()> {
         let meta_bytes = postcard::to_stdvec(meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta_bytes.len()).map_err(io::Error::other)?;
@@ -62,7 +62,7 @@ impl Snapshots {
         let path = self.dir.join(name);
         let body = file::read(&self.disk, &path, KIND)?;
         let damaged = |what: String| FileError::Damaged { path: path.clone(), what };
-        let body = body.ok_or_else(|| damaged("it went away".into()))?;
+        let body = body.ok_or_else(|| damaged("it disappeared while it was read".into()))?;
         let (meta, state) = split(&body).map_err(|error| damaged(error.to_string()))?;
         Ok(Some(Snapshot { meta, snapshot: state }))
     }
@@ -81,7 +81,7 @@ impl Snapshots {
 }
 
 fn split(body: &Bytes) -> io::Result<(SnapshotMeta, Bytes)> {
-    let short = || io::Error::new(io::ErrorKind::UnexpectedEof, "it ends within its meta");
+    let short = || io::Error::new(io::ErrorKind::UnexpectedEof, "it ends within its header");
     let (length, rest) = body.split_first_chunk::<4>().ok_or_else(short)?;
     let length = usize::try_from(u32::from_le_bytes(*length)).map_err(io::Error::other)?;
     let meta = rest.get(..length).ok_or_else(short)?;

@@ -1,4 +1,4 @@
-//! openraft's own tests of a log and a state machine, on a real disk and on a simulated one.
+//! openraft's conformance tests for log and state machine, on a real and on a simulated disk.
 
 use std::{path::Path, sync::Arc};
 

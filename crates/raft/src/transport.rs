@@ -1,5 +1,5 @@
-//! How a member's requests reach another one. The sockets are the shell's; what the bytes say is
-//! in `message.rs`.
+//! The transport for requests between nodes. The broker implements it; `message.rs` has the
+//! encoding of the quorum's own requests.
 
 use std::{fmt, time::Duration};
 
@@ -8,12 +8,11 @@ use futures::future::BoxFuture;
 
 use crate::types::{RaftId, RaftPeer};
 
-/// Whom a request is for.
+/// The receiver of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Destination {
-    /// The member. Whoever answers at the address with another disk must not be asked.
+    /// The expected disk. A node with another disk at that address must not handle the request.
     pub member: RaftId,
-    /// Where it is.
     pub peer: RaftPeer,
 }
 
@@ -23,33 +22,35 @@ impl fmt::Display for Destination {
     }
 }
 
-/// What must not wait for what.
+/// Each lane is a connection of its own, so that long transfers do not delay urgent requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Lane {
-    /// Short and urgent: appends, votes, proposals.
+    /// Short and urgent requests: Raft entries, votes, proposals.
     Control,
-    /// Long: snapshots.
+    /// Snapshots.
     Bulk,
-    /// What a leader pushes to the members of its segments, and nothing else.
+    /// Records from a partition leader to its followers.
     Append,
-    /// What is read from one member for another: long, and waited for by nobody but a copy.
+    /// Records of sealed segments for a copy. Long transfers that no client waits for.
     Copy,
+    /// What one broker asks another for a client or an operator who waits.
+    Request,
 }
 
-/// Why a request has no answer.
+/// Why a request has no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// It did not leave this node, so nobody acted on it.
+    /// The request did not leave this node, so it had no effect.
     #[error("not sent: {0}")]
     NotSent(String),
-    /// It may have arrived, and may yet be acted on.
-    #[error("no answer: {0}")]
+    /// The request may have arrived and may still have an effect.
+    #[error("no response: {0}")]
     NoAnswer(String),
 }
 
-/// Carries requests to members and brings their answers.
+/// Sends requests to other nodes.
 pub trait Transport: fmt::Debug + Send + Sync + 'static {
-    /// Sends `request` and waits for the answer, `limit` at most.
+    /// Sends `request` and waits up to `limit` for the response.
     fn call(
         &self,
         to: Destination,
@@ -59,11 +60,11 @@ pub trait Transport: fmt::Debug + Send + Sync + 'static {
     ) -> BoxFuture<'_, Result<Bytes, CallError>>;
 }
 
-/// For a group that will never have a second member.
+/// The transport of a quorum that never has a second member.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Alone;
+pub struct NoPeers;
 
-impl Transport for Alone {
+impl Transport for NoPeers {
     fn call(
         &self,
         to: Destination,
@@ -71,7 +72,7 @@ impl Transport for Alone {
         _request: Bytes,
         _limit: Duration,
     ) -> BoxFuture<'_, Result<Bytes, CallError>> {
-        let why = format!("this group has no way to other members, and {to} is one");
+        let why = format!("this node has no connection to other nodes, so it cannot reach {to}");
         Box::pin(std::future::ready(Err(CallError::NotSent(why))))
     }
 }

@@ -1,4 +1,4 @@
-//! The types that openraft is instantiated with.
+//! The type parameters of openraft.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ openraft::declare_raft_types!(
     /// openraft, as Walrus uses it.
     pub(crate) TypeConfig:
         D = Proposal,
-        R = Answer,
+        R = AppliedReply,
         NodeId = RaftId,
         Node = RaftPeer,
 );
@@ -27,8 +27,8 @@ pub(crate) type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, Bytes>;
 
-/// A member of the Raft group: a disk, not a node. A node whose disk was wiped has forgotten what
-/// it voted for and must not come back as the member it was.
+/// A member of the metadata quorum: a disk, not a node. A node whose disk was wiped has forgotten
+/// its votes and must not return as the same member.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -47,7 +47,7 @@ impl From<RaftId> for StorageId {
     }
 }
 
-/// For openraft's own tests, which number their nodes.
+/// openraft's conformance tests number their nodes.
 #[cfg(test)]
 impl From<u64> for RaftId {
     fn from(number: u64) -> Self {
@@ -61,14 +61,12 @@ impl fmt::Display for RaftId {
     }
 }
 
-/// Where a member of the group is reached, as the membership in the log says.
+/// The address of a member, as the log has it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RaftPeer {
-    /// The node that the disk belongs to.
     pub node: NodeId,
     /// The host of its peer port.
     pub host: String,
-    /// Its peer port.
     pub port: u16,
 }
 
@@ -78,8 +76,33 @@ impl fmt::Display for RaftPeer {
     }
 }
 
-/// A command as bytes, the form in which it is stored, kept and sent. It is decoded when it is
-/// applied, so a log entry costs its bytes and nothing more.
+/// The metadata quorum, as its leader sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuorumStatus {
+    pub term: u64,
+    pub leader: RaftId,
+    /// Entries below this index are committed.
+    pub committed_end: u64,
+    /// All members, ordered by id.
+    pub members: Vec<QuorumReplica>,
+}
+
+/// A member and its replication status.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QuorumReplica {
+    /// The id of its disk.
+    pub id: RaftId,
+    pub peer: RaftPeer,
+    /// Whether it is a voter.
+    pub votes: bool,
+    /// Its log end: it has the entries below this index. `None` if the leader does not know yet.
+    pub end: Option<u64>,
+    /// Milliseconds since its last response to the leader; 0 for the leader itself.
+    pub heard_ms: Option<u64>,
+}
+
+/// An encoded command. It is decoded only when it is applied, so a log entry needs no more memory
+/// than its bytes.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Proposal(#[serde(with = "as_bytes")] pub(crate) Bytes);
@@ -96,7 +119,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// [`Bytes`] as one run of bytes.
+/// Serialises [`Bytes`] as a byte string.
 pub(crate) mod as_bytes {
     use std::fmt;
 
@@ -126,6 +149,6 @@ pub(crate) mod as_bytes {
     }
 }
 
-/// What the state machine said to an entry; nothing to those that carry no command.
+/// The state machine's reply to an entry; `None` for entries without a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answer(pub(crate) Option<Reply>);
+pub(crate) struct AppliedReply(pub(crate) Option<Reply>);

@@ -1,5 +1,5 @@
-//! Looks after a running group: takes a snapshot when the ring asks for one, and tells when the
-//! core is dead.
+//! Supervises Raft: takes a snapshot when the WAL ring fills up, and reports the current leader and
+//! a fatal error.
 
 use std::{
     sync::Arc,
@@ -17,59 +17,60 @@ use crate::{
     types::{RaftId, TypeConfig},
 };
 
-/// Who leads the group, as far as this member knows.
+/// The leader of the metadata quorum, as far as this node knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Leadership {
-    /// The term that this is of.
+pub struct LeaderAndTerm {
     pub term: u64,
-    /// Who leads, if that is known.
+    /// `None` if this node knows no leader.
     pub leader: Option<RaftId>,
-    /// Whether it is this member.
-    pub here: bool,
+    /// Whether this node is the leader.
+    pub is_self: bool,
 }
 
-impl Leadership {
+impl LeaderAndTerm {
     fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Self {
         let leads = metrics.current_leader == Some(metrics.id);
         Self {
             term: metrics.vote.leader_id.term,
             leader: metrics.current_leader,
-            here: leads && metrics.state == ServerState::Leader,
+            is_self: leads && metrics.state == ServerState::Leader,
         }
     }
 }
 
-/// How often the ring is looked at while it needs a snapshot.
-const PRESSED_LOOK: Duration = Duration::from_millis(5);
+/// Interval at which the ring is checked while it needs a snapshot.
+const PRESSURE_POLL: Duration = Duration::from_millis(5);
 
-/// How long a snapshot that the ring needs is waited for before it is asked for again: one that
-/// was under way when it was asked for may have come first.
-const PRESSED_AGAIN: Duration = Duration::from_millis(100);
+/// A requested snapshot that did not free the ring in this time is requested again: one that was
+/// already running may have come first.
+const SNAPSHOT_RETRY: Duration = Duration::from_millis(100);
 
-/// What a running group tells by itself.
+/// What [`supervise`] reports.
 #[derive(Debug, Clone)]
-pub(crate) struct Told {
-    /// Why the core is dead, once it is.
+pub(crate) struct Signals {
+    /// The reason why Raft has stopped, once it has.
     pub(crate) fatal: watch::Receiver<Option<Arc<str>>>,
-    /// Who leads.
-    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) leadership: watch::Receiver<LeaderAndTerm>,
 }
 
-/// Takes snapshots when the ring asks for them, and tells who leads and when the core is dead.
-pub(crate) fn watch_over(raft: Raft<TypeConfig, Machine>, log: LogStore) -> (JoinHandle<()>, Told) {
+/// Starts the supervising task.
+pub(crate) fn supervise(
+    raft: Raft<TypeConfig, Machine>,
+    log: LogStore,
+) -> (JoinHandle<()>, Signals) {
     let (tell, fatal) = watch::channel(None);
-    let (tell_leadership, leadership) = watch::channel(Leadership::default());
+    let (tell_leadership, leadership) = watch::channel(LeaderAndTerm::default());
     let watcher = tokio::spawn(async move {
         let mut metrics = raft.server_metrics();
         let mut pressure = log.pressure();
         let mut asked: Option<Instant> = None;
         loop {
-            let leads = Leadership::of(&metrics.borrow_watched());
+            let leads = LeaderAndTerm::of(&metrics.borrow_watched());
             tell_leadership.send_if_modified(|told| std::mem::replace(told, leads) != leads);
-            // The ring is released a moment after it is asked to be, on its own thread.
+            // The WAL releases the ring asynchronously, on its own thread.
             log.gauge();
             let pressed = *pressure.borrow_and_update() != Pressure::Room;
-            asked = asked.filter(|asked| pressed && asked.elapsed() < PRESSED_AGAIN);
+            asked = asked.filter(|asked| pressed && asked.elapsed() < SNAPSHOT_RETRY);
             if pressed && asked.is_none() {
                 if let Err(fatal) = raft.trigger().snapshot().await {
                     tell.send_replace(Some(why(&fatal, &log)));
@@ -79,7 +80,7 @@ pub(crate) fn watch_over(raft: Raft<TypeConfig, Machine>, log: LogStore) -> (Joi
             }
             tokio::select! {
                 changed = pressure.changed() => if changed.is_err() { return },
-                () = sleep(PRESSED_LOOK), if pressed => {}
+                () = sleep(PRESSURE_POLL), if pressed => {}
                 changed = metrics.changed() => {
                     let running = raft.metrics().borrow_watched().running_state.clone();
                     let dead = match (changed, running) {
@@ -93,7 +94,7 @@ pub(crate) fn watch_over(raft: Raft<TypeConfig, Machine>, log: LogStore) -> (Joi
             }
         }
     });
-    (watcher, Told { fatal, leadership })
+    (watcher, Signals { fatal, leadership })
 }
 
 fn why(fatal: &Fatal<TypeConfig>, log: &LogStore) -> Arc<str> {

@@ -1,7 +1,7 @@
-//! The log as it is in memory, and where in the WAL each part of it stands.
+//! The Raft log in memory, with the WAL position of each entry.
 //!
-//! Owns what the log is after each record, the same whether the record is being written or
-//! replayed, and the answer to how much of the WAL is still needed. Owns no WAL.
+//! Applies each record in the same way when it is written and when it is replayed, and computes
+//! which part of the WAL is still needed. Does no I/O.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -14,10 +14,10 @@ use walrus_storage::wal::Lsn;
 use super::records::Record;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
 
-/// The entries after the purged ones, the vote, and where they are durable.
+/// The entries after the purged ones, the vote, and their WAL positions.
 ///
-/// Invariant: entries have consecutive indexes, and the first follows the purged one. (Before the
-/// first purge marker is replayed the front is not known yet; see [`Memory::finish`].)
+/// Invariant: entries have consecutive indexes, and the first follows the purged one. (Before
+/// replay reaches the first purge marker, the start is unknown; see [`Memory::finish`].)
 #[derive(Debug, Default)]
 pub(super) struct Memory {
     entries: VecDeque<Kept>,
@@ -25,48 +25,34 @@ pub(super) struct Memory {
     purged_at: Option<Lsn>,
     vote: Option<Vote>,
     vote_at: Option<Lsn>,
-    /// As far as the last entry said that the log is committed.
+    /// The committed index, as of the last written entry.
     committed: Option<u64>,
-    /// Entries whose bodies are lost, as far as replay knows of them.
+    /// Entries whose bodies are damaged, as found by replay.
     lost: BTreeSet<u64>,
 }
 
 #[derive(Debug)]
 struct Kept {
     entry: Entry,
-    /// `None` until it is durable.
+    /// `None` until the entry is durable.
     at: Option<Lsn>,
 }
 
-/// What is wrong with a log that was read back.
+/// What is wrong with a log after replay.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Broken {
-    /// Entries that should follow each other do not.
-    #[error("entry {found} follows entry {before}")]
-    Hole {
-        /// The last entry that is there.
-        before: u64,
-        /// The one that comes next.
-        found: u64,
-    },
+pub enum LogInconsistency {
+    #[error("entries are missing: entry {found} follows entry {before}")]
+    Gap { before: u64, found: u64 },
     /// The first entries are missing and were never purged.
-    #[error("the first entry is {first}, and entries are purged up to {purged:?}")]
-    Front {
-        /// The first entry that is there.
-        first: u64,
-        /// The last one that may be missing.
-        purged: Option<u64>,
-    },
+    #[error("the first entries are missing: the log starts with entry {first}")]
+    Front { first: u64, purged: Option<u64> },
     /// An entry that is still needed is damaged.
     #[error("entry {index} is damaged")]
-    Lost {
-        /// Which one.
-        index: u64,
-    },
+    Lost { index: u64 },
 }
 
 impl Memory {
-    pub(super) fn replay(&mut self, at: Lsn, record: Record) -> Result<(), Broken> {
+    pub(super) fn replay(&mut self, at: Lsn, record: Record) -> Result<(), LogInconsistency> {
         match record {
             Record::Log { entry, committed } => {
                 let index = entry.index();
@@ -80,7 +66,7 @@ impl Memory {
                 self.truncate_from(index);
                 self.follow(index)?;
                 self.lost.insert(index);
-                // A blank entry holds its place until it is known whether anybody needs it.
+                // A blank entry takes its place until replay knows whether it is still needed.
                 let entry = Entry::new(log_id, crate::types::Payload::Blank);
                 self.entries.push_back(Kept { entry, at: Some(at) });
             }
@@ -97,27 +83,29 @@ impl Memory {
         Ok(())
     }
 
-    /// Checks what replay came to. Records before the oldest one needed may have been replayed
-    /// too, so nothing is judged before the last one was.
-    pub(super) fn finish(&self) -> Result<(), Broken> {
+    /// Checks the result of the replay. The WAL may still have records from before the oldest one
+    /// that is needed, so only the final state is checked.
+    pub(super) fn finish(&self) -> Result<(), LogInconsistency> {
         if let Some(index) = self.lost.first() {
-            return Err(Broken::Lost { index: *index });
+            return Err(LogInconsistency::Lost { index: *index });
         }
         let Some(first) = self.entries.front().map(|kept| kept.entry.index()) else {
             return Ok(());
         };
         let purged = self.purged.as_ref().map(|log_id| log_id.index);
         if first != purged.map_or(0, |index| index + 1) {
-            return Err(Broken::Front { first, purged });
+            return Err(LogInconsistency::Front { first, purged });
         }
         Ok(())
     }
 
-    /// Only entries are compared here, not the purge marker: what stood between the two may have
-    /// been purged later and its records be gone from the WAL.
-    fn follow(&self, index: u64) -> Result<(), Broken> {
+    /// Compares entries only, not the purge marker: entries between the two may have been purged
+    /// later, and their records are gone from the WAL.
+    fn follow(&self, index: u64) -> Result<(), LogInconsistency> {
         match self.entries.back().map(|kept| kept.entry.index()) {
-            Some(before) if index != before + 1 => Err(Broken::Hole { before, found: index }),
+            Some(before) if index != before + 1 => {
+                Err(LogInconsistency::Gap { before, found: index })
+            }
             _ => Ok(()),
         }
     }
@@ -152,7 +140,7 @@ impl Memory {
         self.committed = index;
     }
 
-    /// An entry became durable. One that was cut off meanwhile has no place any more.
+    /// An entry became durable. It may have been truncated in the meantime.
     pub(super) fn entry_durable(&mut self, index: u64, at: Lsn) {
         let place = self.place(index);
         if let Some(kept) = place.and_then(|place| self.entries.get_mut(place)) {
@@ -176,7 +164,7 @@ impl Memory {
         self.committed
     }
 
-    /// The entry up to which the log was known to be committed, if it is still there.
+    /// The last entry that was known to be committed, if it is still in the log.
     pub(super) fn committed(&self) -> Option<LogId> {
         let index = self.committed?;
         let kept = self.place(index).and_then(|place| self.entries.get(place));
@@ -188,7 +176,7 @@ impl Memory {
         LogState { last_purged_log_id: self.purged, last_log_id: last.or(self.purged) }
     }
 
-    /// The entries whose indexes lie in `range`, as far as they are there.
+    /// The entries with indexes in `range` that exist.
     pub(super) fn range(&self, range: &impl RangeBounds<u64>) -> Vec<Entry> {
         let start = match range.start_bound() {
             Bound::Included(start) => *start,
@@ -208,14 +196,14 @@ impl Memory {
         self.entries.iter().skip(skip).take(count).map(|kept| kept.entry.clone()).collect()
     }
 
-    /// Where the entry of that index stands, if it is not purged.
+    /// The position of an entry in `entries`, if it is not purged.
     fn place(&self, index: u64) -> Option<usize> {
         let first = self.entries.front()?.entry.index();
         usize::try_from(index.checked_sub(first)?).ok()
     }
 
-    /// The oldest group of the WAL that is still needed; `None` while that is not known because
-    /// the first entry is not durable yet.
+    /// The oldest WAL position that is still needed; `None` while the first entry is not durable
+    /// yet.
     pub(super) fn needed_from(&self) -> Option<Lsn> {
         let first = match self.entries.front() {
             Some(kept) => Some(kept.at?),

@@ -1,11 +1,11 @@
-//! Raft's log and vote, durable in a WAL of their own, and in memory between two snapshots.
+//! The log and the vote of Raft, in a WAL of their own.
 //!
-//! Every record goes through one WAL, so what openraft asks for is durable in the order in which
-//! it asked. Entries are readable at once and called back when they are flushed; a vote is waited
-//! for. When a snapshot made entries needless they are purged: a marker says so, the vote is
-//! written again behind it, and everything older is released for the ring to use again.
+//! All records go through one WAL, so they become durable in the order in which openraft writes
+//! them. Entries are readable at once, and a callback reports their flush; saving a vote waits for
+//! the flush. Entries are also kept in memory until a snapshot contains them. Then they are purged:
+//! a purge marker and the vote are written, and the WAL releases everything older.
 //!
-//! Where to read next: `records.rs` for the bytes, `memory.rs` for what they come to.
+//! Where to read next: `records.rs` has the format, `memory.rs` the effect of each record.
 
 mod memory;
 mod records;
@@ -18,7 +18,7 @@ use std::{
     sync::Arc,
 };
 
-pub use memory::Broken;
+pub use memory::LogInconsistency;
 use openraft::{
     OptionalSend, RaftLogReader,
     entry::RaftEntry as _,
@@ -37,42 +37,28 @@ use crate::{
     types::{Entry, LogId, TypeConfig, Vote},
 };
 
-/// Why the log of a folder cannot be used.
+/// Why the metadata log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum LogOpenError {
-    /// Its WAL could not be opened.
     #[error(transparent)]
     Wal(#[from] WalOpenError),
-    /// What was durable is gone, and nothing says that nobody needs it. It may have been a vote.
+    /// Durable records are lost, and one of them may have been a vote.
     #[error("the metadata log in {} is damaged: {what}", dir.display())]
-    Damaged {
-        /// The WAL.
-        dir: PathBuf,
-        /// What is known of the damage.
-        what: String,
-    },
-    /// The records do not come to a log.
-    #[error("the metadata log in {} is not whole: {what}", dir.display())]
-    Broken {
-        /// The WAL.
-        dir: PathBuf,
-        /// What is missing.
-        what: Broken,
-    },
+    Damaged { dir: PathBuf, what: String },
+    #[error("the metadata log in {} is incomplete: {what}", dir.display())]
+    Inconsistent { dir: PathBuf, what: LogInconsistency },
 }
 
-/// How much of the ring is in use by entries that no snapshot has.
+/// How full the WAL ring is with entries that no snapshot contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pressure {
-    /// There is room.
     Room,
-    /// A snapshot should be taken.
+    /// A snapshot is due.
     Snapshot,
-    /// No more proposals before one is.
+    /// Proposals wait for a snapshot.
     Stop,
 }
 
-/// The log. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct LogStore {
     shared: Arc<Shared>,
@@ -82,7 +68,7 @@ pub(crate) struct LogStore {
 struct Shared {
     wal: Wal,
     memory: Mutex<Memory>,
-    /// Something became durable: the WAL's queue may have room.
+    /// Notified when records become durable, because the WAL's queue may have room then.
     progress: Notify,
     pressure: watch::Sender<Pressure>,
 }
@@ -109,7 +95,7 @@ impl LogStore {
             return Err(LogOpenError::Damaged { dir, what: damage.to_string() });
         }
         if let Some(what) = broken.or(memory.finish().err()) {
-            return Err(LogOpenError::Broken { dir, what });
+            return Err(LogOpenError::Inconsistent { dir, what });
         }
         let shared = Shared {
             wal,
@@ -122,32 +108,34 @@ impl LogStore {
         Ok((store, opened))
     }
 
-    /// How full the ring is, as it changes.
     pub(crate) fn pressure(&self) -> watch::Receiver<Pressure> {
         self.shared.pressure.subscribe()
     }
 
-    /// What the log holds.
     pub(crate) fn state(&self) -> LogState<TypeConfig> {
         self.shared.memory.lock().log_state()
     }
 
-    /// Why nothing can be written any more, if so.
+    /// The last vote, durable or not.
+    pub(crate) fn vote(&self) -> Option<Vote> {
+        self.shared.memory.lock().vote()
+    }
+
+    /// Why the WAL cannot be written any more, if it has failed.
     pub(crate) fn failed(&self) -> Option<WalFailed> {
         self.shared.wal.failed()
     }
 
-    /// Figures of the WAL.
     pub(crate) fn wal_stats(&self) -> wal::WalStats {
         self.shared.wal.stats()
     }
 
-    /// Writes what is queued and ends the WAL. Blocks on the disk.
+    /// Writes the queued records and closes the WAL. Blocks on the disk.
     pub(crate) fn close(&self) {
         self.shared.wal.clone().close();
     }
 
-    /// Looks how full the ring is.
+    /// Updates the pressure from the WAL's statistics.
     pub(crate) fn gauge(&self) {
         let stats = self.shared.wal.stats();
         let pressure = match stats.ring_used_bytes.saturating_mul(4) / stats.ring_bytes.max(1) {
@@ -158,13 +146,14 @@ impl LogStore {
         self.shared.pressure.send_if_modified(|now| std::mem::replace(now, pressure) != pressure);
     }
 
-    /// Queues a record; `told` makes what is told of its fate, again for each try.
-    async fn write(&self, record: wal::Entry, told: impl Fn() -> Done) -> io::Result<()> {
+    /// Queues a record, and waits while the WAL's queue is full. `done` creates the callback for
+    /// each attempt.
+    async fn write(&self, record: wal::Entry, done: impl Fn() -> Done) -> io::Result<()> {
         loop {
-            // Registered before the try, so that room made between the two is not missed.
+            // Registered before the attempt, so that no notification between the two is missed.
             let mut progress = std::pin::pin!(self.shared.progress.notified());
             progress.as_mut().enable();
-            match self.shared.wal.append(record.clone(), told()) {
+            match self.shared.wal.append(record.clone(), done()) {
                 Ok(()) => return Ok(()),
                 Err(AppendRefused::Full) => progress.await,
                 Err(refused) => return Err(io::Error::other(refused)),
@@ -174,20 +163,20 @@ impl LogStore {
 
     /// Queues a record and waits until it is durable.
     async fn write_durably(&self, record: wal::Entry) -> io::Result<Lsn> {
-        let (tell, told) = oneshot::channel();
-        let tell = Arc::new(Mutex::new(Some(tell)));
+        let (sender, receiver) = oneshot::channel();
+        let sender = Arc::new(Mutex::new(Some(sender)));
         self.write(record, || {
-            let (tell, shared) = (Arc::clone(&tell), Arc::clone(&self.shared));
+            let (sender, shared) = (Arc::clone(&sender), Arc::clone(&self.shared));
             Box::new(move |result| {
                 shared.progress.notify_waiters();
-                if let Some(tell) = tell.lock().take() {
-                    // Nobody listens when openraft was stopped meanwhile.
-                    let _unheard = tell.send(result);
+                if let Some(sender) = sender.lock().take() {
+                    // The receiver is gone if openraft has stopped.
+                    let _unreceived = sender.send(result);
                 }
             })
         })
         .await?;
-        match told.await {
+        match receiver.await {
             Ok(result) => result.map_err(io::Error::other),
             Err(_) => Err(io::Error::other("the write-ahead log dropped a record")),
         }
@@ -225,7 +214,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    /// A hint that saves re-reading after a restart; it goes out with the next entry.
+    /// The committed index only saves work after a restart, so it is written with the next entry.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         self.shared.memory.lock().set_committed(committed.map(|log_id| log_id.index));
         Ok(())
@@ -242,7 +231,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let mut entries = entries.into_iter().peekable();
         let nothing = entries.peek().is_none();
-        // The last entry's flush is the flush of all: the WAL completes in order.
+        // The WAL completes in order, so the last entry's flush covers all of them.
         let callback = Arc::new(Mutex::new(Some(callback)));
         while let Some(entry) = entries.next() {
             let index = entry.index();
@@ -253,7 +242,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 record
             };
             let callback = entries.peek().is_none().then(|| Arc::clone(&callback));
-            self.write(record, || told_of_entry(&self.shared, index, callback.clone())).await?;
+            self.write(record, || entry_callback(&self.shared, index, callback.clone())).await?;
         }
         self.gauge();
         if nothing && let Some(callback) = callback.lock().take() {
@@ -262,12 +251,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    /// Not waited for: what is appended next is durable after it.
+    /// Does not wait for the flush: later records become durable after this one.
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let from = last.map_or(0, |last| last.index + 1);
         self.shared.memory.lock().truncate_from(from);
         let shared = Arc::clone(&self.shared);
-        self.write(records::truncate_from(from), || told_of_progress(&shared)).await
+        self.write(records::truncate_from(from), || progress_callback(&shared)).await
     }
 
     async fn purge(&mut self, to: LogId) -> io::Result<()> {
@@ -293,7 +282,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
 type Callback = Arc<Mutex<Option<IOFlushed<TypeConfig>>>>;
 
-fn told_of_entry(shared: &Arc<Shared>, index: u64, callback: Option<Callback>) -> Done {
+fn entry_callback(shared: &Arc<Shared>, index: u64, callback: Option<Callback>) -> Done {
     let shared = Arc::clone(shared);
     Box::new(move |result| {
         if let Ok(at) = &result {
@@ -306,7 +295,7 @@ fn told_of_entry(shared: &Arc<Shared>, index: u64, callback: Option<Callback>) -
     })
 }
 
-fn told_of_progress(shared: &Arc<Shared>) -> Done {
+fn progress_callback(shared: &Arc<Shared>) -> Done {
     let shared = Arc::clone(shared);
     Box::new(move |_| shared.progress.notify_waiters())
 }

@@ -1,19 +1,19 @@
-//! What stands in the WAL: an entry of the log, a vote, a cut at the end, a cut at the front.
+//! The WAL records: log entry, vote, truncation, purge.
 //!
 //! ```text
 //!  kind 16  log entry   u8   0 blank, 1 command, 2 membership
 //!                       u64  term            ┐
-//!                       16B  member          │ of the leader that made it
+//!                       16B  storage id      │ of the leader that proposed it
 //!                       u64  index           ┘
-//!                       u64  how far the log was known to be committed, all ones for not at all
+//!                       u64  committed index at that time, all ones for none
 //!                       body: nothing, the command's bytes, postcard of the membership
 //!  kind 17  vote        postcard of the vote
 //!  kind 18  truncate    u64  entries from this index on are gone
-//!  kind 19  purge       term, member, index: entries up to here are gone
+//!  kind 19  purge       term, storage id, index: entries up to here are gone
 //! ```
 //!
-//! Numbers are little-endian. What stands for the commit rides on the entries, for it is a hint
-//! that is not worth a flush of its own.
+//! Numbers are little-endian. The committed index is part of the entries, because it is not worth a
+//! flush of its own.
 
 use std::io;
 
@@ -35,14 +35,13 @@ const MEMBERSHIP: u8 = 2;
 
 const NOT_COMMITTED: u64 = u64::MAX;
 
-/// One record, read back.
 #[derive(Debug)]
 pub(super) enum Record {
     Log {
         entry: Entry,
         committed: Option<u64>,
     },
-    /// The entry was durable and its body is lost.
+    /// The entry was durable but its body is damaged.
     LostLog(LogId),
     Vote(Vote),
     TruncateFrom(u64),
@@ -82,8 +81,8 @@ fn bare(kind: u8, head: &[u8]) -> wal::Entry {
     wal::Entry { kind, head: EntryHead::new(head), body: Bytes::new() }
 }
 
-/// Reads a record. Heads carry a checksum of their own, so one that does not parse was not written
-/// by this program.
+/// Decodes a record. Its head has a checksum, so a head that does not parse was written by another
+/// program or version.
 pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
     let mut head = replayed.head;
     let record = match replayed.kind {
@@ -106,18 +105,28 @@ pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
         }
         TRUNCATE => Record::TruncateFrom(take_u64(&mut head)?),
         PURGE => Record::PurgeTo(take_log_id(&mut head)?),
-        kind => return Err(invalid(format!("a record of kind {kind} is not known here"))),
+        kind => {
+            return Err(invalid(format!(
+                "the metadata log has a record of unknown kind {kind}; was it written by a newer version?"
+            )));
+        }
     };
-    if head.is_empty() { Ok(record) } else { Err(invalid("a record's head is too long")) }
+    if head.is_empty() {
+        Ok(record)
+    } else {
+        Err(invalid("a record of the metadata log has trailing bytes"))
+    }
 }
 
 fn read_payload(payload: u8, body: &Bytes) -> io::Result<Payload> {
     match payload {
         BLANK => Ok(Payload::Blank),
-        // A copy: a slice would keep the whole group in memory for as long as the entry lives.
+        // A copy, because a slice would keep the whole WAL group in memory.
         COMMAND => Ok(Payload::Normal(Proposal(Bytes::copy_from_slice(body)))),
         MEMBERSHIP => postcard::from_bytes(body).map(Payload::Membership).map_err(invalid),
-        other => Err(invalid(format!("an entry of kind {other} is not known here"))),
+        other => Err(invalid(format!(
+            "the metadata log has an entry of unknown kind {other}; was it written by a newer version?"
+        ))),
     }
 }
 
@@ -139,8 +148,9 @@ fn take_u64(from: &mut &[u8]) -> io::Result<u64> {
 }
 
 fn take<'a, const N: usize>(from: &mut &'a [u8]) -> io::Result<&'a [u8; N]> {
-    let (bytes, rest) =
-        from.split_first_chunk().ok_or_else(|| invalid("a record's head is too short"))?;
+    let (bytes, rest) = from
+        .split_first_chunk()
+        .ok_or_else(|| invalid("a record of the metadata log is truncated"))?;
     *from = rest;
     Ok(bytes)
 }

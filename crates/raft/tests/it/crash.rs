@@ -13,9 +13,9 @@ use crate::world::{IDENTITY, ids_handed_out, register, sim_dir, small, start};
 /// Runs a node on `disk` with four proposals at a time. When one of its proposers was answered
 /// often enough the power goes, before anything else happens; answers the disk as the next boot
 /// sees it, and how many proposals had been answered by then.
-fn life_and_cut(disk: &SimDisk, seed: u64, incarnation: u64) -> (SimDisk, i64) {
+fn life_and_cut(disk: &SimDisk, seed: u64, broker_epoch: u64) -> (SimDisk, i64) {
     let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();
-    life.propose(&register(incarnation)).unwrap();
+    life.propose(&register(broker_epoch)).unwrap();
     disk.set_faults(SimFaults { waits_max: 8, ..SimFaults::default() });
     let answered = AtomicI64::new(0);
     let done = AtomicBool::new(false);
@@ -51,8 +51,8 @@ fn what_was_answered_survives_a_power_cut() {
     for seed in 0..12 {
         let mut disk = SimDisk::new(seed);
         let mut least = 0;
-        for incarnation in 1..=3 {
-            let (after, answered) = life_and_cut(&disk, seed * 7 + incarnation, incarnation);
+        for broker_epoch in 1..=3 {
+            let (after, answered) = life_and_cut(&disk, seed * 7 + broker_epoch, broker_epoch);
             let life = start(Arc::new(after.clone()), &sim_dir(), IDENTITY, small());
             let life = life.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             let found = ids_handed_out(&life.state());

@@ -1,4 +1,4 @@
-//! A network for members in one process: requests go from runtime to runtime, links can be cut.
+//! A network within one process: requests go from runtime to runtime, and tests can cut links.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use tokio::runtime::Handle as Runtime;
 use uuid::Uuid;
 use walrus_raft::{
-    CallError, Destination, Group as Handle, Identity, Lane, RaftConfig, RaftId, RaftPeer, Start,
+    CallError, Destination, Identity, Lane, Quorum as Handle, RaftConfig, RaftId, RaftPeer, Start,
     Transport,
 };
 use walrus_storage::disk::{Disk, SimDisk};
@@ -28,13 +28,21 @@ struct Wires {
     running: BTreeMap<RaftId, (Handle, Runtime)>,
     /// From whom to whom nothing comes through.
     cut: BTreeSet<(RaftId, RaftId)>,
+    /// Answers take so long.
+    distance: Duration,
 }
 
-/// What all members are connected to.
+/// The network of all members.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Hub(Arc<Mutex<Wires>>);
 
-/// One member's end.
+impl Hub {
+    fn is_cut(&self, from: RaftId, to: RaftId) -> bool {
+        self.0.lock().unwrap().cut.contains(&(from, to))
+    }
+}
+
+/// One member's connection to it.
 #[derive(Debug)]
 struct Port {
     from: RaftId,
@@ -53,17 +61,27 @@ impl Transport for Port {
         let cut = wires.cut.contains(&(self.from, to.member));
         let answer_cut = wires.cut.contains(&(to.member, self.from));
         let target = wires.running.get(&to.member).cloned();
+        let distance = wires.distance;
         drop(wires);
+        let (hub, from) = (self.hub.clone(), self.from);
         Box::pin(async move {
             let Some((service, runtime)) = target else {
                 return Err(CallError::NotSent(format!("{to} is down")));
             };
             if cut {
-                // As when packets are dropped: nobody says so.
-                tokio::time::sleep(limit).await;
+                // As with dropped packets, the sender gets no error before its time is up. It does not
+                // wait on once packets arrive again: a snapshot has a minute.
+                let began = Instant::now();
+                while began.elapsed() < limit && hub.is_cut(from, to.member) {
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                }
                 return Err(CallError::NoAnswer("dropped".into()));
             }
-            let answering = runtime.spawn(async move { service.answer(&request).await });
+            let answering = runtime.spawn(async move {
+                let answer = service.handle(&request).await;
+                tokio::time::sleep(distance).await;
+                answer
+            });
             match tokio::time::timeout(limit, answering).await {
                 Ok(Ok(answer)) if !answer_cut => Ok(answer),
                 _ => Err(CallError::NoAnswer("no answer came".into())),
@@ -72,8 +90,8 @@ impl Transport for Port {
     }
 }
 
-/// A group of members, each with a disk and a runtime of its own.
-pub(crate) struct Group {
+/// A metadata quorum whose members have their own disks and runtimes.
+pub(crate) struct Quorum {
     pub(crate) hub: Hub,
     disks: BTreeMap<u32, Arc<dyn Disk>>,
     pub(crate) lives: BTreeMap<u32, Life>,
@@ -93,7 +111,7 @@ pub(crate) fn peer(number: u32) -> RaftPeer {
     RaftPeer { node, host: "localhost".into(), port: 6000 }
 }
 
-impl Group {
+impl Quorum {
     /// A founder, and others that were taken in and vote.
     pub(crate) fn of(members: u32, config: RaftConfig) -> Self {
         let mut group =
@@ -113,18 +131,18 @@ impl Group {
             let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(number.into()));
             disk
         });
-        let begin = if number == 1 { Start::Found(peer(1)) } else { Start::Join };
+        let begin = if number == 1 { Start::Bootstrap(peer(1)) } else { Start::Join };
         let port = Port { from: id(number), hub: self.hub.clone() };
         let identity = Identity { storage: storage(number), cluster: CLUSTER };
         let dir = PathBuf::from("/node/raft_meta");
         let how = (begin, Arc::new(port) as Arc<dyn Transport>);
         let life = start_with(Arc::clone(disk), &dir, identity, how, self.config.clone()).unwrap();
-        let line = (life.node.group(), life.runtime.handle().clone());
+        let line = (life.node.quorum(), life.runtime.handle().clone());
         self.hub.0.lock().unwrap().running.insert(id(number), line);
         self.lives.insert(number, life);
     }
 
-    /// Ends a member as `kill -9` does.
+    /// Kills a member, as `kill -9` does.
     pub(crate) fn kill(&mut self, number: u32) {
         self.hub.0.lock().unwrap().running.remove(&id(number));
         self.lives.remove(&number).unwrap().kill();
@@ -139,6 +157,11 @@ impl Group {
         }
     }
 
+    /// Answers take so long from now on.
+    pub(crate) fn stretch(&self, distance: Duration) {
+        self.hub.0.lock().unwrap().distance = distance;
+    }
+
     /// All links work again.
     pub(crate) fn heal(&self) {
         self.hub.0.lock().unwrap().cut.clear();
@@ -150,21 +173,24 @@ impl Group {
 
     pub(crate) fn admit(&self, number: u32) {
         let life = self.lives.values().next().unwrap();
-        let member = life.node.group();
-        life.runtime.block_on(member.admit(id(number), peer(number))).unwrap();
+        let member = life.node.quorum();
+        life.runtime.block_on(member.add_learner(id(number), peer(number))).unwrap();
     }
 
     pub(crate) fn promote(&self, number: u32) {
         self.eventually("a vote", |group| {
             let Some(leader) = group.leader() else { return false };
             let life = group.life(leader);
-            life.runtime.block_on(life.node.group().promote(id(number))).is_ok()
+            life.runtime.block_on(life.node.quorum().promote(id(number))).is_ok()
         });
     }
 
     /// Who leads in its own eyes, and in those of a majority.
     pub(crate) fn leader(&self) -> Option<u32> {
-        self.lives.iter().find(|(_, life)| life.node.group().leads()).map(|(number, _)| *number)
+        self.lives
+            .iter()
+            .find(|(_, life)| life.node.quorum().is_leader())
+            .map(|(number, _)| *number)
     }
 
     /// Waits for what must come.

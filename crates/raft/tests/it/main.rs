@@ -1,14 +1,14 @@
-//! Members of the metadata group on disks that are real, and on disks that lose power; alone, and
-//! in groups whose links are cut.
+//! The metadata quorum on real disks and on simulated ones that lose power, alone and with links
+//! that are cut.
 
 #[cfg(test)]
 mod bench;
 #[cfg(test)]
 mod crash;
 #[cfg(test)]
-mod group;
-#[cfg(test)]
 mod hub;
+#[cfg(test)]
+mod quorum;
 #[cfg(test)]
 mod refusals;
 #[cfg(test)]

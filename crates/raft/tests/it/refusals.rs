@@ -1,4 +1,4 @@
-//! What a member refuses, by name.
+//! Errors of a start and of proposals.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -77,7 +77,9 @@ fn files_of_another_version_are_refused_by_name() {
         file.write_at(&9_u32.to_le_bytes(), 8).unwrap();
         let error = refused(disk, IDENTITY);
         assert!(
-            error.to_string().ends_with("has format version 9, this program reads 1"),
+            error
+                .to_string()
+                .ends_with("has format version 9, but this program supports version 1"),
             "{error}"
         );
     }
@@ -124,7 +126,7 @@ fn a_flipped_bit_in_the_log_is_found_wherever_it_matters() {
             let damaged = disk.power_cut();
             damaged.flip(&path, at, 4).unwrap();
             match start(Arc::new(damaged), &sim_dir(), IDENTITY, small()) {
-                // Space that was never used, or a group that nobody needs.
+                // The space was never used, or the WAL group is not needed any more.
                 Ok(life) => {
                     assert_eq!(life.state().cluster(), Some(CLUSTER));
                     assert_eq!(life.state().next_producer().0, 1_000, "byte {at} of {path:?}");
@@ -132,7 +134,7 @@ fn a_flipped_bit_in_the_log_is_found_wherever_it_matters() {
                 }
                 Err(OpenError::Log(
                     LogOpenError::Damaged { .. }
-                    | LogOpenError::Broken { .. }
+                    | LogOpenError::Inconsistent { .. }
                     | LogOpenError::Wal(_),
                 )) => {
                     refusals += 1;

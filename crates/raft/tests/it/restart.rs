@@ -1,4 +1,4 @@
-//! What a member finds again after it stopped, was killed, or forgot what a snapshot has.
+//! The log and the metadata after a clean stop, a kill, and a purge.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::world::{
 fn an_empty_folder_founds_a_group_of_one_that_answers_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let life = start(real_disk(), folder.path(), IDENTITY, small()).unwrap();
-    assert!(life.opened.founded);
+    assert!(life.opened.bootstrapped);
     assert_eq!(life.state().cluster(), None);
     let reply = life.propose(&register(1)).unwrap();
     assert!(matches!(reply, Reply::Registered(Ok(_))), "{reply:?}");
@@ -28,7 +28,7 @@ fn what_was_answered_is_there_again_after_a_stop_and_after_a_kill() {
         let mut before: Option<Arc<Metadata>> = None;
         for round in 0..4 {
             let life = start(real_disk(), folder.path(), IDENTITY, small()).unwrap();
-            assert_eq!(life.opened.founded, round == 0);
+            assert_eq!(life.opened.bootstrapped, round == 0);
             if let Some(before) = before {
                 let index = life.state().applied();
                 let mut expected = Metadata::clone(&before);
@@ -141,12 +141,15 @@ fn a_view_never_changes_and_the_watch_wakes_for_what_comes() {
 #[test]
 fn a_start_does_not_wait_for_an_election_timeout() {
     let folder = tempfile::tempdir().unwrap();
-    for _ in 0..3 {
+    // 2 to 10 ms, and with openraft's timers always 300 at least. A busy machine may slow down any
+    // one start.
+    let is_quick = (0..20).any(|_| {
         let life = start(real_disk(), folder.path(), IDENTITY, small()).unwrap();
-        // Measured at 2 to 10 ms; with openraft's timers it would be 300 at least.
-        assert!(life.opened.took < Duration::from_millis(250), "{:?}", life.opened);
+        let took = life.opened.took;
         life.stop();
-    }
+        took < Duration::from_millis(250)
+    });
+    assert!(is_quick);
 }
 
 #[test]

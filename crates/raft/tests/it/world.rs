@@ -9,14 +9,14 @@ use std::{
 use tokio::runtime::{Builder, Runtime};
 use uuid::Uuid;
 use walrus_metadata::{
-    Address, Addresses, Command, Leader, Member, Metadata, NewTopic, Placement, Register, Reply,
+    Address, Addresses, Command, Leader, Metadata, NewTopic, Placement, Register, ReplicaId, Reply,
 };
 use walrus_raft::{
-    Alone, Identity, MetadataNode, OpenError, Opened, ProposeError, RaftConfig, RaftPeer, Start,
+    Identity, MetadataNode, NoPeers, OpenError, Opened, ProposeError, RaftConfig, RaftPeer, Start,
     Transport,
 };
 use walrus_storage::disk::{Backend, Disk, RealDisk};
-use walrus_types::{ClusterId, Incarnation, NodeId, StorageId, TimestampMs, TopicId};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId, TimestampMs, TopicId};
 
 pub(crate) const STORAGE: StorageId = StorageId(Uuid::from_u128(0x51));
 pub(crate) const CLUSTER: ClusterId = ClusterId(Uuid::from_u128(0xC1));
@@ -35,8 +35,9 @@ pub(crate) fn start(
     identity: Identity,
     config: RaftConfig,
 ) -> Result<Life, OpenError> {
-    let founds = Start::Found(RaftPeer { node: NodeId(1), host: "localhost".into(), port: 6001 });
-    start_with(disk, dir, identity, (founds, Arc::new(Alone)), config)
+    let founds =
+        Start::Bootstrap(RaftPeer { node: NodeId(1), host: "localhost".into(), port: 6001 });
+    start_with(disk, dir, identity, (founds, Arc::new(NoPeers)), config)
 }
 
 pub(crate) fn start_with(
@@ -89,12 +90,12 @@ pub(crate) fn small() -> RaftConfig {
     config
 }
 
-pub(crate) fn register(incarnation: u64) -> Command {
+pub(crate) fn register(broker_epoch: u64) -> Command {
     let door = |port| Address { host: "localhost".into(), port };
     Command::Register(Register {
         node: NodeId(1),
         storage: STORAGE,
-        incarnation: Incarnation(incarnation),
+        broker_epoch: BrokerEpoch(broker_epoch),
         cluster: CLUSTER,
         rack: None,
         addresses: Addresses { client: door(9091), peer: door(6001), admin: door(7071) },
@@ -105,9 +106,9 @@ pub(crate) fn register(incarnation: u64) -> Command {
 /// A topic of one partition on node 1, in its first life.
 pub(crate) fn create(number: u32) -> Command {
     let placement = Placement {
-        leader: Leader { node: NodeId(1), incarnation: Incarnation(1) },
-        members: vec![Member { node: NodeId(1), storage: STORAGE }],
-        w: 1,
+        leader: Leader { node: NodeId(1), broker_epoch: BrokerEpoch(1) },
+        replicas: vec![ReplicaId { node: NodeId(1), storage: STORAGE }],
+        write_quorum: 1,
     };
     Command::CreateTopics(vec![NewTopic {
         id: TopicId(Uuid::from_u128(number.into())),

@@ -1,12 +1,14 @@
-//! Several members: they agree, they go on without the one that is gone, and never without most.
+//! Several members: they agree, continue without one of them, and stop without a majority.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use walrus_metadata::Reply;
-use walrus_raft::{MembershipError, ProposeError, RaftConfig, VOTERS_MAX};
+use walrus_raft::{
+    MembershipError, ProposeError, QuorumMember, RaftConfig, VOTE_LEASE, VOTERS_MAX,
+};
 
 use crate::{
-    hub::{Group, id},
+    hub::{Quorum, id},
     world::{create, register, small},
 };
 
@@ -15,20 +17,20 @@ fn quick() -> RaftConfig {
 }
 
 /// Proposes topic `number` at a member.
-fn make(group: &Group, at: u32, number: u32) -> Result<(), ProposeError> {
+fn make(group: &Quorum, at: u32, number: u32) -> Result<(), ProposeError> {
     match group.life(at).propose(&create(number))? {
         Reply::TopicsCreated(made) if made[0].is_ok() => Ok(()),
         other => panic!("{other:?}"),
     }
 }
 
-fn topics(group: &Group, at: u32) -> usize {
+fn topics(group: &Quorum, at: u32) -> usize {
     group.life(at).state().topics_total()
 }
 
 #[test]
 fn a_member_that_joins_gets_the_state_and_a_vote() {
-    let mut group = Group::of(1, quick());
+    let mut group = Quorum::of(1, quick());
     group.life(1).propose(&register(1)).unwrap();
     // More than the log keeps: the new ones begin with a snapshot.
     for number in 1..=120 {
@@ -40,14 +42,14 @@ fn a_member_that_joins_gets_the_state_and_a_vote() {
         group.eventually("the state", |group| topics(group, number) == 120);
         group.promote(number);
     }
-    let members = group.life(1).node.group().members();
+    let members = group.life(1).node.quorum().members();
     assert_eq!(members.iter().filter(|member| member.votes).count(), 3, "{members:?}");
     assert_eq!(group.life(3).state().nodes().len(), 1);
 }
 
 #[test]
 fn any_member_takes_a_proposal_and_then_sees_its_effect() {
-    let group = Group::of(3, quick());
+    let group = Quorum::of(3, quick());
     group.life(2).propose(&register(1)).unwrap();
     for (number, at) in (1..).zip([1, 2, 3, 3, 2, 1]) {
         make(&group, at, number).unwrap();
@@ -56,8 +58,20 @@ fn any_member_takes_a_proposal_and_then_sees_its_effect() {
 }
 
 #[test]
+fn members_agree_although_answers_take_longer_than_a_heartbeat() {
+    let group = Quorum::of(3, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    group.stretch(Duration::from_millis(150));
+    let mut number = 0;
+    group.eventually("a topic", |group| {
+        number += 1;
+        group.leader().is_some_and(|leader| make(group, leader, number).is_ok())
+    });
+}
+
+#[test]
 fn the_group_goes_on_without_a_leader_that_was_killed_and_takes_it_back() {
-    let mut group = Group::of(3, quick());
+    let mut group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
     for round in 0..3_u32 {
         group.eventually("a leader", |group| group.leader().is_some());
@@ -76,18 +90,18 @@ fn the_group_goes_on_without_a_leader_that_was_killed_and_takes_it_back() {
 
 #[test]
 fn a_new_leader_that_has_caught_up_has_all_that_anybody_was_told_of() {
-    let mut group = Group::of(3, quick());
+    let mut group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
     for round in 1..=4_u32 {
         group.eventually("a leader", |group| group.leader().is_some());
         let leader = group.leader().unwrap();
-        // The others have the entry and are told that it is committed a moment later, or not.
+        // The others have the entry, but may learn later or never that it is committed.
         make(&group, leader, round).unwrap();
         group.kill(leader);
         group.eventually("a leader", |group| group.leader().is_some());
         let life = group.life(group.leader().unwrap());
         let term = life.node.leadership().borrow().term;
-        life.runtime.block_on(life.node.group().caught_up(term)).unwrap();
+        life.runtime.block_on(life.node.quorum().caught_up(term)).unwrap();
         assert_eq!(life.state().topics_total(), usize::try_from(round).unwrap());
         group.start(leader);
     }
@@ -95,7 +109,7 @@ fn a_new_leader_that_has_caught_up_has_all_that_anybody_was_told_of() {
 
 #[test]
 fn a_minority_decides_nothing_and_learns_what_was_decided() {
-    let group = Group::of(3, RaftConfig { propose_timeout: Duration::from_secs(2), ..small() });
+    let group = Quorum::of(3, RaftConfig { propose_timeout: Duration::from_secs(2), ..small() });
     group.life(1).propose(&register(1)).unwrap();
     let alone = group.leader().unwrap();
     group.isolate(alone);
@@ -120,10 +134,10 @@ fn a_minority_decides_nothing_and_learns_what_was_decided() {
 
 #[test]
 fn a_member_that_was_cut_off_does_not_unseat_the_leader_when_it_is_back() {
-    let group = Group::of(3, quick());
+    let group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
     let leader = group.leader().unwrap();
-    let term = |group: &Group| group.life(leader).node.metrics()["current_term"].clone();
+    let term = |group: &Quorum| group.life(leader).node.metrics()["current_term"].clone();
     let before = term(&group);
     let away = if leader == 1 { 2 } else { 1 };
     group.isolate(away);
@@ -137,54 +151,90 @@ fn a_member_that_was_cut_off_does_not_unseat_the_leader_when_it_is_back() {
 
 #[test]
 fn the_lead_is_handed_over_and_a_member_is_let_go() {
-    let group = Group::of(3, quick());
+    let group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
     let leader = group.leader().unwrap();
     let to = if leader == 3 { 2 } else { 3 };
     let life = group.life(leader);
-    life.runtime.block_on(life.node.group().transfer(id(to))).unwrap();
+    life.runtime.block_on(life.node.quorum().transfer(id(to))).unwrap();
     group.eventually("the new leader", |group| group.leader() == Some(to));
 
     let life = group.life(to);
-    let itself = life.runtime.block_on(life.node.group().expel(id(to)));
+    let itself = life.runtime.block_on(life.node.quorum().remove(id(to)));
     assert!(matches!(itself, Err(MembershipError::Refused(_))), "{itself:?}");
-    // A leader that has just begun changes no members before it has committed something.
+    // A new leader changes no members before it has committed an entry.
     group.eventually("the member's end", |_| {
-        life.runtime.block_on(life.node.group().expel(id(leader))).is_ok()
+        life.runtime.block_on(life.node.quorum().remove(id(leader))).is_ok()
     });
-    assert_eq!(life.node.group().members().len(), 2);
+    assert_eq!(life.node.quorum().members().len(), 2);
     make(&group, to, 1).unwrap();
     let follower = group.life(leader);
-    let refused = follower.runtime.block_on(follower.node.group().promote(id(leader)));
+    let refused = follower.runtime.block_on(follower.node.quorum().promote(id(leader)));
     assert_eq!(refused, Err(MembershipError::NotLeader));
 }
 
 #[test]
 fn changes_of_members_that_meet_are_made_one_after_the_other() {
-    let group = Group::of(5, quick());
+    let group = Quorum::of(5, quick());
     group.life(1).propose(&register(1)).unwrap();
     let leader = group.leader().unwrap();
     let mut others = (1..=5).filter(|member| *member != leader);
     let (first, second) = (others.next().unwrap(), others.next().unwrap());
     let life = group.life(leader);
-    let members = life.node.group();
+    let members = life.node.quorum();
     // Each change is two entries, and these fall between each other's.
     let made = life.runtime.block_on(async {
-        tokio::join!(members.expel(id(first)), members.expel(id(first)), members.expel(id(second)),)
+        tokio::join!(
+            members.remove(id(first)),
+            members.remove(id(first)),
+            members.remove(id(second)),
+        )
     });
     assert_eq!(made, (Ok(()), Ok(()), Ok(())));
     assert_eq!(members.members().len(), 3);
 }
 
+/// A change of the voters is two entries. Between them the old voters are needed, too.
+#[test]
+fn a_member_counts_as_a_voter_once_the_group_can_lose_another_for_it() {
+    for leader_dies in [false, true] {
+        let mut group = Quorum::of(2, quick());
+        group.life(1).propose(&register(1)).unwrap();
+        group.start(3);
+        group.admit(3);
+        group.eventually("a leader", |group| group.leader().is_some());
+        let leader = group.leader().unwrap();
+        let other = 3 - leader;
+        group.isolate(other);
+        let life = group.life(leader);
+        let members = life.node.quorum();
+        let votes =
+            |members: Vec<QuorumMember>| members.iter().filter(|member| member.votes).count();
+        let stuck = life.runtime.block_on(async {
+            tokio::time::timeout(Duration::from_millis(300), members.promote(id(3))).await
+        });
+        assert!(stuck.is_err(), "{stuck:?}");
+        assert_eq!(votes(members.members()), 2);
+        if leader_dies {
+            group.kill(leader);
+            group.start(leader);
+        }
+        group.heal();
+        group.promote(3);
+        group.kill(other);
+        make(&group, 3, 1).unwrap();
+    }
+}
+
 #[test]
 fn five_members_vote_and_a_sixth_listens() {
-    let mut group = Group::of(u32::try_from(VOTERS_MAX).unwrap(), quick());
+    let mut group = Quorum::of(u32::try_from(VOTERS_MAX).unwrap(), quick());
     group.life(1).propose(&register(1)).unwrap();
     group.start(6);
     group.admit(6);
     let leader = group.leader().unwrap();
     let life = group.life(leader);
-    let refused = life.runtime.block_on(life.node.group().promote(id(6)));
+    let refused = life.runtime.block_on(life.node.quorum().promote(id(6)));
     assert!(matches!(refused, Err(MembershipError::Refused(_))), "{refused:?}");
     make(&group, 6, 1).unwrap();
     assert_eq!(topics(&group, 6), 1, "it proposes and sees like any other");
@@ -192,15 +242,15 @@ fn five_members_vote_and_a_sixth_listens() {
 
 #[test]
 fn every_member_tells_how_far_all_of_them_are_as_the_leader_knows() {
-    let mut group = Group::of(3, quick());
+    let mut group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();
     group.start(4);
     group.admit(4);
     make(&group, 1, 1).unwrap();
     group.eventually("the state", |group| (1..=4).all(|at| topics(group, at) == 1));
-    let told = |group: &Group, at: u32| {
+    let told = |group: &Quorum, at: u32| {
         let life = group.life(at);
-        life.runtime.block_on(life.node.group().standing())
+        life.runtime.block_on(life.node.quorum().status())
     };
     group.eventually("all that the leader has", |group| {
         (1..=4).all(|at| {
@@ -221,4 +271,44 @@ fn every_member_tells_how_far_all_of_them_are_as_the_leader_knows() {
     group.kill(3);
     group.isolate(4);
     assert_eq!(told(&group, 4), None, "nobody can be asked");
+}
+
+/// The leases of partition leaders rely on this: no other node becomes the leader for a while after
+/// a majority heard from the current one. A restarted voter does not remember when that was.
+#[test]
+fn a_voter_that_was_restarted_helps_nobody_to_lead_sooner() {
+    // The member that was cut off becomes a candidate, or it lacks an entry and votes for another.
+    for lacks_an_entry in [false, true, false, true] {
+        let mut group = Quorum::of(3, quick());
+        group.life(1).propose(&register(1)).unwrap();
+        make(&group, 1, 1).unwrap();
+        group.eventually("the topic", |group| (1..=3).all(|at| topics(group, at) == 1));
+        let leader = group.leader().unwrap();
+        let mut others = (1..=3).filter(|member| *member != leader);
+        let (away, voter) = (others.next().unwrap(), others.next().unwrap());
+        group.isolate(away);
+        // It has lost patience: only the voter's word is missing.
+        std::thread::sleep(2 * VOTE_LEASE);
+        if lacks_an_entry {
+            make(&group, leader, 2).unwrap();
+        }
+        let heard = Instant::now();
+        group.kill(leader);
+        group.kill(voter);
+        group.heal();
+        group.start(voter);
+        group.eventually("a leader", |group| group.leader().is_some());
+        let after = heard.elapsed();
+        assert!(after >= VOTE_LEASE, "{after:?} after the last leader, {lacks_an_entry}");
+    }
+}
+
+#[test]
+fn a_voter_that_is_alone_waits_for_nobody_when_it_starts() {
+    let mut group = Quorum::of(1, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    group.kill(1);
+    let begun = Instant::now();
+    group.start(1);
+    assert!(group.leader().is_some() && begun.elapsed() < VOTE_LEASE, "{:?}", begun.elapsed());
 }

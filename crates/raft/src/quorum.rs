@@ -1,0 +1,124 @@
+//! The handle on this node's part of the metadata quorum, and its handler for requests of other
+//! nodes. Changes of the membership are in `membership.rs`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use openraft::Raft;
+use walrus_metadata::Metadata;
+
+use crate::{
+    machine::Machine,
+    membership,
+    message::{self, NotProposed, Request, Response, SnapshotRequest},
+    propose::{ProposeError, Proposer},
+    restart_guard::RestartGuard,
+    types::{Snapshot, TypeConfig},
+};
+
+/// A handle on this node's part of the metadata quorum. Cheap to clone; it does not keep the node
+/// running.
+#[derive(Debug, Clone)]
+pub struct Quorum {
+    pub(crate) raft: Raft<TypeConfig, Machine>,
+    pub(crate) proposer: Proposer,
+    pub(crate) restarted: RestartGuard,
+}
+
+impl Quorum {
+    /// The current metadata: an immutable view. Call again for a newer one.
+    pub fn state(&self) -> Arc<Metadata> {
+        self.proposer.state()
+    }
+
+    /// Handles the request of another node, whose identity the caller has checked. Returns the
+    /// encoded response, which may be an error.
+    pub fn handle<'a>(&'a self, request: &'a [u8]) -> BoxFuture<'a, Bytes> {
+        Box::pin(async move {
+            let response = match message::decode(request) {
+                Ok(request) => {
+                    let stopped = stopped(&request);
+                    self.proposer.stops.unless(self.respond(request)).await.unwrap_or(stopped)
+                }
+                Err(why) => Response::Failed(why.to_string()),
+            };
+            message::encode(&response)
+        })
+    }
+
+    async fn respond(&self, request: Request) -> Response {
+        let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
+        if let Request::Vote(asked) | Request::PreVote(asked) = &request
+            && let Some(refusal) = self.restarted.refusal(asked)
+        {
+            return Response::Vote(refusal);
+        }
+        match request {
+            Request::Append(request) => match self.raft.append_entries(request).await {
+                Ok(answer) => Response::Append(answer),
+                Err(error) => failed(&error),
+            },
+            Request::Vote(request) => match self.raft.vote(request).await {
+                Ok(answer) => Response::Vote(answer),
+                Err(error) => failed(&error),
+            },
+            Request::PreVote(request) => match self.raft.pre_vote(request).await {
+                Ok(answer) => Response::Vote(answer),
+                Err(error) => failed(&error),
+            },
+            Request::Snapshot(SnapshotRequest { vote, meta, state }) => {
+                let snapshot = Snapshot { meta, snapshot: state };
+                match self.raft.install_full_snapshot(vote, snapshot).await {
+                    Ok(answer) => Response::Snapshot(answer),
+                    Err(error) => failed(&error),
+                }
+            }
+            Request::Transfer(request) => {
+                // A leader needs its timers, even when the restart guard still holds them back.
+                self.raft.runtime_config().tick(true);
+                match self.raft.handle_transfer_leader(request).await {
+                    Ok(answer) => Response::Transfer(answer),
+                    Err(error) => failed(&error),
+                }
+            }
+            Request::Propose(proposal) => {
+                let until = self.proposer.deadline();
+                let proposed = self.proposer.propose_here(proposal, until).await;
+                Response::Proposed(proposed.map_err(not_proposed))
+            }
+            Request::AddLearner(member, peer) => {
+                let added = membership::add_learner_here(&self.raft, member, peer).await;
+                Response::LearnerAdded(added)
+            }
+            Request::QuorumStatus => Response::QuorumStatus(self.status_here()),
+        }
+    }
+}
+
+/// The response when the node stops before a request is finished. A change may have been made.
+fn stopped(request: &Request) -> Response {
+    match request {
+        Request::Propose(_) => Response::Proposed(Err(NotProposed::Unknown)),
+        Request::AddLearner(..) => Response::LearnerAdded(Err(NotProposed::Unknown)),
+        Request::Append(_)
+        | Request::Vote(_)
+        | Request::PreVote(_)
+        | Request::Snapshot(_)
+        | Request::Transfer(_)
+        | Request::QuorumStatus => Response::Failed("this node is shutting down".into()),
+    }
+}
+
+fn not_proposed(error: ProposeError) -> NotProposed {
+    match error {
+        ProposeError::TooLarge { bytes, limit } => {
+            NotProposed::TooLarge { bytes: bytes as u64, limit: limit as u64 }
+        }
+        ProposeError::NotLeader { .. } => NotProposed::NotLeader,
+        ProposeError::Full => NotProposed::Full,
+        // The proposing node has checked this already.
+        why @ ProposeError::NotFinalised { .. } => NotProposed::Refused(why.to_string()),
+        ProposeError::Unknown | ProposeError::Stopped(_) => NotProposed::Unknown,
+    }
+}
