@@ -1,257 +1,262 @@
-//! How far one partition has got, as the leader of its open segment sees it.
+//! The offsets of a partition's open segment, as its leader knows them.
 //!
 //! ```text
-//!  log_start            base            commit               log_end
+//!  log_start            base         high watermark          log_end
 //!      |  sealed segments |  consumers may  |  on fewer than w   |
-//!      |                  |  read           |  members' disks    |
+//!      |                  |  read           |  replicas' disks   |
 //! -----+------------------+-----------------+--------------------+--> offset
 //! ```
 //!
-//! Owns the cursors, each member's durable end and the rule that moves them. Owns no bytes: the
-//! shell says what became durable where. `leader.rs` decides what may be appended.
+//! Contains the durable end of each replica and the rule that advances the high watermark. Stores
+//! no records: the broker reports what became durable where. `leader.rs` decides what may be
+//! appended.
 
-use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, NodeId, Offset, StorageId};
+pub use walrus_types::ReplicaId;
+use walrus_types::{Epoch, Offset};
 
-/// How many members must have a batch durable before it is committed.
+/// The number of replicas that must have a batch on disk before it is committed.
 ///
-/// The larger of a majority of `members` and `min.insync.replicas`, but never more than there
-/// are. It is decided when a segment is opened and written in its record: a config that changes
-/// while the segment is open must not change what its seal has to reach (M11).
+/// The larger of a majority of `replicas` and `min.insync.replicas`, but at most all of them. It is
+/// computed when a segment is opened and stored with it: a config change while the segment is open
+/// must not change what its seal has to reach (M11).
 #[must_use]
-pub fn write_quorum(members: usize, min_insync: usize) -> usize {
-    let majority = members / 2 + 1;
-    majority.max(min_insync.min(members))
+pub fn write_quorum(replicas: usize, min_insync: usize) -> usize {
+    let majority = replicas / 2 + 1;
+    majority.max(min_insync.min(replicas))
 }
 
-/// One of the places where a segment is kept: a node with one certain disk. A node that comes
-/// back with an empty disk is another member (M2).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Member {
-    /// The node.
-    pub node: NodeId,
-    /// Its disk.
-    pub storage: StorageId,
-}
-
-/// A segment's record, as the Roll that opened it wrote it.
+/// The record of an open segment in the metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OpenSegment {
-    /// Its number, greater than that of every segment before it.
+    /// Its leader epoch, greater than that of every earlier segment.
     pub epoch: Epoch,
-    /// Its first offset: the end of the segment before it.
+    /// Its first offset: the end of the previous segment.
     pub base: Offset,
-    /// Its replica set.
-    pub members: Vec<Member>,
-    /// The write quorum: see [`write_quorum`].
+    pub replicas: Vec<ReplicaId>,
+    /// See [`write_quorum`].
     pub write_quorum: usize,
 }
 
-/// What the leader knows of one member.
+/// The state of one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Progress {
-    member: Member,
-    /// Everything of the open segment below this is durable there. Never moves back.
+    replica: ReplicaId,
+    /// Everything of the open segment below this offset is on its disk. Never decreases.
     durable: Offset,
-    /// Whether the member is taken for alive. Starts true: the Roll names only active nodes.
+    /// Whether the replica's node is alive. Initially true, because a segment is opened on active
+    /// nodes only.
     live: bool,
 }
 
-/// The marks of a partition's open segment, and what each member has made durable.
+/// The offsets of a partition's open segment, and the durable end of each replica.
 ///
-/// Invariants: `log_start <= commit`; `base <= commit <= log_end`; each member's durable end
-/// lies in `base ..= log_end`; `1 <= write_quorum <= n`; no member stands twice. No mark moves
-/// back within an epoch, but for `log_end` when the store refused the very last batch.
+/// Invariants: `log_start <= high_watermark`; `base <= high_watermark <= log_end`; the durable end
+/// of each replica is in `base ..= log_end`; `1 <= write_quorum <= n`; no replica appears twice. No
+/// offset decreases within an epoch, except `log_end` when the store refused the last batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cursors {
     log_start: Offset,
     base: Offset,
-    commit: Offset,
+    high_watermark: Offset,
     log_end: Offset,
     write_quorum: usize,
-    members: Vec<Progress>,
+    replicas: Vec<Progress>,
 }
 
 impl Cursors {
-    /// The marks of a segment that was just opened. `log_end` is past its base only when the
-    /// leader succeeds itself and takes batches along that were not committed.
+    /// The state of a segment that was just opened. `log_end` is greater than its base only when
+    /// the leader is its own successor and carries uncommitted batches over.
     ///
     /// # Panics
-    /// When the record breaks an invariant: metadata promised otherwise.
+    /// When the record breaks an invariant, which the metadata rules out.
     #[must_use]
     pub fn open(segment: &OpenSegment, log_start: Offset, log_end: Offset) -> Self {
         let start =
-            |member: &Member| Progress { member: *member, durable: segment.base, live: true };
+            |replica: &ReplicaId| Progress { replica: *replica, durable: segment.base, live: true };
         let cursors = Self {
             log_start,
             base: segment.base,
-            commit: segment.base,
+            high_watermark: segment.base,
             log_end,
             write_quorum: segment.write_quorum,
-            members: segment.members.iter().map(start).collect(),
+            replicas: segment.replicas.iter().map(start).collect(),
         };
         cursors.check();
         cursors
     }
 
-    /// The leader gave the offsets below `end` away.
+    /// The leader assigned the offsets below `end`.
     ///
     /// # Panics
-    /// When that moves the log end back.
+    /// When `end` is not past the log end.
     pub fn appended(&mut self, end: Offset) {
         assert!(end > self.log_end, "appended up to {end}, the log ends at {}", self.log_end);
         self.log_end = end;
     }
 
-    /// The last append came to nothing: the log ends at `end` again.
+    /// The last append failed: the log ends at `end` again.
     ///
     /// # Panics
-    /// When a member is past `end`, for then the append did happen.
+    /// When a replica is past `end`, for then the append did happen.
     pub fn retracted(&mut self, end: Offset) {
         assert!(end <= self.log_end, "retracted to {end}, past the log end {}", self.log_end);
         self.log_end = end;
         self.check();
     }
 
-    /// `member` has made everything below `end` durable. Returns the new commit offset if it rose.
+    /// `replica` has everything below `end` on disk. Returns the new high watermark if it advanced.
     ///
-    /// `end` may come off the network, so an unknown member or an impossible end is the peer's
-    /// mistake, not ours: it is ignored, never asserted.
-    pub fn durable(&mut self, member: Member, end: Offset) -> Option<Offset> {
+    /// `end` may come from the network. An unknown replica or an impossible end is therefore
+    /// ignored, not asserted.
+    pub fn durable(&mut self, replica: ReplicaId, end: Offset) -> Option<Offset> {
         let log_end = self.log_end;
-        let known = self.members.iter_mut().find(|known| known.member == member)?;
+        let known = self.replicas.iter_mut().find(|known| known.replica == replica)?;
         if end <= known.durable || end > log_end {
             return None;
         }
         known.durable = end;
-        self.raise_commit()
+        self.advance_high_watermark()
     }
 
-    /// The commit offset is the `w`-th greatest durable end of the members.
-    fn raise_commit(&mut self) -> Option<Offset> {
-        // Sets are small (at most a handful), so counting beats sorting a copy.
-        let held_by = |end| self.members.iter().filter(|member| member.durable >= end).count();
+    /// The high watermark is the `w`-th greatest durable end.
+    fn advance_high_watermark(&mut self) -> Option<Offset> {
+        // A segment has few replicas, so counting is faster than sorting a copy.
+        let held_by = |end| self.replicas.iter().filter(|replica| replica.durable >= end).count();
         let committed = self
-            .members
+            .replicas
             .iter()
-            .map(|member| member.durable)
+            .map(|replica| replica.durable)
             .filter(|end| held_by(*end) >= self.write_quorum)
             .max()
-            .expect("all n >= w members hold the least of the durable ends");
-        if committed <= self.commit {
+            .expect("all n >= w replicas hold the least of the durable ends");
+        if committed <= self.high_watermark {
             return None;
         }
-        self.commit = committed;
+        self.high_watermark = committed;
         self.check();
         Some(committed)
     }
 
-    /// Raft fixed the segment's end, so everything below it counts as committed (I5, I7).
+    /// The metadata fixed the segment's end, so everything below it is committed (I5, I7).
     pub(crate) fn sealed(&mut self, end: Offset) {
-        assert!(end >= self.commit, "sealed at {end}, but {} is committed", self.commit);
+        assert!(
+            end >= self.high_watermark,
+            "sealed at {end}, but {} is committed",
+            self.high_watermark
+        );
         assert!(end <= self.log_end, "sealed at {end}, but the log ends at {}", self.log_end);
-        self.commit = end;
+        self.high_watermark = end;
         self.log_end = end;
-        for member in &mut self.members {
-            member.durable = member.durable.min(end);
+        for replica in &mut self.replicas {
+            replica.durable = replica.durable.min(end);
         }
         self.check();
     }
 
-    /// Whether `member` is alive, as far as the shell knows. Says nothing about what is
-    /// committed: only how many members an `acks=all` append may hope for.
-    pub fn set_live(&mut self, member: Member, live: bool) {
-        if let Some(known) = self.members.iter_mut().find(|known| known.member == member) {
+    /// Updates whether a replica's node is alive. This does not change what is committed, only
+    /// whether `acks=all` is accepted.
+    pub fn set_live(&mut self, replica: ReplicaId, live: bool) {
+        if let Some(known) = self.replicas.iter_mut().find(|known| known.replica == replica) {
             known.live = live;
         }
     }
 
-    /// Moves the log start up to `to`; one that is further already stays.
+    /// Advances the log start offset to `to`. An offset below the current one is ignored.
     ///
     /// # Panics
-    /// When `to` is not committed: nothing but a bug can have pruned what is not.
+    /// When `to` is past the high watermark: uncommitted records are never deleted.
     pub fn move_log_start(&mut self, to: Offset) {
-        assert!(to <= self.commit, "log start {to} is past the commit offset {}", self.commit);
+        assert!(
+            to <= self.high_watermark,
+            "log start {to} is past the high watermark {}",
+            self.high_watermark
+        );
         self.log_start = self.log_start.max(to);
     }
 
-    /// The first offset that is still there.
+    /// The log start offset.
     #[must_use]
     pub const fn log_start(&self) -> Offset {
         self.log_start
     }
 
-    /// The open segment's first offset.
+    /// The first offset of the open segment.
     #[must_use]
     pub const fn base(&self) -> Offset {
         self.base
     }
 
-    /// Everything below is on `w` disks: Kafka's high watermark.
+    /// Everything below this offset is on the disks of a write quorum.
     #[must_use]
-    pub const fn commit(&self) -> Offset {
-        self.commit
+    pub const fn high_watermark(&self) -> Offset {
+        self.high_watermark
     }
 
-    /// The offset that the next record gets.
+    /// The offset of the next record.
     #[must_use]
     pub const fn log_end(&self) -> Offset {
         self.log_end
     }
 
-    /// How many members must hold a batch.
     #[must_use]
     pub const fn write_quorum(&self) -> usize {
         self.write_quorum
     }
 
-    /// How many members are taken for alive.
+    /// Number of replicas whose nodes are alive.
     #[must_use]
-    pub fn live_members(&self) -> usize {
-        self.members.iter().filter(|member| member.live).count()
+    pub fn live_replicas(&self) -> usize {
+        self.replicas.iter().filter(|replica| replica.live).count()
     }
 
-    /// Each member with its durable end and whether it is taken for alive.
-    pub fn members(&self) -> impl Iterator<Item = (Member, Offset, bool)> + '_ {
-        self.members.iter().map(|known| (known.member, known.durable, known.live))
+    /// Each replica with its durable end, and whether its node is alive.
+    pub fn replicas(&self) -> impl Iterator<Item = (ReplicaId, Offset, bool)> + '_ {
+        self.replicas.iter().map(|known| (known.replica, known.durable, known.live))
     }
 
-    /// The durable end of one member.
     #[must_use]
-    pub fn durable_end(&self, member: Member) -> Option<Offset> {
-        self.members.iter().find(|known| known.member == member).map(|known| known.durable)
+    pub fn durable_end(&self, replica: ReplicaId) -> Option<Offset> {
+        self.replicas.iter().find(|known| known.replica == replica).map(|known| known.durable)
     }
 
     fn check(&self) {
-        let Self { log_start, base, commit, log_end, write_quorum, members } = self;
-        assert!(log_start <= commit, "log start {log_start} is past commit {commit}");
-        assert!(base <= commit && commit <= log_end, "{base} <= {commit} <= {log_end} broken");
-        let n = members.len();
-        assert!((1..=n).contains(write_quorum), "w={write_quorum} with {n} members");
-        for (at, known) in members.iter().enumerate() {
+        let Self { log_start, base, high_watermark, log_end, write_quorum, replicas } = self;
+        assert!(
+            log_start <= high_watermark,
+            "log start {log_start} is past the high watermark {high_watermark}"
+        );
+        assert!(
+            base <= high_watermark && high_watermark <= log_end,
+            "{base} <= {high_watermark} <= {log_end} broken"
+        );
+        let n = replicas.len();
+        assert!((1..=n).contains(write_quorum), "w={write_quorum} with {n} replicas");
+        for (at, known) in replicas.iter().enumerate() {
             let durable = known.durable;
-            assert!((*base..=*log_end).contains(&durable), "{:?} holds {durable}", known.member);
-            let twice = members[..at].iter().any(|other| other.member == known.member);
-            assert!(!twice, "{:?} stands twice in its segment's members", known.member);
+            assert!((*base..=*log_end).contains(&durable), "{:?} holds {durable}", known.replica);
+            let twice = replicas[..at].iter().any(|other| other.replica == known.replica);
+            assert!(!twice, "{:?} is listed twice", known.replica);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use walrus_types::{NodeId, StorageId};
+
     use super::*;
 
-    fn member(node: i32) -> Member {
-        Member { node: NodeId(node), storage: StorageId::default() }
+    fn member(node: i32) -> ReplicaId {
+        ReplicaId { node: NodeId(node), storage: StorageId::default() }
     }
 
-    /// Plays `script` against an empty segment of `n` members, of which 1 leads, and compares
-    /// where the cursors end. `2 4` is: member 2 has all below 4 durable.
+    /// Plays `script` against an empty segment of `n` replicas, of which 1 leads, and compares
+    /// where the cursors end. `2 4` is: replica 2 has all below 4 durable.
     #[track_caller]
     fn check(n: i32, w: usize, script: &str, expected: &str) {
-        let members = (1..=n).map(member).collect();
+        let replicas = (1..=n).map(member).collect();
         let segment =
-            OpenSegment { epoch: Epoch::FIRST, base: Offset::ZERO, members, write_quorum: w };
+            OpenSegment { epoch: Epoch::FIRST, base: Offset::ZERO, replicas, write_quorum: w };
         let mut cursors = Cursors::open(&segment, Offset::ZERO, Offset::ZERO);
         for step in script.split(", ") {
             let (word, end) = step.split_once(' ').unwrap();
@@ -260,23 +265,23 @@ mod tests {
                 "append" => cursors.appended(end),
                 "start" => cursors.move_log_start(end),
                 node => {
-                    let before = cursors.commit();
+                    let before = cursors.high_watermark();
                     let rose = cursors.durable(member(node.parse().unwrap()), end);
-                    let now = (cursors.commit() > before).then(|| cursors.commit());
+                    let now = (cursors.high_watermark() > before).then(|| cursors.high_watermark());
                     assert_eq!(rose, now, "{step}: what is said is what happened");
                 }
             }
         }
-        let Cursors { log_start, commit, log_end, .. } = cursors;
+        let Cursors { log_start, high_watermark, log_end, .. } = cursors;
         assert_eq!(
-            format!("start={log_start} commit={commit} end={log_end}"),
+            format!("start={log_start} commit={high_watermark} end={log_end}"),
             expected,
             "{script}"
         );
     }
 
     #[test]
-    fn a_batch_is_committed_once_w_members_have_it_durable() {
+    fn a_batch_is_committed_once_w_replicas_have_it_durable() {
         check(1, 1, "append 4, 1 4", "start=0 commit=4 end=4");
         check(3, 2, "append 4, 1 4", "start=0 commit=0 end=4");
         check(3, 2, "append 4, 1 4, 3 4", "start=0 commit=4 end=4");
@@ -305,23 +310,23 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "log start 4 is past the commit offset 0")]
+    #[should_panic(expected = "log start 4 is past the high watermark 0")]
     fn the_log_start_never_passes_the_commit_offset() {
         check(3, 2, "append 4, 1 4, start 4", "");
     }
 
     #[test]
-    #[should_panic(expected = "w=2 with 1 members")]
+    #[should_panic(expected = "w=2 with 1 replicas")]
     fn a_quorum_that_can_never_be_met_is_refused() {
         check(1, 2, "append 1", "");
     }
 
     #[test]
     fn the_write_quorum_is_a_majority_or_min_insync_but_never_more_than_there_are() {
-        // members, min.insync.replicas, expected
+        // replicas, min.insync.replicas, expected
         let table = [
             (1, 1, 1),
-            (1, 2, 1), // M12: narrowed to one member, w=2 would stand still for ever
+            (1, 2, 1), // M12: narrowed to one replica, w=2 would stand still for ever
             (2, 1, 2), // one of two is no majority
             (2, 2, 2),
             (2, 3, 2),
@@ -333,10 +338,10 @@ mod tests {
             (5, 4, 4),
             (5, 9, 5),
         ];
-        for (members, min_insync, expected) in table {
-            let w = write_quorum(members, min_insync);
-            assert_eq!(w, expected, "n={members}, min.insync={min_insync}");
-            assert!(2 * w > members, "two write quorums of {members} must meet");
+        for (replicas, min_insync, expected) in table {
+            let w = write_quorum(replicas, min_insync);
+            assert_eq!(w, expected, "n={replicas}, min.insync={min_insync}");
+            assert!(2 * w > replicas, "two write quorums of {replicas} must meet");
         }
     }
 }

@@ -1,42 +1,35 @@
-//! What the leader of a partition decides: which offset comes next, what is committed, which
-//! batch is a repeat, when a segment ends, what retention takes; and what its members decide: what
-//! they accept, answer, serve and cut.
+//! The decisions of a partition's leader (next offset, high watermark, duplicate batches, end of a
+//! segment) and of its followers: which batches they accept, acknowledge, serve and truncate.
 //!
-//! Everything here is plain structs: events in, answers out. No files, sockets, clocks, tasks or
-//! randomness; `walrusd`'s partition shell reports what happened and carries out the answers.
+//! Everything here is plain structs: events in, results out. No files, sockets, clocks, tasks or
+//! randomness. The broker reports events and carries out the results.
 //!
-//! Where to read next: [`PartitionLeader`] is what the shell holds. It is made of [`Cursors`]
-//! (how far each member is and what follows from it), [`ProducerTable`] (idempotence) and
-//! [`RollLimits`] with a [`TokenBucket`] (when to roll). Beside it the shell holds [`Senders`],
-//! which feed the other members; each of those holds a [`ReplicaSegment`], and its node [`Fences`].
-//! [`retention`] stands apart: it judges a whole chain, and [`backlog`] says what of one a group has
-//! still to read, and when that will be gone.
+//! Where to read next: [`PartitionLeader`] is the leader. It consists of [`Cursors`] (the log end
+//! of each replica, and the high watermark that follows), [`ProducerTable`] (idempotent producers)
+//! and [`RollLimits`] with a [`TokenBucket`] (when to roll). [`Senders`] replicate to the
+//! followers. Each follower has a [`ReplicaSegment`], and its node has the [`Fences`]. [`isr`]
+//! reports replicas that are out of sync from the leader to all nodes.
 //!
-//! The controller holds a [`liveness::Watch`] and a [`seal::ForcedSeal`] for each life that it
-//! fenced; it and the leaders ask [`placement`] where the next segment goes, and it asks [`repair`]
-//! which copies of sealed segments are missing. A leader holds its
-//! leases in [`liveness`]. Who lags is told to all nodes by way of [`lag`].
+//! The decisions of the controller are in the crate `walrus-controller`, which uses this one.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
-pub mod backlog;
 mod cursors;
-pub mod lag;
+mod failure;
+mod gaps;
+pub mod isr;
 mod leader;
-pub mod liveness;
-pub mod placement;
 mod producers;
-pub mod repair;
 mod replica;
-pub mod retention;
 mod roll;
-pub mod seal;
 mod sender;
 mod tally;
 
 use walrus_types::planted;
 
-pub use cursors::{Cursors, Member, OpenSegment, write_quorum};
+pub use cursors::{Cursors, OpenSegment, ReplicaId, write_quorum};
+pub use failure::{AppendFailure, Stored};
+pub use gaps::Gaps;
 pub use leader::{
     Accepted, Acks, Advance, AppendRefusal, Limits, OffsetOutOfRange, PARKED_MAX, PartitionLeader,
     Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX,

@@ -1,13 +1,14 @@
-//! What a partition remembers of its idempotent producers, so that a retry is never stored twice.
+//! The state of a partition's idempotent producers, so that a retried batch is never stored twice.
 //!
-//! Owns one window of batches per producer id, each with the offsets it was given. The table is a
-//! function of the log: the leader and every member feed it the batches they store, undo what a
-//! cut takes away, and write it beside the segment when it is sealed. It follows that a retry
-//! meets the same memory whoever leads (M10).
+//! Contains the last batches of each producer id with their offsets. The table is a function of the
+//! log: leader and followers add the batches they store, remove what a truncation cuts off, and
+//! write the table next to the segment when it is sealed. So a retry is recognised whichever
+//! replica is the leader (M10).
 //!
-//! The rules for sequences and epochs are Kafka's (KIP-98, KIP-360). Not here yet: transactions
-//! and their markers. Where to read next: `producers/window.rs` has one producer's rules,
-//! `producers/format.rs` the bytes; `leader.rs` asks before each append.
+//! The rules for sequence numbers and epochs are Kafka's (KIP-98, KIP-360). Transactions and their
+//! markers are not supported yet. Where to read next: `producers/window.rs` has the rules for one
+//! producer, `producers/format.rs` the encoding; `leader.rs` checks each batch here before it
+//! appends.
 
 mod format;
 mod window;
@@ -25,67 +26,49 @@ use window::Window;
 
 use crate::planted;
 
-/// What the table knows about a batch that wants to be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Not seen before, and next in order.
+    /// The batch is new and the next one in order.
     Fresh,
-    /// It stands in the log already, here.
+    /// The batch is in the log already, here.
     Duplicate(Remembered),
 }
 
-/// Why a batch's epoch or sequence forbids its append. Nothing is changed by it.
+/// Why a batch may not be appended. Nothing was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SequenceError {
-    /// A newer user of the producer id has been here. `INVALID_PRODUCER_EPOCH`.
-    #[error("producer epoch {given} is older than {current}")]
-    InvalidEpoch {
-        /// The batch's.
-        given: ProducerEpoch,
-        /// The newest seen.
-        current: ProducerEpoch,
-    },
-    /// A batch before this one is missing. `OUT_OF_ORDER_SEQUENCE_NUMBER`.
-    #[error("sequence {given} where {expected} comes next")]
-    OutOfOrder {
-        /// What comes next.
-        expected: Sequence,
-        /// The batch's.
-        given: Sequence,
-    },
-    /// It was stored and committed, so long ago that its offset is forgotten.
-    /// `DUPLICATE_SEQUENCE_NUMBER`, which clients take for success.
-    #[error("sequence {given} was stored earlier than what is remembered")]
+    /// A newer instance of the producer has written. `INVALID_PRODUCER_EPOCH`.
+    #[error("producer epoch {given} is fenced by epoch {current}")]
+    InvalidEpoch { given: ProducerEpoch, current: ProducerEpoch },
+    /// A previous batch is missing. `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+    #[error("out of order sequence number {given}, expected {expected}")]
+    OutOfOrder { expected: Sequence, given: Sequence },
+    /// The batch was committed so long ago that its offset is no longer known.
+    /// `DUPLICATE_SEQUENCE_NUMBER`, which clients treat as success.
+    #[error("duplicate of an old batch with sequence number {given}")]
     DuplicateOld {
         /// The batch's.
         given: Sequence,
     },
-    /// A producer id without an epoch, a sequence or records. `INVALID_RECORD`.
-    #[error("producer {producer} sent epoch {epoch}, sequence {sequence}, {records} records")]
-    Malformed {
-        /// The batch's.
-        producer: ProducerId,
-        /// The batch's.
-        epoch: ProducerEpoch,
-        /// The batch's.
-        sequence: Sequence,
-        /// How many offsets it takes.
-        records: i64,
-    },
+    /// A producer id without an epoch, a sequence number or records. `INVALID_RECORD`.
+    #[error(
+        "invalid batch of producer {producer}: epoch {epoch}, sequence number {sequence}, {records} records"
+    )]
+    Malformed { producer: ProducerId, epoch: ProducerEpoch, sequence: Sequence, records: i64 },
 }
 
-/// One partition's producers.
+/// The producers of one partition.
 ///
-/// Invariants: `commit <= end`; every window lies below `end`; at most
-/// [`PRODUCERS_PER_PARTITION_MAX`] producers. Without producers it owns no heap.
+/// Invariants: `high_watermark <= end`; every window is below `end`; at most
+/// [`PRODUCERS_PER_PARTITION_MAX`] producers. Without producers it uses no heap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerTable {
     producers: BTreeMap<ProducerId, Window>,
-    /// Batches below this were fed.
+    /// The log end: all batches below it were added.
     end: Offset,
-    /// Batches below this can never be cut.
-    commit: Offset,
-    /// The greatest timestamp of any batch fed: the table's idea of time.
+    /// Batches below it are never truncated.
+    high_watermark: Offset,
+    /// The greatest timestamp of all batches: the table's time.
     clock: TimestampMs,
 }
 
@@ -96,16 +79,16 @@ impl Default for ProducerTable {
 }
 
 impl ProducerTable {
-    /// A table for a log that is known from `end` on, all before it being committed.
+    /// An empty table for a log of which everything before `end` is committed.
     #[must_use]
     pub const fn starting_at(end: Offset) -> Self {
-        Self { producers: BTreeMap::new(), end, commit: end, clock: TimestampMs::NONE }
+        Self { producers: BTreeMap::new(), end, high_watermark: end, clock: TimestampMs::NONE }
     }
 
-    /// Judges a client's batch. Changes nothing: the batch is remembered when it is appended.
+    /// Checks a client's batch. Changes nothing: [`ProducerTable::appended`] adds the batch.
     ///
-    /// A producer that is not known may start with any sequence: its state may have expired, and
-    /// refusing it would stop it for ever (KIP-360).
+    /// An unknown producer may start with any sequence number: its state may have expired, and an
+    /// error would stop it for ever (KIP-360).
     ///
     /// # Errors
     /// [`SequenceError`]: the batch must not be appended.
@@ -124,17 +107,17 @@ impl ProducerTable {
         }
     }
 
-    /// A batch stands in the log at its header's base offset. Members feed what they store, in
-    /// order; what is in the log is not judged again.
+    /// Adds a batch that is in the log at its base offset. Followers add every batch they store, in
+    /// order, without checking it again.
     ///
     /// # Panics
-    /// When the batch is not past what was fed before.
+    /// When the batch is not past the previous one.
     pub fn appended(&mut self, header: &BatchHeader) {
         let (base, end) = (header.base_offset, header.end());
-        assert!(base >= self.end && end > base, "fed [{base}, {end}) after {}", self.end);
+        assert!(base >= self.end && end > base, "added [{base}, {end}) after {}", self.end);
         self.end = end;
         self.clock = self.clock.max(header.max_timestamp);
-        // A negative sequence under a producer id is a marker, which has no place in a window.
+        // A negative sequence number with a producer id belongs to a transaction marker.
         if !header.producer_id.is_some() || header.base_sequence.0 < 0 {
             return;
         }
@@ -146,7 +129,7 @@ impl ProducerTable {
             epoch: header.producer_epoch,
         };
         match self.producers.get_mut(&header.producer_id) {
-            Some(window) => window.push(batch, self.commit, self.clock),
+            Some(window) => window.push(batch, self.high_watermark, self.clock),
             None => {
                 self.make_room();
                 self.producers.insert(header.producer_id, Window::new(batch, self.clock));
@@ -154,22 +137,29 @@ impl ProducerTable {
         }
     }
 
-    /// Everything below `commit` stays for good. Costs nothing: a window forgets when it is next
-    /// added to.
+    /// Updates the high watermark. Cheap: a window drops old batches when the next one is added.
     ///
     /// # Panics
-    /// When `commit` is past what was fed.
-    pub fn committed(&mut self, commit: Offset) {
-        assert!(commit <= self.end, "committed {commit}, fed up to {}", self.end);
-        self.commit = self.commit.max(commit);
+    /// When `high_watermark` is past the log end.
+    pub fn committed(&mut self, high_watermark: Offset) {
+        assert!(
+            high_watermark <= self.end,
+            "committed {high_watermark}, the log ends at {}",
+            self.end
+        );
+        self.high_watermark = self.high_watermark.max(high_watermark);
     }
 
-    /// The log was cut at `end`: whatever stood past it never happened.
+    /// Removes the batches past `end`, where the log was truncated.
     ///
     /// # Panics
-    /// When `end` is below the commit offset: nothing committed is ever cut.
+    /// When `end` is below the high watermark: committed records are never truncated.
     pub fn undo_from(&mut self, end: Offset) {
-        assert!(end >= self.commit, "cut at {end}, but {} is committed", self.commit);
+        assert!(
+            end >= self.high_watermark,
+            "cut at {end}, but {} is committed",
+            self.high_watermark
+        );
         if end < self.end {
             self.end = end;
             if !planted::is("tail-sequences-kept") {
@@ -178,34 +168,33 @@ impl ProducerTable {
         }
     }
 
-    /// Forgets producers that have been quiet for `expiration_ms` (`producer.id.expiration.ms`)
-    /// and have nothing uncommitted. Returns how many. Looks at all of them: call it now and then.
+    /// Removes producers that have been idle for `expiration_ms` (`producer.id.expiration.ms`) and
+    /// have no uncommitted batch. Returns their number. Checks all producers, so call it rarely.
     ///
-    /// Quiet is measured in the log's own time, the running maximum of batch timestamps, so that
-    /// members agree and a producer that replays old data is not quiet (L25). `now` bounds that
-    /// time, so that one batch from the future cannot wipe the table.
+    /// Idle time is measured with the timestamps of the log, so that all replicas agree and a
+    /// producer of old data does not expire (L25). `now` limits that time, so that one batch from
+    /// the future cannot empty the table.
     pub fn expire(&mut self, expiration_ms: u64, now: TimestampMs) -> usize {
         let time = self.clock.min(now);
         let quiet_since = time.0.saturating_sub_unsigned(expiration_ms);
         let before = self.producers.len();
-        let commit = self.commit;
-        self.producers.retain(|_, window| window.seen().0 > quiet_since || window.end() > commit);
+        let high_watermark = self.high_watermark;
+        self.producers
+            .retain(|_, window| window.seen().0 > quiet_since || window.end() > high_watermark);
         before - self.producers.len()
     }
 
-    /// How many producers are remembered.
     #[must_use]
     pub fn len(&self) -> usize {
         self.producers.len()
     }
 
-    /// Whether no producer is remembered.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.producers.is_empty()
     }
 
-    /// Batches below this were fed; the next one starts here or later.
+    /// The log end: the next batch starts here or later.
     #[must_use]
     pub const fn end(&self) -> Offset {
         self.end
@@ -216,13 +205,13 @@ impl ProducerTable {
         self.producers.iter().map(|(producer, window)| (*producer, window.last()))
     }
 
-    /// The remembered batches of one producer, oldest first.
+    /// The known batches of one producer, oldest first.
     pub fn remembered(&self, producer: ProducerId) -> impl Iterator<Item = &Remembered> {
         self.producers.get(&producer).into_iter().flat_map(Window::iter)
     }
 
-    /// At the limit, the sixteenth that has been idle longest by place in the log is forgotten at
-    /// once, so that a flood of new producers does not search the table for each.
+    /// At the limit, removes the sixteenth of the producers that wrote longest ago, so that a flood
+    /// of new producers does not search the table for each one.
     fn make_room(&mut self) {
         if self.producers.len() < PRODUCERS_PER_PARTITION_MAX {
             return;

@@ -1,47 +1,47 @@
-//! A member that does not lead: what it accepts of one segment, what it answers, what it serves,
-//! and what it does when the segment ends.
+//! A follower of one segment: what it accepts, acknowledges and serves, and what it does when the
+//! segment ends.
 //!
 //! ```text
-//!  base          commit          durable             end
+//!  base        high watermark       durable             end
 //!    |  consumers  |  on this disk  |  accepted, and   |
-//!    |  may read   |                |  not yet flushed |     durable is all that is ever
-//! ---+-------------+----------------+------------------+---> answered, to anybody
+//!    |  may read   |                |  not yet flushed |     only what is durable
+//! ---+-------------+----------------+------------------+---> is ever acknowledged
 //! ```
 //!
-//! Its log is always a prefix of what the leader wrote (I2), because a batch is taken only where
-//! the log ends. It ends in one of two ways: the Roll is applied here and fixes the end, or first
-//! the leader is fenced and a controller asks what is here. Nobody cuts a tail before the Roll is
-//! applied, for until then another end may be decided.
+//! The log is always a prefix of the leader's (I2), because a batch is accepted only at the log
+//! end. The segment ends when the roll is applied here. Before that, the leader may be fenced and a
+//! controller may ask for the log end. The log is never truncated before the roll is applied,
+//! because until then another end may be decided.
 //!
-//! Owns the decisions. The shell in `walrusd` owns bytes and connections, tells what happened, and
-//! carries out the answers of `replica/answers.rs`. `replica/fences.rs` says who may write.
+//! Contains only decisions. The broker owns bytes and connections, reports events, and carries out
+//! the results of `replica/results.rs`. `replica/fences.rs` says which leaders may write.
 
-mod answers;
 mod fences;
+mod results;
+mod seal;
 
 use walrus_types::{Epoch, Offset, StorageId, TimestampMs, batch::BatchHeader};
 
 use crate::{
-    cursors::{Member, OpenSegment},
+    cursors::{OpenSegment, ReplicaId},
     planted,
     producers::ProducerTable,
     roll::UptimeMs,
     tally::Sum,
 };
 
-pub use answers::{
+pub use fences::{FenceEffect, Fences, Writer};
+pub use results::{
     Append, FenceAnswer, Flushed, Held, NoAnswer, Position, Refusal, Sealing, Taken,
 };
-pub use fences::{FenceEffect, Fences, Writer};
 
-/// What a member's disk has of a segment when it is opened: nothing, or what a restart found.
+/// What the disk has of a segment when it is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OnDisk {
     /// The offset after the last batch.
     pub end: Offset,
-    /// Bytes of the batches.
     pub bytes: u64,
-    /// Their greatest timestamp, or [`TimestampMs::NONE`].
+    /// [`TimestampMs::NONE`] if there is no batch.
     pub max_timestamp: TimestampMs,
 }
 
@@ -58,32 +58,32 @@ enum State {
     Open,
     Sealed {
         end: Offset,
-        /// Whether the shell was told to finish it.
+        /// Whether [`Sealing::finish`] was returned already.
         finished: bool,
     },
 }
 
-/// One segment, as a member that does not lead it keeps it.
+/// A follower's state of one segment.
 ///
-/// Invariants: `base <= durable <= end`; `base <= fed <= end`; once it is sealed, `end` is not past
-/// the segment's; the producer table, if it is known, ends where the log ends.
+/// Invariants: `base <= durable <= end`; `base <= from_leader <= end`; after the seal, `end` is not
+/// past the segment's end; the producer table, if it is known, ends at the log end.
 #[derive(Debug, Clone)]
 pub struct ReplicaSegment {
-    me: Member,
-    /// The disk that the segment's record names for this node.
+    me: ReplicaId,
+    /// The disk that the metadata names for this node.
     named: StorageId,
     writer: Writer,
     epoch: Epoch,
     base: Offset,
     end: Offset,
     durable: Offset,
-    /// What came from the leader ends here. Copies that a controller had made lie past it: they
-    /// are no answer to the leader, which would count them against a seal that is under way.
-    fed: Offset,
-    /// The greatest commit offset that the leader told; may lie past the end here.
-    commit: Offset,
+    /// End of the batches that came from the leader. Batches past it were copied for a controller.
+    /// They are not acknowledged to the leader, which would count them against a seal in progress.
+    from_leader: Offset,
+    /// The leader's high watermark; may be past the end here.
+    high_watermark: Offset,
     sum: Sum,
-    /// Where the log ended before the last batch, so that the store may refuse it.
+    /// The log end before the last batch, in case the store refuses it.
     before_last: Option<(Offset, Sum)>,
     producers: Option<ProducerTable>,
     stream: u32,
@@ -93,14 +93,14 @@ pub struct ReplicaSegment {
 }
 
 impl ReplicaSegment {
-    /// A member of `segment`, which `writer` leads. What it has is all on disk. `producers` was
-    /// fed all of that, or is not known yet: see [`ReplicaSegment::learn_producers`].
+    /// Opens a replica of `segment`, which `writer` leads. Everything in `has` is on disk.
+    /// `producers` contains all of it, or is `None`: see [`ReplicaSegment::learn_producers`].
     ///
     /// # Panics
-    /// When the record does not name this node, or the parts do not fit each other.
+    /// When the segment has no replica on this node, or the parts contradict each other.
     #[must_use]
     pub fn open(
-        me: Member,
+        me: ReplicaId,
         writer: Writer,
         segment: &OpenSegment,
         has: OnDisk,
@@ -109,8 +109,8 @@ impl ReplicaSegment {
         if let Some(producers) = &mut producers {
             producers.committed(segment.base);
         }
-        let named = segment.members.iter().find(|member| member.node == me.node);
-        let named = named.expect("only a member keeps a segment").storage;
+        let named = segment.replicas.iter().find(|replica| replica.node == me.node);
+        let named = named.expect("only a node with a replica opens the segment").storage;
         let OnDisk { end, bytes, max_timestamp } = has;
         let sum = Sum { bytes, max_timestamp };
         let replica = Self {
@@ -121,8 +121,8 @@ impl ReplicaSegment {
             base: segment.base,
             end,
             durable: end,
-            fed: end,
-            commit: segment.base,
+            from_leader: end,
+            high_watermark: segment.base,
             sum,
             before_last: None,
             producers,
@@ -131,15 +131,15 @@ impl ReplicaSegment {
             state: State::Open,
             failed: false,
         };
-        assert!(named == me.storage || end == segment.base, "a lost disk has nothing");
+        assert!(named == me.storage || end == segment.base, "a new disk has no batches");
         replica.check();
         replica
     }
 
-    /// The member that a leader is when it has lost the lead: see `PartitionLeader::into_member`.
+    /// A former leader: see `PartitionLeader::into_follower`.
     pub(crate) fn of_leader(
-        (me, writer, epoch): (Member, Writer, Epoch),
-        (base, commit, durable): (Offset, Offset, Offset),
+        (me, writer, epoch): (ReplicaId, Writer, Epoch),
+        (base, high_watermark, durable): (Offset, Offset, Offset),
         sum: Sum,
         producers: ProducerTable,
     ) -> Self {
@@ -152,8 +152,8 @@ impl ReplicaSegment {
             base,
             end,
             durable,
-            fed: end,
-            commit,
+            from_leader: end,
+            high_watermark,
             sum,
             before_last: None,
             producers: Some(producers),
@@ -166,10 +166,10 @@ impl ReplicaSegment {
         replica
     }
 
-    /// The leader sends a batch. `applied` is the metadata index that is applied here.
+    /// Handles a batch from the leader. `applied` is the metadata index that this node has applied.
     ///
     /// # Errors
-    /// [`Refusal`]: nothing was changed, and the leader is to be told.
+    /// [`Refusal`]: nothing has changed. The leader gets this response.
     pub fn append(
         &mut self,
         append: &Append,
@@ -177,27 +177,28 @@ impl ReplicaSegment {
         fences: &Fences,
         applied: u64,
     ) -> Result<Taken, Refusal> {
-        self.judge(append, fences, applied)?;
+        self.check_leader(append, fences, applied)?;
         let (base, end) = (batch.base_offset, batch.end());
         let announced = base == append.prev_end && batch.epoch == self.epoch;
         if !announced || end <= base || base < self.base {
             return Err(Refusal::Malformed);
         }
-        // A batch that is partly there cannot be: both logs have the same batches.
+        // A batch cannot be here in part, because both logs have the same batches.
         let is_gap = base > self.end && !planted::is("gap-accepted");
         if is_gap || (base < self.end && end > self.end) {
             return Err(Refusal::Gap { end: self.end });
         }
-        self.hear(append);
+        self.update_from(append);
         if end <= self.end {
             return Ok(Taken::Known(self.position()));
         }
         self.take(batch);
-        self.fed = end;
+        self.from_leader = end;
         Ok(Taken::Store { end })
     }
 
-    /// The leader sends no batch: it tells its commit offset and asks where this member stands.
+    /// Handles a message without a batch: the leader sends its high watermark and asks for this
+    /// replica's position.
     ///
     /// # Errors
     /// As [`ReplicaSegment::append`].
@@ -207,13 +208,13 @@ impl ReplicaSegment {
         fences: &Fences,
         applied: u64,
     ) -> Result<Position, Refusal> {
-        self.judge(append, fences, applied)?;
-        self.hear(append);
+        self.check_leader(append, fences, applied)?;
+        self.update_from(append);
         Ok(self.position())
     }
 
-    /// Whether a message of the leader's may be listened to at all.
-    fn judge(&self, append: &Append, fences: &Fences, applied: u64) -> Result<(), Refusal> {
+    /// Whether this replica may accept messages of that leader.
+    fn check_leader(&self, append: &Append, fences: &Fences, applied: u64) -> Result<(), Refusal> {
         if append.storage != self.me.storage || self.named != self.me.storage {
             let (known, given) = (self.me.storage, append.storage);
             return Err(Refusal::OtherStorage { known, given });
@@ -236,11 +237,11 @@ impl ReplicaSegment {
         Ok(())
     }
 
-    fn hear(&mut self, append: &Append) {
+    fn update_from(&mut self, append: &Append) {
         self.stream = self.stream.max(append.stream);
         self.sent_at = self.sent_at.max(append.sent_at);
-        self.commit = self.commit.max(append.commit);
-        self.tell_producers();
+        self.high_watermark = self.high_watermark.max(append.high_watermark);
+        self.update_producers();
     }
 
     fn take(&mut self, batch: &BatchHeader) {
@@ -253,16 +254,20 @@ impl ReplicaSegment {
         self.check();
     }
 
-    /// The store refused the batch that was just taken: it was never there. Nothing else may have
-    /// happened in between. The answer is [`Refusal::Busy`].
+    /// Removes the batch that was just accepted, because the store refused it. Nothing else may
+    /// have happened in between. The response is [`Refusal::Busy`].
     ///
     /// # Panics
-    /// When no batch was just taken, or a flush came in between.
+    /// When no batch was just accepted, or a flush came in between.
     pub fn retract(&mut self) {
-        let (end, sum) = self.before_last.take().expect("a batch that is taken back was taken");
-        assert!(self.durable <= end, "a batch below {} is durable, {end} is none", self.durable);
+        let (end, sum) = self.before_last.take().expect("only an accepted batch is retracted");
+        assert!(
+            self.durable <= end,
+            "everything below {} is durable, so the log cannot end at {end}",
+            self.durable
+        );
         (self.end, self.sum) = (end, sum);
-        self.fed = self.fed.min(end);
+        self.from_leader = self.from_leader.min(end);
         if let Some(producers) = &mut self.producers {
             producers.undo_from(end);
         }
@@ -272,11 +277,11 @@ impl ReplicaSegment {
     /// Everything below `end` is on this node's disk.
     ///
     /// # Panics
-    /// When that was never accepted.
+    /// When `end` is past the log end.
     pub fn flushed(&mut self, end: Offset) -> Flushed {
         let end = match self.state {
             State::Open => end,
-            // The flush of a tail that was cut since.
+            // The flushed tail was truncated in the meantime.
             State::Sealed { end: sealed, .. } => end.min(sealed),
         };
         assert!(end <= self.end, "flushed up to {end}, the log ends at {}", self.end);
@@ -285,163 +290,40 @@ impl ReplicaSegment {
         }
         self.durable = end;
         self.before_last = None;
-        self.tell_producers();
+        self.update_producers();
         self.check();
         let answer = Some(self.position()).filter(|_| self.state == State::Open);
         Flushed { answer, finish: self.finish_if_whole() }
     }
 
-    /// The disk failed: from now on nothing is accepted, answered or called an end.
+    /// The disk has failed: from now on nothing is accepted or acknowledged, and this replica
+    /// reports no log end.
     pub fn failed(&mut self) {
         self.failed = true;
     }
 
     fn position(&self) -> Position {
-        let durable =
-            if planted::is("ack-before-flush") { self.end } else { self.durable.min(self.fed) };
+        let durable = if planted::is("ack-before-flush") {
+            self.end
+        } else {
+            self.durable.min(self.from_leader)
+        };
         let Self { epoch, end, stream, sent_at, .. } = *self;
         Position { epoch, end, durable, stream, sent_at }
     }
 
-    /// What is committed and on disk here can never be cut.
-    fn tell_producers(&mut self) {
+    /// What is committed and on disk here is never truncated.
+    fn update_producers(&mut self) {
         if let Some(producers) = &mut self.producers {
-            producers.committed(self.commit.min(self.durable));
+            producers.committed(self.high_watermark.min(self.durable));
         }
     }
 
-    /// What a controller that seals is told: see [`FenceAnswer`]. It may ask as often as it likes,
-    /// and so may any other.
+    /// Sets the producer table, which was built from all batches before the log end. It is missing
+    /// if a previous segment was incomplete when this one was opened.
     ///
     /// # Errors
-    /// [`NoAnswer`]: not yet, or never.
-    pub fn answer_fence(&self, fences: &Fences) -> Result<FenceAnswer, NoAnswer> {
-        if let State::Sealed { end, .. } = self.state {
-            return Ok(FenceAnswer::Sealed { end });
-        }
-        let (known, named) = (self.me.storage, self.named);
-        if known != named && !planted::is("lost-disk-votes") {
-            return Ok(FenceAnswer::LostDisk { known, named });
-        }
-        if self.failed {
-            return Err(NoAnswer::Failed);
-        }
-        let (durable, end) = (self.durable, self.end);
-        if !planted::is("answer-before-flush") {
-            if !fences.covers_durably(self.writer) {
-                return Err(NoAnswer::NotFenced);
-            }
-            if durable < end {
-                return Err(NoAnswer::NotDurable { durable, end });
-            }
-        }
-        let Sum { bytes, max_timestamp } = self.sum;
-        Ok(FenceAnswer::Held(Held {
-            end,
-            bytes,
-            max_timestamp,
-            storage: named,
-            commit: self.commit,
-        }))
-    }
-
-    /// A batch that another member holds: brought by a controller that seals, up to the end it has
-    /// in mind, or pulled after the seal. It counts when it is flushed, and a controller asks
-    /// again then.
-    ///
-    /// # Errors
-    /// [`Refusal`]: nothing was changed.
-    pub fn copy(
-        &mut self,
-        storage: StorageId,
-        batch: &BatchHeader,
-        upto: Offset,
-        fences: &Fences,
-    ) -> Result<Taken, Refusal> {
-        if storage != self.me.storage || self.named != self.me.storage {
-            return Err(Refusal::OtherStorage { known: self.me.storage, given: storage });
-        }
-        if self.failed {
-            return Err(Refusal::Failed);
-        }
-        match self.state {
-            State::Sealed { end, .. } if upto > end => return Err(Refusal::Sealed { end }),
-            State::Open if !fences.covers_durably(self.writer) => return Err(Refusal::NotFenced),
-            State::Sealed { .. } | State::Open => {}
-        }
-        let (base, end) = (batch.base_offset, batch.end());
-        if end <= base || end > upto || base < self.base || batch.epoch != self.epoch {
-            return Err(Refusal::Malformed);
-        }
-        if end <= self.end {
-            return Ok(Taken::Known(self.position()));
-        }
-        if base != self.end {
-            return Err(Refusal::Gap { end: self.end });
-        }
-        self.take(batch);
-        Ok(Taken::Store { end })
-    }
-
-    /// The Roll that seals the segment is applied here: it ends at `end`, for good (I5).
-    ///
-    /// # Panics
-    /// When another end was told before, or what was served would be cut (I8).
-    pub fn sealed(&mut self, end: Offset) -> Sealing {
-        match self.state {
-            State::Sealed { end: known, .. } => {
-                assert_eq!(end, known, "the end of {:?} is decided once", self.epoch);
-            }
-            State::Open => {
-                let served = self.readable_end();
-                assert!(served <= end, "sealed at {end}, but {served} was served");
-                self.state = State::Sealed { end, finished: false };
-            }
-        }
-        if self.named != self.me.storage {
-            // What this disk is to hold is a copy for the repair to make.
-            return Sealing::default();
-        }
-        let cut = (self.end > end).then(|| self.cut(end));
-        if planted::is("table-forgotten") {
-            self.producers = Some(ProducerTable::starting_at(self.end));
-        }
-        let pull = (self.end < end).then_some(self.end..end);
-        Sealing { cut, pull, finish: self.finish_if_whole() }
-    }
-
-    fn cut(&mut self, end: Offset) -> Offset {
-        self.end = end;
-        self.durable = self.durable.min(end);
-        self.fed = self.fed.min(end);
-        self.before_last = None;
-        if let Some(producers) = &mut self.producers {
-            producers.undo_from(end);
-        }
-        self.check();
-        end
-    }
-
-    fn finish_if_whole(&mut self) -> Option<Offset> {
-        let (whole, durable) = (self.end, self.durable);
-        let State::Sealed { end, finished } = &mut self.state else {
-            return None;
-        };
-        if *finished || whole < *end || durable < *end {
-            return None;
-        }
-        *finished = true;
-        if let Some(producers) = &mut self.producers {
-            producers.committed(*end);
-        }
-        Some(*end)
-    }
-
-    /// The producers' table was built elsewhere, out of all that is before the log's end here:
-    /// when the segment was opened, one before it was not whole yet.
-    ///
-    /// # Errors
-    /// The log's end here, when the table was fed up to another offset.
+    /// The log end, if the table ends elsewhere.
     pub fn learn_producers(&mut self, producers: ProducerTable) -> Result<(), Offset> {
         if producers.end() != self.end {
             return Err(self.end);
@@ -450,49 +332,48 @@ impl ReplicaSegment {
         Ok(())
     }
 
-    /// The producers' table as of the log's end here, if it is known. When the segment is sealed
-    /// and whole, it is what the successor begins with.
+    /// The producer table as of the log end, if it is known. The successor starts with it when the
+    /// segment is sealed and complete.
     #[must_use]
     pub const fn producers(&self) -> Option<&ProducerTable> {
         self.producers.as_ref()
     }
 
-    /// How far a Fetch is answered here. It waits for what lies past that.
+    /// The end of what a Fetch may read here. It waits for records past it.
     #[must_use]
     pub fn readable_end(&self) -> Offset {
         let committed = match self.state {
             State::Open if planted::is("uncommitted-served") => self.end,
-            State::Open => self.commit,
+            State::Open => self.high_watermark,
             State::Sealed { end, .. } => end,
         };
         committed.min(self.durable)
     }
 
-    /// Who writes the segment.
+    /// The leader that writes the segment.
     #[must_use]
     pub const fn writer(&self) -> Writer {
         self.writer
     }
 
-    /// The segment's number.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// Where its log ends here, flushed or not.
+    /// The log end, flushed or not.
     #[must_use]
     pub const fn end(&self) -> Offset {
         self.end
     }
 
-    /// Everything below is on this disk.
+    /// Everything below it is on this disk.
     #[must_use]
     pub const fn durable_end(&self) -> Offset {
         self.durable
     }
 
-    /// Where the segment ends, once the Roll that says it is applied here.
+    /// The segment's end, once its roll is applied here.
     #[must_use]
     pub const fn sealed_end(&self) -> Option<Offset> {
         match self.state {
@@ -502,9 +383,12 @@ impl ReplicaSegment {
     }
 
     fn check(&self) {
-        let Self { base, end, durable, fed, .. } = self;
+        let Self { base, end, durable, from_leader, .. } = self;
         assert!(base <= durable && durable <= end, "{base} <= {durable} <= {end} broken");
-        assert!(base <= fed && fed <= end, "{base} <= {fed} <= {end} broken");
+        assert!(
+            base <= from_leader && from_leader <= end,
+            "{base} <= {from_leader} <= {end} broken"
+        );
         if let Some(producers) = &self.producers {
             assert_eq!(producers.end(), *end, "producer table and log disagree");
         }

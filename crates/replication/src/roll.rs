@@ -1,34 +1,34 @@
-//! When a segment should end, and what its leader proposes when it does.
+//! When a segment should end, and what its leader proposes then.
 //!
-//! The limits are soft: every roll is a command in Raft, so rolls pass a token bucket and a
-//! segment may grow past its limits while the bucket is empty (L21). Owns no segment; who asks
-//! is `leader.rs`, and the shell has buckets of its own for the node.
+//! The limits are soft: every roll is a command in the metadata log, so rolls pass a token bucket,
+//! and a segment may exceed its limits while the bucket is empty (L21). `leader.rs` uses this for
+//! one partition; the broker has more buckets for the whole node.
 
 use std::fmt;
 
 pub use walrus_types::UptimeMs;
 use walrus_types::{Epoch, Offset, TimestampMs};
 
-/// Why a segment is rolled; the chain keeps it.
+/// Why a segment is rolled. The metadata keeps the reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RollReason {
-    /// It holds as many bytes as a segment should.
+    /// It reached its size limit.
     Bytes,
-    /// It holds as many offsets as a segment should.
+    /// It reached its limit of offsets.
     Entries,
-    /// Its first batch is as old as one should be.
+    /// It reached its age limit.
     Age,
-    /// Retention wants its records gone, and only sealed segments can go.
+    /// Retention must delete its records, and only sealed segments can be deleted.
     Retention,
-    /// An operator asked.
+    /// An operator requested it.
     Operator,
-    /// Its leader or one of its members is being drained.
+    /// The node of its leader or of a replica is being drained.
     Drain,
-    /// The lease or the members are better placed elsewhere.
+    /// Another placement balances the cluster better.
     Balance,
-    /// A changed config or membership wants another write quorum or replica set.
+    /// A changed config or cluster needs another write quorum or replica set.
     Reshape,
-    /// The members that are left cannot commit; those that are silent were fenced (M5).
+    /// The live replicas cannot commit; the others are fenced (M5).
     QuorumLost,
 }
 
@@ -61,43 +61,43 @@ impl fmt::Display for RollReason {
     }
 }
 
-/// What a leader asks Raft for: seal the segment of `expected` at `end` and open the next one.
-/// The shell adds the next leader and replica set. It is repeated unchanged until the segment is
-/// seen sealed (M1).
+/// What a leader proposes: seal the segment of epoch `expected` at `end` and open the next one. The
+/// broker adds the next leader and replica set. The leader repeats the proposal unchanged until the
+/// segment is sealed (M1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Proposal {
-    /// The segment's epoch: compare-and-set.
+    /// The segment's epoch; the metadata rejects the proposal if another segment is open.
     pub expected: Epoch,
     /// Where the segment ends and its successor begins.
     pub end: Offset,
     /// Bytes of the segment's batches below `end`.
     pub bytes: u64,
-    /// Greatest timestamp of them, or [`TimestampMs::NONE`].
+    /// Their max timestamp, or [`TimestampMs::NONE`].
     pub max_timestamp: TimestampMs,
-    /// Why.
     pub reason: RollReason,
 }
 
-/// How large and how old a segment may become before it should be rolled.
+/// The limits at which a segment should be rolled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RollLimits {
     /// `segment.bytes` / `WALRUS_MAX_SEGMENT_BYTES`.
     pub bytes: u64,
-    /// `WALRUS_MAX_SEGMENT_ENTRIES`. An entry is an offset.
+    /// `WALRUS_MAX_SEGMENT_ENTRIES`; an entry is an offset.
     pub entries: u64,
     /// `segment.ms`, counted from the first append.
     pub age_ms: u64,
-    /// One roll of this partition per so many milliseconds on average; 0 sets no rate.
+    /// Average time between two rolls of this partition; 0 means no limit.
     pub interval_ms: u64,
-    /// As many rolls may follow each other at once.
+    /// Number of rolls that may follow each other immediately.
     pub burst: u32,
 }
 
 impl RollLimits {
     /// The limit that a segment of this size and age has reached.
-    pub(crate) fn reached(&self, bytes: u64, entries: u64, age_ms: u64) -> Option<RollReason> {
+    pub fn reached(&self, bytes: u64, entries: u64, age_ms: u64) -> Option<RollReason> {
         if entries == 0 {
-            // An empty segment never rolls by itself: it would fill the chain with nothing.
+            // An empty segment never rolls by itself: that would fill the metadata with empty
+            // segments.
             None
         } else if bytes >= self.bytes {
             Some(RollReason::Bytes)
@@ -111,27 +111,27 @@ impl RollLimits {
     }
 }
 
-/// Lets through one event per interval, and a burst after a quiet time.
+/// Allows one event per interval, and a burst after an idle time.
 ///
-/// Invariant: `credit_ms <= interval_ms * burst`. A bucket of interval 0 lets all through.
+/// Invariant: `credit_ms <= interval_ms * burst`. A bucket with interval 0 allows everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TokenBucket {
     interval_ms: u64,
     credit_max_ms: u64,
-    /// Time saved up; an event costs one interval.
+    /// Saved time; an event costs one interval.
     credit_ms: u64,
     as_of: UptimeMs,
 }
 
 impl TokenBucket {
-    /// A full bucket. A burst below one would let nothing through, so it counts as one.
+    /// A full bucket. A burst of 0 would allow nothing, so it counts as 1.
     #[must_use]
     pub fn full(interval_ms: u64, burst: u32, now: UptimeMs) -> Self {
         let credit_max_ms = interval_ms.saturating_mul(u64::from(burst.max(1)));
         Self { interval_ms, credit_max_ms, credit_ms: credit_max_ms, as_of: now }
     }
 
-    /// Changes rate and burst; what was saved up stays as far as it fits.
+    /// Changes rate and burst; saved time is kept up to the new limit.
     pub fn set_rate(&mut self, interval_ms: u64, burst: u32, now: UptimeMs) {
         let credit = self.credit_at(now);
         *self = Self::full(interval_ms, burst, now);

@@ -1,14 +1,14 @@
-//! What an open segment holds, up to its commit offset and up to its end.
+//! Size and max timestamp of an open segment, up to its high watermark and up to its log end.
 //!
-//! A proposal to seal names the bytes and the greatest timestamp below the end it proposes, and
-//! that end is the commit offset when the quorum was lost. So batches that are not committed yet
-//! are kept one by one. Owns no bytes; `leader.rs` alone uses the tally, `replica.rs` its sums.
+//! A proposal to seal contains both for the records below the proposed end. That end is the high
+//! watermark if the quorum was lost, so uncommitted batches are listed one by one. Only `leader.rs`
+//! uses the tally; `replica.rs` uses its sums.
 
 use std::collections::VecDeque;
 
 use walrus_types::{Offset, TimestampMs, batch::BatchHeader};
 
-/// Bytes and greatest timestamp of a run of batches.
+/// Size and max timestamp of consecutive batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Sum {
     pub(crate) bytes: u64,
@@ -31,50 +31,52 @@ impl Sum {
     }
 }
 
-/// One batch that is not committed yet.
+/// One uncommitted batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Mark {
     end: Offset,
     own: Sum,
-    /// Of the segment up to and with this batch, so that the last one can be taken back.
+    /// The sum of the segment up to and including this batch, so that the last batch can be
+    /// retracted.
     up_to: Sum,
 }
 
-/// Invariants: the marks' ends ascend and lie past `commit`, the last one's is the log end.
+/// Invariants: the ends of the marks ascend and are past the high watermark; the last one is the
+/// log end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Tally {
-    commit: Offset,
+    high_watermark: Offset,
     committed: Sum,
     marks: VecDeque<Mark>,
 }
 
 impl Tally {
     pub(crate) const fn new(base: Offset) -> Self {
-        Self { commit: base, committed: Sum::ZERO, marks: VecDeque::new() }
+        Self { high_watermark: base, committed: Sum::ZERO, marks: VecDeque::new() }
     }
 
-    /// How many batches are not committed.
+    /// Number of uncommitted batches.
     pub(crate) fn uncommitted(&self) -> usize {
         self.marks.len()
     }
 
-    /// Below the commit offset.
+    /// The sum below the high watermark.
     pub(crate) const fn committed(&self) -> Sum {
         self.committed
     }
 
-    /// Below the log end.
+    /// The sum below the log end.
     pub(crate) fn all(&self) -> Sum {
         self.marks.back().map_or(self.committed, |mark| mark.up_to)
     }
 
     pub(crate) fn log_end(&self) -> Offset {
-        self.marks.back().map_or(self.commit, |mark| mark.end)
+        self.marks.back().map_or(self.high_watermark, |mark| mark.end)
     }
 
-    /// Whether a batch that is not committed ends at `end`, or the last committed one does.
+    /// Whether `end` is the high watermark or the end of an uncommitted batch.
     pub(crate) fn is_boundary(&self, end: Offset) -> bool {
-        end == self.commit || self.marks.binary_search_by_key(&end, |mark| mark.end).is_ok()
+        end == self.high_watermark || self.marks.binary_search_by_key(&end, |mark| mark.end).is_ok()
     }
 
     pub(crate) fn append(&mut self, end: Offset, batch: &BatchHeader) {
@@ -87,23 +89,26 @@ impl Tally {
         self.marks.push_back(Mark { end, own, up_to });
     }
 
-    /// Takes the last batch back. Returns where the log ends now.
+    /// Removes the last batch. Returns the new log end.
     pub(crate) fn retract(&mut self) -> Offset {
-        self.marks.pop_back().expect("a batch that is taken back was just appended");
+        self.marks.pop_back().expect("only a batch that was just appended is retracted");
         self.log_end()
     }
 
-    pub(crate) fn commit(&mut self, commit: Offset) {
-        assert!(self.is_boundary(commit), "commit offset {commit} is inside a batch");
-        while let Some(mark) = self.marks.pop_front_if(|mark| mark.end <= commit) {
+    pub(crate) fn commit(&mut self, high_watermark: Offset) {
+        assert!(
+            self.is_boundary(high_watermark),
+            "high watermark {high_watermark} is inside a batch"
+        );
+        while let Some(mark) = self.marks.pop_front_if(|mark| mark.end <= high_watermark) {
             self.committed = mark.up_to;
         }
-        self.commit = commit;
+        self.high_watermark = high_watermark;
     }
 
-    /// The successor's tally: it begins with what is not committed here.
+    /// The tally of the successor, which starts with the uncommitted batches.
     pub(crate) fn carry_over(self) -> Self {
-        let mut next = Self::new(self.commit);
+        let mut next = Self::new(self.high_watermark);
         for mark in self.marks {
             next.push(mark.end, mark.own);
         }

@@ -1,4 +1,4 @@
-//! The leader's rules, as scripts: what happens, and what the leader answers.
+//! The leader's rules as scripts of events and results.
 
 use walrus_types::{
     NodeId, ProducerEpoch, ProducerId, Sequence, StorageId,
@@ -8,18 +8,18 @@ use walrus_types::{
 use super::*;
 use crate::cursors::write_quorum;
 
-mod members;
+mod replicas;
 
 const BATCH: u64 = HEADER_BYTES as u64;
 
-fn member(node: i32) -> Member {
-    Member { node: NodeId(node), storage: StorageId::default() }
+fn member(node: i32) -> ReplicaId {
+    ReplicaId { node: NodeId(node), storage: StorageId::default() }
 }
 
 fn segment(epoch: i32, base: i64, n: i32, min_insync: usize) -> OpenSegment {
-    let members: Vec<Member> = (1..=n).map(member).collect();
-    let write_quorum = write_quorum(members.len(), min_insync);
-    OpenSegment { epoch: Epoch(epoch), base: Offset(base), members, write_quorum }
+    let replicas: Vec<ReplicaId> = (1..=n).map(member).collect();
+    let write_quorum = write_quorum(replicas.len(), min_insync);
+    OpenSegment { epoch: Epoch(epoch), base: Offset(base), replicas, write_quorum }
 }
 
 fn limits(min_insync: usize) -> Limits {
@@ -66,9 +66,10 @@ fn say_proposal(proposal: Option<Proposal>) -> String {
 }
 
 fn say_advance(advance: Advance) -> String {
-    let commit = advance.commit.map(|commit| format!("commit {commit}"));
+    let high_watermark =
+        advance.high_watermark.map(|high_watermark| format!("commit {high_watermark}"));
     let propose = advance.propose.map(|proposal| say_proposal(Some(proposal)));
-    commit.into_iter().chain(propose).collect::<Vec<_>>().join(", ")
+    high_watermark.into_iter().chain(propose).collect::<Vec<_>>().join(", ")
 }
 
 /// One step of a script: see `check`.
@@ -120,8 +121,8 @@ fn step(leader: &mut PartitionLeader, now: &mut UptimeMs, text: &str) -> String 
             leader.fenced();
             String::new()
         }
-        ["member", "sealed"] => {
-            leader.member_sealed();
+        ["replica", "sealed"] => {
+            leader.replica_sealed();
             String::new()
         }
         ["quorum"] => leader.has_quorum().to_string(),
@@ -141,7 +142,7 @@ fn step(leader: &mut PartitionLeader, now: &mut UptimeMs, text: &str) -> String 
     }
 }
 
-/// Plays events against the leader of an empty segment of `n` members, of which 1 leads, with
+/// Plays events against the leader of an empty segment of `n` replicas, of which 1 leads, with
 /// `min.insync.replicas=2`, and compares each answer.
 #[track_caller]
 fn check(n: i32, script: &[(&str, &str)]) -> PartitionLeader {
@@ -158,7 +159,7 @@ fn check(n: i32, script: &[(&str, &str)]) -> PartitionLeader {
 }
 
 #[test]
-fn appends_take_offsets_in_order_and_are_committed_by_w_members() {
+fn appends_take_offsets_in_order_and_are_committed_by_w_replicas() {
     check(
         3,
         &[
@@ -183,13 +184,13 @@ fn a_retry_waits_until_the_original_is_committed() {
             ("put 7:0+4", "again 0..4, wait"),
             ("ack 2 4", "commit 4"),
             ("put 7:0+4", "again 0..4"),
-            ("put 7:5+1", "sequence 5 where 4 comes next"),
+            ("put 7:5+1", "out of order sequence number 5, expected 4"),
         ],
     );
 }
 
 #[test]
-fn acks_all_is_refused_while_fewer_than_min_insync_members_live() {
+fn acks_all_is_refused_while_fewer_than_min_insync_replicas_live() {
     check(
         3,
         &[
@@ -198,7 +199,7 @@ fn acks_all_is_refused_while_fewer_than_min_insync_members_live() {
             ("dead 3", ""),
             ("put 1", "1 of 2"),
             ("put 1 acks=1", "1..2"),
-            ("dead 1", ""), // the leader hears no such thing of itself
+            ("dead 1", ""), // ignored for the leader itself
             ("put 1", "1 of 2"),
         ],
     );
@@ -218,7 +219,7 @@ fn an_ack_that_cannot_be_is_ignored() {
             ("flush 4", ""),
             ("ack 2 3", ""), // inside a batch
             ("ack 2 5", ""), // past the end
-            ("ack 9 4", ""), // not a member
+            ("ack 9 4", ""), // not a replica
             ("ack 1 4", ""), // the leader itself, from the network
             ("ack 2 4", "commit 4"),
         ],
@@ -272,7 +273,7 @@ fn a_segment_is_due_by_its_limits_once_the_bucket_has_a_token() {
             ("sealed 200 for 1", "leads"),
             ("put 100 acks=1", "200..300"),
             ("at 100098", ""), // throttled
-            ("roll bytes", "rolls of this partition are limited; wait"),
+            ("roll bytes", "the partition was rolled recently; try again later"),
             ("at 100099", "due: entries"),
         ],
     );
@@ -284,7 +285,7 @@ fn an_empty_segment_rolls_only_when_someone_wants_it() {
     check(
         3,
         &[
-            ("roll bytes", "an empty segment does not roll for bytes"),
+            ("roll bytes", "an empty segment is not rolled (reason: bytes)"),
             ("roll operator", "propose e1 end 0, 0 batches"),
             ("sealed 0 for 3", "leads"),
             ("put 1", "0..1"),
@@ -301,7 +302,7 @@ fn a_roll_parks_drains_and_proposes_and_what_was_parked_goes_first() {
             ("roll operator", ""),
             ("put 7:4+1", "parked"),
             ("put 7:5+1", "parked"),
-            ("roll bytes", "a roll for operator is under way"),
+            ("roll bytes", "another roll is in progress (reason: operator)"),
             ("flush 4", ""),
             ("ack 3 4", "commit 4, propose e1 end 4, 1 batches"),
             ("unpark 7:4+1", "parked"),
@@ -325,10 +326,10 @@ fn after_a_proposal_nothing_is_appended_and_it_can_only_be_repeated() {
             ("flush 4", "commit 4"),
             ("roll operator", "propose e1 end 4, 1 batches"),
             ("put 1 acks=1", "parked"),
-            ("cancel", "no"), // M1: whatever was heard of the proposal
+            ("cancel", "no"), // M1: whatever the result of the proposal
             ("put 1 acks=1", "parked"),
             ("repeat", "propose e1 end 4, 1 batches"),
-            ("roll lost", "a roll for operator is under way"),
+            ("roll lost", "another roll is in progress (reason: operator)"),
             ("repeat", "propose e1 end 4, 1 batches"),
             ("sealed 4", "stopped"),
             ("unpark 1", "fenced in 1"),
@@ -410,14 +411,14 @@ fn a_deposed_leader_commits_what_the_seal_covers_and_undoes_the_rest() {
             ("flush 6", ""),
             ("fence", ""),
             ("put 7:6+1", "fenced in 1"),
-            ("ack 2 4", ""), // the end is Raft's to say now
-            ("roll operator", "no longer the leader"),
+            ("ack 2 4", ""), // the metadata decides the end now
+            ("roll operator", "this node is no longer the leader"),
             ("sealed 5", "stopped"),
             ("late flush 6", ""),
             ("put 7:5+1", "fenced in 1"),
         ],
     );
-    assert_eq!(leader.cursors().commit(), Offset(5));
+    assert_eq!(leader.cursors().high_watermark(), Offset(5));
     let left: Vec<Offset> =
         leader.producers().remembered(ProducerId(7)).map(|batch| batch.end).collect();
     assert_eq!(left, [Offset(4), Offset(5)]);

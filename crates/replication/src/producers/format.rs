@@ -1,4 +1,4 @@
-//! A producer table as bytes, as it stands in the `.state` file beside a sealed segment.
+//! The encoding of a producer table in the `.state` file of a sealed segment.
 //!
 //! ```text
 //! u8   version (1)
@@ -8,8 +8,8 @@
 //!          i16 epoch    i32 sequence    i64 base    u32 records    i64 timestamp
 //! ```
 //!
-//! All numbers are big-endian. The file around it carries the checksum; still nothing here trusts
-//! a count: no byte string makes decoding panic or ask for more memory than a few times its size.
+//! All numbers are big-endian. The file has a checksum. Still, decoding trusts no count: no input
+//! makes it panic or allocate more than a few times the input's size.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,38 +23,33 @@ use super::{
 };
 
 const VERSION: u8 = 1;
-/// Room for the fields before the producers, for one producer, for one batch.
+/// Sizes of the fields before the producers, of one producer, and of one batch.
 const HEAD_BYTES: usize = 29;
 const PRODUCER_BYTES: usize = 24;
 const BATCH_BYTES: usize = 26;
 
-/// Why bytes are no producer table. The table can always be built again from the batches.
+/// Why the bytes are not a valid producer table. The table can always be rebuilt from the batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// Written by a newer program.
-    #[error("producer table has version {0}, this program reads {VERSION}")]
+    #[error("the producer table has version {0}, but this program supports version {VERSION}")]
     Version(u8),
-    /// They end in the middle.
-    #[error("producer table ends in the middle of a field")]
+    #[error("the producer table is truncated")]
     Truncated,
-    /// Bytes follow that belong to nothing.
-    #[error("producer table is followed by {0} bytes that belong to nothing")]
+    #[error("the producer table has {0} trailing bytes")]
     Trailing(usize),
-    /// What they say cannot be.
-    #[error("producer table is unsound: {0}")]
+    #[error("the producer table is invalid: {0}")]
     Unsound(&'static str),
 }
 
 impl ProducerTable {
-    /// The table as bytes.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let Self { producers, end, commit, clock } = self;
+        let Self { producers, end, high_watermark, clock } = self;
         let batches: usize = producers.values().map(|window| window.iter().len()).sum();
         let room = HEAD_BYTES + producers.len() * PRODUCER_BYTES + batches * BATCH_BYTES;
         let mut out = Vec::with_capacity(room);
         out.push(VERSION);
-        for number in [end.0, commit.0, clock.0] {
+        for number in [end.0, high_watermark.0, clock.0] {
             out.extend_from_slice(&number.to_be_bytes());
         }
         put_count(&mut out, producers.len());
@@ -81,24 +76,24 @@ impl ProducerTable {
         if version != VERSION {
             return Err(DecodeError::Version(version));
         }
-        let (end, commit) = (Offset(bytes.i64()?), Offset(bytes.i64()?));
+        let (end, high_watermark) = (Offset(bytes.i64()?), Offset(bytes.i64()?));
         let clock = TimestampMs(bytes.i64()?);
-        if commit > end || commit.0 < 0 {
-            return Err(DecodeError::Unsound("its marks are out of order"));
+        if high_watermark > end || high_watermark.0 < 0 {
+            return Err(DecodeError::Unsound("the high watermark is past the log end"));
         }
-        let mut table = Self { producers: BTreeMap::new(), end, commit, clock };
+        let mut table = Self { producers: BTreeMap::new(), end, high_watermark, clock };
         for _ in 0..bytes.u32()? {
             let id = ProducerId(bytes.i64()?);
             let last = table.producers.last_key_value().map_or(ProducerId::NONE, |(id, _)| *id);
             if id <= last {
-                return Err(DecodeError::Unsound("its producers are out of order"));
+                return Err(DecodeError::Unsound("the producers are not in order"));
             }
             if table.producers.len() == PRODUCERS_PER_PARTITION_MAX {
-                return Err(DecodeError::Unsound("it holds more producers than are kept"));
+                return Err(DecodeError::Unsound("it has too many producers"));
             }
             let window = take_window(&mut bytes)?;
             if window.end() > end {
-                return Err(DecodeError::Unsound("a batch stands past its end"));
+                return Err(DecodeError::Unsound("a batch is past the log end"));
             }
             table.producers.insert(id, window);
         }
@@ -124,7 +119,7 @@ fn put_batch(out: &mut Vec<u8>, batch: &Remembered) {
 fn take_window(bytes: &mut Reader<'_>) -> Result<Window, DecodeError> {
     let seen = TimestampMs(bytes.i64()?);
     let forgotten = bytes.u32()?;
-    // Grown batch by batch as the bytes hold out, never by what the count claims.
+    // Grows batch by batch, never by the count alone.
     let mut batches = VecDeque::new();
     for _ in 0..bytes.u32()? {
         let epoch = ProducerEpoch(i16::from_be_bytes(bytes.take()?));
@@ -135,10 +130,10 @@ fn take_window(bytes: &mut Reader<'_>) -> Result<Window, DecodeError> {
         batches.push_back(Remembered { base, end, timestamp, sequence, epoch });
     }
     Window::from_parts(batches, forgotten, seen)
-        .ok_or(DecodeError::Unsound("a producer's batches do not follow each other"))
+        .ok_or(DecodeError::Unsound("the batches of a producer are not consecutive"))
 }
 
-/// What is left to read.
+/// The unread rest.
 struct Reader<'a>(&'a [u8]);
 
 impl Reader<'_> {

@@ -32,7 +32,7 @@ fn say(verdict: Result<Verdict, SequenceError>) -> String {
 
 /// Plays `script` for producer 7 and compares the answer to its last step. `0 5` is a batch from
 /// sequence 0 with 5 records, `e1 0 5` one in epoch 1; both are appended when they are fresh.
-/// `commit 5` and `cut 5` say what they mean.
+/// `commit 5` advances the high watermark, `cut 5` truncates the log.
 #[track_caller]
 fn check(script: &str, expected: &str) {
     let mut table = ProducerTable::default();

@@ -1,4 +1,4 @@
-//! What is remembered of one producer, and Kafka's rules for its next batch.
+//! The last batches of one producer, and Kafka's rules for its next one.
 
 use std::collections::VecDeque;
 
@@ -8,47 +8,45 @@ use walrus_types::{
 
 use super::{SequenceError, Verdict};
 
-/// How many sequences there are before they wrap.
+/// Sequence numbers wrap at this value.
 const SEQUENCES: i64 = 1 << 31;
 
-/// Past this many forgotten records, older and newer could no longer be told apart on the circle.
+/// With more dropped records than this, an old sequence number could not be distinguished from a
+/// new one.
 pub(super) const FORGOTTEN_MAX: u32 = 1 << 30;
 
-/// A batch of an idempotent producer that stands in the log.
+/// A batch of an idempotent producer in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Remembered {
-    /// Offset of its first record.
     pub base: Offset,
     /// The offset after its last record.
     pub end: Offset,
-    /// Its greatest timestamp, which is the append time under `LogAppendTime`.
+    /// Its max timestamp, which is the append time with `LogAppendTime`.
     pub timestamp: TimestampMs,
-    /// Sequence of its first record.
+    /// The sequence number of its first record.
     pub sequence: Sequence,
-    /// The producer's epoch then.
     pub epoch: ProducerEpoch,
 }
 
 impl Remembered {
-    /// How many offsets, and so sequences, it takes.
+    /// Number of its offsets, and of its sequence numbers.
     pub(super) const fn records(&self) -> i64 {
         self.end.0 - self.base.0
     }
 
-    /// Sequence of its last record.
+    /// The sequence number of its last record.
     #[must_use]
     pub fn last_sequence(&self) -> Sequence {
         let last = (i64::from(self.sequence.0) + self.records() - 1) % SEQUENCES;
         Sequence(i32::try_from(last).expect("a remainder of 2^31 that is not negative fits"))
     }
 
-    /// The sequence that comes after its last one.
     pub(super) fn next_sequence(&self) -> Sequence {
         let next = (i64::from(self.sequence.0) + self.records()) % SEQUENCES;
         Sequence(i32::try_from(next).expect("a remainder of 2^31 that is not negative fits"))
     }
 
-    /// Whether `next` is what this producer may write after `self`.
+    /// Whether the producer may write `next` after `self`.
     fn is_followed_by(&self, next: &Self) -> bool {
         if next.epoch == self.epoch {
             next.sequence == self.next_sequence()
@@ -60,14 +58,14 @@ impl Remembered {
 
 /// The last batches of one producer, oldest first.
 ///
-/// Invariants: never empty; each batch follows the one before it, in sequence and in offsets. A
-/// batch leaves only when five newer ones are committed, or a committed one of a newer epoch: what
-/// a cut may bring back to the front is still here (M10). So a window holds more than five while
-/// commits are behind.
+/// Invariants: never empty; each batch follows the previous one in sequence numbers and offsets. A
+/// batch is dropped only when five newer ones are committed, or one of a newer producer epoch: a
+/// truncation may make an older batch the last one again (M10). So the window has more than five
+/// batches while the high watermark is behind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Window {
     batches: VecDeque<Remembered>,
-    /// Records of the first batch's epoch that were forgotten just before it; all are committed.
+    /// Number of dropped records directly before the first batch, in its epoch. All are committed.
     forgotten: u32,
     /// The table's time when the producer last wrote.
     seen: TimestampMs,
@@ -78,7 +76,7 @@ impl Window {
         Self { batches: VecDeque::from([batch]), forgotten: 0, seen }
     }
 
-    /// A window out of bytes; `None` when the parts break an invariant.
+    /// `None` if the parts break an invariant.
     pub(super) fn from_parts(
         batches: VecDeque<Remembered>,
         forgotten: u32,
@@ -112,7 +110,7 @@ impl Window {
         self.batches.back().expect("a window is never empty")
     }
 
-    /// Judges a batch of `records` records that the producer sends.
+    /// Checks a batch of `records` records.
     pub(super) fn check(
         &self,
         epoch: ProducerEpoch,
@@ -146,23 +144,23 @@ impl Window {
         }
     }
 
-    /// Whether all of these records were stored before the window's first batch.
+    /// Whether all these records were stored before the window's first batch.
     fn has_forgotten(&self, epoch: ProducerEpoch, given: Sequence, records: i64) -> bool {
         let first = self.first();
         let before = (i64::from(first.sequence.0) - i64::from(given.0)).rem_euclid(SEQUENCES);
         epoch == first.epoch && (records..=i64::from(self.forgotten)).contains(&before)
     }
 
-    /// Adds what the log now holds. A batch that does not follow was accepted by a leader that
-    /// had forgotten the producer, so the window begins anew with it.
-    pub(super) fn push(&mut self, batch: Remembered, commit: Offset, seen: TimestampMs) {
+    /// Adds a batch of the log. If it does not follow the last one, it was accepted by a leader
+    /// that did not know the producer any more; then the window starts with this batch.
+    pub(super) fn push(&mut self, batch: Remembered, high_watermark: Offset, seen: TimestampMs) {
         if !self.last().is_followed_by(&batch) {
             *self = Self::new(batch, seen);
             return;
         }
         self.batches.push_back(batch);
         self.seen = seen;
-        while self.may_forget_first(commit) {
+        while self.may_forget_first(high_watermark) {
             let gone = self.batches.pop_front().expect("a window is never empty");
             let same_epoch = self.first().epoch == gone.epoch;
             let records = u32::try_from(gone.records()).unwrap_or(FORGOTTEN_MAX);
@@ -172,14 +170,14 @@ impl Window {
         debug_assert!(self.is_sound(), "{self:?}");
     }
 
-    fn may_forget_first(&self, commit: Offset) -> bool {
+    fn may_forget_first(&self, high_watermark: Offset) -> bool {
         let epoch = self.first().epoch;
-        let mut committed = self.batches.iter().take_while(|batch| batch.end <= commit);
+        let mut committed = self.batches.iter().take_while(|batch| batch.end <= high_watermark);
         committed.clone().nth(PRODUCER_BATCHES_REMEMBERED).is_some()
             || committed.any(|batch| batch.epoch > epoch)
     }
 
-    /// Undoes what stands past the cut; false when nothing is left.
+    /// Removes the batches past `end`. Returns false if none is left.
     pub(super) fn undo_from(&mut self, end: Offset) -> bool {
         while let Some(last) = self.batches.back().filter(|last| last.end > end) {
             assert!(

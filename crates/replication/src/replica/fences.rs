@@ -1,53 +1,50 @@
-//! Which lives of which nodes may write here no more.
+//! Which broker epochs may no longer write to segments on this node.
 //!
-//! A fence is per node and not per segment, so it covers segments that this node has not heard of
-//! yet (M8). It holds from the moment it is known, and is spoken of only when it is durable,
-//! together with everything that was accepted before it (M7): the shell writes it to the WAL
-//! behind those batches, and one flush serves both.
+//! A fence applies to a node and not to a segment, so it covers segments that this node does not
+//! know yet (M8). It takes effect at once, but is acknowledged only when it is on disk together
+//! with all batches that were accepted before it (M7): the broker writes it to the WAL behind those
+//! batches, and one flush covers both.
 //!
-//! A request to fence names the metadata index of the `Fence` command, and the shell applies up to
-//! that index first: then it knows every segment that the fenced life leads, for no later Roll
-//! may name it (M20), and a hostile request fences nobody.
+//! A fence request contains the metadata index of the `Fence` command, and the broker first applies
+//! the metadata up to that index. Then it knows every segment that the fenced broker epoch leads,
+//! because no later roll may name it (M20), and an invalid request fences nobody.
 //!
-//! Owns no segment: `replica.rs` asks here before it accepts, and before it answers.
+//! `replica.rs` checks the fences before it accepts a batch and before it reports a log end.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Incarnation, NodeId};
+use walrus_types::{BrokerEpoch, NodeId};
 
-/// Who writes a segment, and alone ever does: one life of one node (I1).
+/// The only leader that ever writes a segment: one node in one broker epoch (I1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Writer {
-    /// The node.
     pub node: NodeId,
-    /// Its life.
-    pub incarnation: Incarnation,
+    pub broker_epoch: BrokerEpoch,
 }
 
-/// What to do about a fence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FenceEffect {
-    /// Write it behind all that was accepted, flush, report [`Fences::durable`], then answer.
+    /// Write the fence behind all accepted batches, flush, call [`Fences::durable`], then respond.
     FlushThenAnswer,
-    /// It is on disk already: answer.
+    /// The fence is on disk already: respond.
     Answer,
 }
 
-/// One node's fence. Invariant: `durable <= up_to`.
+/// The fence of one node. Invariant: `durable <= up_to`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Fence {
-    /// This life and all before it.
-    up_to: Incarnation,
-    durable: Option<Incarnation>,
+    /// This broker epoch and all earlier ones are fenced.
+    up_to: BrokerEpoch,
+    durable: Option<BrokerEpoch>,
 }
 
-/// All fences that a node knows of. Never more than the cluster has nodes.
+/// All fences that a node knows, at most one per node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Fences(BTreeMap<NodeId, Fence>);
 
 impl Fences {
-    /// The fences that were found on disk.
+    /// Restores the fences found on disk.
     pub fn restore(found: impl IntoIterator<Item = Writer>) -> Self {
         let mut fences = Self::default();
         for writer in found {
@@ -57,42 +54,42 @@ impl Fences {
         fences
     }
 
-    /// From now on nothing of this life, or of one before it, is accepted.
-    pub fn fence(&mut self, Writer { node, incarnation }: Writer) -> FenceEffect {
-        let fence = self.0.entry(node).or_insert(Fence { up_to: incarnation, durable: None });
-        fence.up_to = fence.up_to.max(incarnation);
-        if fence.durable >= Some(incarnation) {
+    /// Fences this broker epoch and all earlier ones.
+    pub fn fence(&mut self, Writer { node, broker_epoch }: Writer) -> FenceEffect {
+        let fence = self.0.entry(node).or_insert(Fence { up_to: broker_epoch, durable: None });
+        fence.up_to = fence.up_to.max(broker_epoch);
+        if fence.durable >= Some(broker_epoch) {
             FenceEffect::Answer
         } else {
             FenceEffect::FlushThenAnswer
         }
     }
 
-    /// The flush behind [`FenceEffect::FlushThenAnswer`] is done.
+    /// The flush for [`FenceEffect::FlushThenAnswer`] is done.
     ///
     /// # Panics
-    /// When that life was never fenced.
-    pub fn durable(&mut self, Writer { node, incarnation }: Writer) {
+    /// When that broker epoch was never fenced.
+    pub fn durable(&mut self, Writer { node, broker_epoch }: Writer) {
         let fence = self.0.get_mut(&node).expect("a fence is known before it is durable");
-        assert!(incarnation <= fence.up_to, "{node} is fenced up to life {}", fence.up_to);
-        fence.durable = fence.durable.max(Some(incarnation));
+        assert!(broker_epoch <= fence.up_to, "{node} is fenced up to broker epoch {}", fence.up_to);
+        fence.durable = fence.durable.max(Some(broker_epoch));
     }
 
-    /// Whether this life is fenced, on disk or not yet.
+    /// Whether this broker epoch is fenced, durably or not.
     #[must_use]
     pub fn covers(&self, writer: Writer) -> bool {
-        self.0.get(&writer.node).is_some_and(|fence| writer.incarnation <= fence.up_to)
+        self.0.get(&writer.node).is_some_and(|fence| writer.broker_epoch <= fence.up_to)
     }
 
-    /// Whether this life stays fenced whatever happens to this process.
+    /// Whether this broker epoch is fenced on disk.
     #[must_use]
     pub fn covers_durably(&self, writer: Writer) -> bool {
-        self.0.get(&writer.node).is_some_and(|fence| Some(writer.incarnation) <= fence.durable)
+        self.0.get(&writer.node).is_some_and(|fence| Some(writer.broker_epoch) <= fence.durable)
     }
 
-    /// What to write down so that [`Fences::restore`] finds it. One that is not durable yet may be
-    /// among them: a fence on disk that nobody heard of does no harm.
+    /// What to write to disk for [`Fences::restore`]. A fence that is not durable yet may be
+    /// included: an unacknowledged fence on disk does no harm.
     pub fn records(&self) -> impl Iterator<Item = Writer> + '_ {
-        self.0.iter().map(|(&node, fence)| Writer { node, incarnation: fence.up_to })
+        self.0.iter().map(|(&node, fence)| Writer { node, broker_epoch: fence.up_to })
     }
 }

@@ -1,7 +1,7 @@
-//! A member's rules, as scripts: what it is told, and what it says.
+//! A follower's rules as scripts of events and results.
 
 use walrus_types::{
-    Incarnation, NodeId, ProducerEpoch, ProducerId, Sequence,
+    BrokerEpoch, NodeId, ProducerEpoch, ProducerId, Sequence,
     batch::{HEADER_BYTES, plain_header},
 };
 
@@ -15,24 +15,25 @@ fn disk(number: u8) -> StorageId {
     StorageId(format!("{number:032x}").parse().unwrap())
 }
 
-fn writer(incarnation: u64) -> Writer {
-    Writer { node: NodeId(1), incarnation: Incarnation(incarnation) }
+fn writer(broker_epoch: u64) -> Writer {
+    Writer { node: NodeId(1), broker_epoch: BrokerEpoch(broker_epoch) }
 }
 
-/// Member 2 with disk 2 of a segment of three from offset 10 on, in epoch 3, led by life 7 of node 1.
+/// ReplicaId 2 with disk 2 of a segment of three from offset 10 on, in epoch 3, led by life 7 of
+/// node 1.
 struct Script {
     replica: ReplicaSegment,
     fences: Fences,
 }
 
 fn segment() -> OpenSegment {
-    let member = |node: u8| Member { node: NodeId(node.into()), storage: disk(node) };
-    let members = vec![member(1), member(2), member(3)];
-    OpenSegment { epoch: Epoch(3), base: Offset(10), members, write_quorum: write_quorum(3, 2) }
+    let member = |node: u8| ReplicaId { node: NodeId(node.into()), storage: disk(node) };
+    let replicas = vec![member(1), member(2), member(3)];
+    OpenSegment { epoch: Epoch(3), base: Offset(10), replicas, write_quorum: write_quorum(3, 2) }
 }
 
 fn start(own_disk: u8, has: OnDisk) -> Script {
-    let me = Member { node: NodeId(2), storage: disk(own_disk) };
+    let me = ReplicaId { node: NodeId(2), storage: disk(own_disk) };
     let mut producers = ProducerTable::starting_at(Offset(10));
     if has.end > Offset(10) {
         producers.appended(&batch("10+4", 3));
@@ -91,7 +92,7 @@ impl Script {
             storage,
             epoch: Epoch(epoch),
             prev_end,
-            commit: offset("commit", 10),
+            high_watermark: offset("commit", 10),
             stream: 0,
             sent_at: UptimeMs(0),
         };
@@ -129,8 +130,8 @@ impl Script {
                 String::new()
             }
             ["vote"] => match replica.answer_fence(fences) {
-                Ok(FenceAnswer::Held(Held { end, bytes, commit, .. })) => {
-                    format!("{end}, {} batches, commit {commit}", bytes / BATCH)
+                Ok(FenceAnswer::Held(Held { end, bytes, high_watermark, .. })) => {
+                    format!("{end}, {} batches, commit {high_watermark}", bytes / BATCH)
                 }
                 Ok(FenceAnswer::LostDisk { .. }) => "no vote: lost disk".into(),
                 Ok(FenceAnswer::Sealed { end }) => format!("sealed at {end}"),
@@ -173,8 +174,8 @@ fn a_batch_is_taken_only_where_the_log_ends_and_answered_when_it_is_durable() {
         ("ask", "end 15, durable 10"),
         ("flush 14", "durable 14"),
         ("flush 14", ""), // nothing new
-        ("put 18+1", "the log ends at 15 here"),
-        ("put 13+4", "the log ends at 15 here"), // partly there
+        ("put 18+1", "the batch does not begin at the log end 15"),
+        ("put 13+4", "the batch does not begin at the log end 15"), // partly there
         ("flush 15", "durable 15"),
     ]);
 }
@@ -194,18 +195,18 @@ fn a_batch_that_is_there_is_answered_again_and_never_stored_twice() {
 #[test]
 fn who_may_not_write_is_told_why() {
     check(&[
-        ("put 10+4 epoch=4", "metadata is applied up to 33, the segment is opened later"), // M19
-        ("put 10+4 epoch=2", "the leader is fenced"),
-        ("put 10+4 life=6", "the leader is fenced"),
+        ("put 10+4 epoch=4", "the segment is not open here yet: metadata is applied up to 33"), // M19
+        ("put 10+4 epoch=2", "the leader's broker epoch is fenced"),
+        ("put 10+4 life=6", "the leader's broker epoch is fenced"),
         ("put 10+4 disk=9", "other disk"), // M2
         ("put 10+4 epoch=4 disk=9", "other disk"),
         (
             "ask disk=9",
-            "the disk here is 00000000-0000-0000-0000-000000000002, \
-          the segment names 00000000-0000-0000-0000-000000000009",
+            "this disk is 00000000-0000-0000-0000-000000000002, but the segment's replica is \
+             on disk 00000000-0000-0000-0000-000000000009",
         ),
-        ("put 10+0", "the batch is not the one that is announced"),
-        ("put 9+1", "the batch is not the one that is announced"), // before the segment
+        ("put 10+0", "the batch contradicts its message header"),
+        ("put 9+1", "the batch contradicts its message header"), // before the segment
         ("remembers", ""),
         ("put 10+4", "store 14"),
     ]);
@@ -219,7 +220,7 @@ fn a_batch_of_another_place_or_epoch_than_announced_is_refused() {
         storage: disk(2),
         epoch: Epoch(3),
         prev_end: Offset(10),
-        commit: Offset(10),
+        high_watermark: Offset(10),
         stream: 0,
         sent_at: UptimeMs(0),
     };
@@ -254,16 +255,16 @@ fn a_fence_holds_at_once_and_is_answered_when_it_and_all_before_it_are_durable()
         ("flush 14", "durable 14"),
         ("put 14+2 commit=14", "store 16"),
         ("fence 7", "flush"),
-        ("put 16+1", "the leader is fenced"),
-        ("ask commit=16", "the leader is fenced"),
-        ("vote", "the fence is not durable yet"), // M7
+        ("put 16+1", "the leader's broker epoch is fenced"),
+        ("ask commit=16", "the leader's broker epoch is fenced"),
+        ("vote", "the fence is not on disk yet"), // M7
         ("fence 7 durable", ""),
-        ("vote", "the log ends at 16 and is durable up to 14"),
+        ("vote", "the log ends at 16 but is on disk only up to 14"),
         ("flush 16", "durable 16"), // accepted before the fence: the leader may count it
         ("vote", "16, 2 batches, commit 14"),
         ("vote", "16, 2 batches, commit 14"), // to any controller
         ("fence 7", "answer"),
-        ("put 16+1", "the leader is fenced"),
+        ("put 16+1", "the leader's broker epoch is fenced"),
     ]);
 }
 
@@ -277,7 +278,7 @@ fn a_fence_covers_earlier_lives_and_segments_not_heard_of_but_no_later_life() {
             storage: disk(2),
             epoch: Epoch(9),
             prev_end: Offset(0),
-            commit: Offset(0),
+            high_watermark: Offset(0),
             stream: 0,
             sent_at: UptimeMs(0),
         };
@@ -285,7 +286,7 @@ fn a_fence_covers_earlier_lives_and_segments_not_heard_of_but_no_later_life() {
         assert_eq!(Refusal::of_unknown(&append, &fences, APPLIED), expected, "life {life}"); // M8
         assert!(!fences.covers_durably(writer(life)));
     }
-    // An older fence that becomes durable says nothing of the newer one.
+    // A durable older fence does not make the newer one durable.
     assert_eq!(fences.fence(writer(5)), FenceEffect::FlushThenAnswer);
     fences.durable(writer(5));
     assert_eq!(fences.fence(writer(7)), FenceEffect::FlushThenAnswer);
@@ -329,19 +330,19 @@ fn copies_for_a_seal_need_a_durable_fence_an_exact_place_and_stop_at_the_end_in_
     check(&[
         ("put 10+4", "store 14"),
         ("flush 14", "durable 14"),
-        ("copy 14+2 16", "the leader is not fenced yet"),
+        ("copy 14+2 16", "the fence of the leader is not on disk yet"),
         ("fence 7", "flush"),
-        ("copy 14+2 16", "the leader is not fenced yet"),
+        ("copy 14+2 16", "the fence of the leader is not on disk yet"),
         ("fence 7 durable", ""),
         ("vote", "14, 1 batches, commit 10"),
-        ("copy 15+1 16", "the log ends at 14 here"),
-        ("copy 14+3 16", "the batch is not the one that is announced"),
+        ("copy 15+1 16", "the batch does not begin at the log end 14"),
+        ("copy 14+3 16", "the batch contradicts its message header"),
         ("copy 14+2 16 disk=9", "other disk"),
-        ("copy 14+2 16 epoch=2", "the batch is not the one that is announced"),
+        ("copy 14+2 16 epoch=2", "the batch contradicts its message header"),
         ("copy 14+2 16", "store 16"),
         ("copy 14+2 16", "known, durable 14"),
-        ("vote", "the log ends at 16 and is durable up to 14"),
-        // The leader is not told: it would count the copy, and an older answer may seal without it.
+        ("vote", "the log ends at 16 but is on disk only up to 14"),
+        // Not acknowledged: the leader would count the copy, but a seal may not contain it.
         ("flush 16", "durable 14"),
         ("vote", "16, 2 batches, commit 10"),
         ("remembers", "14 16"),
@@ -361,7 +362,7 @@ fn the_roll_cuts_a_tail_and_its_sequences_and_nothing_is_taken_or_served_past_th
         ("read", "14"),
         ("flush 17", ""), // of what was cut
         ("put 14+1", "the segment is sealed at 14"),
-        ("put 14+1 life=6", "the leader is fenced"),
+        ("put 14+1 life=6", "the leader's broker epoch is fenced"),
         ("copy 14+1 15", "the segment is sealed at 14"),
         ("vote", "sealed at 14"),
         ("read", "14"),
@@ -370,7 +371,7 @@ fn the_roll_cuts_a_tail_and_its_sequences_and_nothing_is_taken_or_served_past_th
 }
 
 #[test]
-fn a_member_that_is_short_of_the_end_pulls_the_rest_and_is_finished_when_it_is_durable() {
+fn a_replica_that_is_short_of_the_end_pulls_the_rest_and_is_finished_when_it_is_durable() {
     check(&[
         ("put 10+4 commit=10", "store 14"),
         ("seal 17", "pull 14..17"), // L3
@@ -422,7 +423,7 @@ fn after_a_restart_it_goes_on_where_its_disk_ends() {
     let has = OnDisk { end: Offset(14), bytes: BATCH, max_timestamp: TimestampMs(5) };
     start(2, has).check(&[
         ("ask", "end 14, durable 14"),
-        ("put 16+1", "the log ends at 14 here"),
+        ("put 16+1", "the batch does not begin at the log end 14"),
         ("put 14+2", "store 16"),
         ("fence 7", "flush"),
         ("fence 7 durable", ""),
@@ -438,7 +439,7 @@ fn after_a_restart_it_goes_on_where_its_disk_ends() {
 
 #[test]
 fn a_table_that_comes_later_must_know_all_that_is_here() {
-    let me = Member { node: NodeId(2), storage: disk(2) };
+    let me = ReplicaId { node: NodeId(2), storage: disk(2) };
     let nothing = OnDisk::nothing(Offset(10));
     let mut replica = ReplicaSegment::open(me, writer(7), &segment(), nothing, None);
     let mut table = ProducerTable::starting_at(Offset(10));
@@ -458,7 +459,7 @@ fn answers_carry_the_newest_message_that_was_accepted() {
         storage: disk(2),
         epoch: Epoch(3),
         prev_end: Offset(10),
-        commit: Offset(10),
+        high_watermark: Offset(10),
         stream: 4,
         sent_at: UptimeMs(50),
     };
@@ -466,7 +467,7 @@ fn answers_carry_the_newest_message_that_was_accepted() {
     (append.stream, append.sent_at) = (3, UptimeMs(40)); // overtaken
     replica.ask(&append, &fences, APPLIED).unwrap();
     append.sent_at = UptimeMs(90);
-    append.epoch = Epoch(4); // refused, so it says nothing of a fence
+    append.epoch = Epoch(4); // refused, so it does not show whether the leader is fenced
     replica.ask(&append, &fences, APPLIED).unwrap_err();
     let answer = replica.flushed(Offset(14)).answer.unwrap();
     assert_eq!((answer.stream, answer.sent_at), (4, UptimeMs(50)));

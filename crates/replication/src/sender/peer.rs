@@ -1,5 +1,5 @@
-//! How far one member was fed, and how: nothing here knows of any other member, so a slow one
-//! holds up nobody.
+//! The replication state of one follower. It does not depend on other followers, so a slow one
+//! delays nobody.
 //!
 //! ```text
 //!                  position                next = log end
@@ -15,29 +15,28 @@ use std::collections::VecDeque;
 use walrus_types::Offset;
 
 use super::{Effect, SenderLimits};
-use crate::{cursors::Member, replica::Position, roll::UptimeMs};
+use crate::{cursors::ReplicaId, replica::Position, roll::UptimeMs};
 
-/// The first wait after a refusal; it doubles with each that follows without an answer between.
+/// The first pause after a refusal. It doubles with each refusal until the next acknowledgement.
 const PAUSE_MIN_MS: u64 = 1;
-/// The longest wait after a refusal.
 const PAUSE_MAX_MS: u64 = 100;
-/// A question that got no answer is asked again after so long.
+/// Timeout for a position request, after which it is repeated.
 const ASK_AGAIN_MS: u64 = 500;
 
-/// How a member is fed.
+/// How the follower receives batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Feed {
-    /// No connection.
+    /// It is not connected.
     Away,
-    /// It was asked where it stands, then.
+    /// It was asked for its position at this time.
     Asked(UptimeMs),
-    /// It gets each batch as it is appended, out of the buffer that the leader has in hand.
+    /// It receives each batch when it is appended, from the leader's buffer.
     Tail,
-    /// It is behind and holds no buffers: it is fed from the store, one read at a time.
+    /// It lacks batches, which are read from the store, one read at a time.
     Behind { reading: bool },
-    /// It refused. It is asked where it stands at this time.
+    /// It refused a message, and is asked for its position at this time.
     Paused(UptimeMs),
-    /// It takes nothing of this segment any more.
+    /// It accepts nothing of this segment any more.
     Gone,
 }
 
@@ -47,38 +46,40 @@ struct Unanswered {
     bytes: u64,
 }
 
-/// One other member, as the leader feeds it.
+/// One follower.
 ///
-/// Invariants: the window's ends ascend and lie past `durable`, the last one's is `next`;
-/// `unanswered` is the sum of its bytes, and above the limit by one batch at most.
+/// Invariants: the ends in the window ascend and are past `durable`, the last one is `next`;
+/// `unanswered` is the sum of the window's bytes, and exceeds the limit by at most one batch.
 #[derive(Debug, Clone)]
 pub(super) struct Peer {
-    pub(super) member: Member,
+    pub(super) replica: ReplicaId,
     pub(super) feed: Feed,
-    /// Everything below it is on its disk, as it said. Never moves back.
+    /// Everything below it is on its disk. Never decreases.
     pub(super) durable: Offset,
-    /// What it is sent next.
+    /// The offset that it is sent next.
     next: Offset,
     window: VecDeque<Unanswered>,
     unanswered: u64,
-    /// Counts the attempts to feed it, so that answers to an earlier one are known as such.
+    /// Number of the attempt to replicate to it, so that responses to earlier attempts can be
+    /// recognised.
     pub(super) stream: u32,
     pause_ms: u64,
-    commit_told: Offset,
-    /// When it was last told anything.
-    told_at: UptimeMs,
-    /// The newest message of the leader's that it accepted was sent then.
-    pub(super) heard: Option<UptimeMs>,
-    /// It had all that the log had then.
+    high_watermark_sent: Offset,
+    /// When it was last sent a message.
+    last_sent_at: UptimeMs,
+    /// The latest sending time of a message that it accepted.
+    pub(super) accepted_at: Option<UptimeMs>,
+    /// When it last had the whole log.
     caught_up_at: UptimeMs,
-    /// When it reaches this end, it is as far as the log was at that time.
+    /// An earlier log end with its time. When the follower reaches it, it was caught up as of that
+    /// time.
     milestone: (Offset, UptimeMs),
 }
 
 impl Peer {
-    pub(super) fn new(member: Member, base: Offset, now: UptimeMs) -> Self {
+    pub(super) fn new(replica: ReplicaId, base: Offset, now: UptimeMs) -> Self {
         Self {
-            member,
+            replica,
             feed: Feed::Away,
             durable: base,
             next: base,
@@ -86,21 +87,20 @@ impl Peer {
             unanswered: 0,
             stream: 0,
             pause_ms: 0,
-            commit_told: base,
-            told_at: now,
-            heard: None,
+            high_watermark_sent: base,
+            last_sent_at: now,
+            accepted_at: None,
             caught_up_at: now,
             milestone: (base, now),
         }
     }
 
-    /// Whether its log can only be empty: nothing was ever sent.
+    /// Whether its log must be empty, because nothing was ever sent.
     fn is_fresh(&self, base: Offset) -> bool {
         self.stream == 0 && self.durable == base
     }
 
-    /// Forgets what is under way. What answers it comes too late to be taken for an answer to
-    /// what is sent from now on.
+    /// Drops the messages in flight. Late responses to them have an old stream number.
     fn restart(&mut self, feed: Feed) {
         self.stream += 1;
         self.window.clear();
@@ -115,7 +115,7 @@ impl Peer {
         }
     }
 
-    /// Connected: a log that can only be empty is fed at once, any other is asked for its end.
+    /// Starts replication if the log must be empty, else asks for the position first.
     pub(super) fn connected(&mut self, base: Offset, now: UptimeMs) {
         if self.feed != Feed::Away {
             return;
@@ -125,15 +125,14 @@ impl Peer {
         self.restart(feed);
     }
 
-    /// It refused what was sent: from `next` on again after a while, or at once when it has not
-    /// refused since its last answer.
+    /// Pauses after a refusal.
     pub(super) fn pause(&mut self, now: UptimeMs) {
         self.pause_ms = (self.pause_ms * 2).clamp(PAUSE_MIN_MS, PAUSE_MAX_MS);
         self.restart(Feed::Paused(UptimeMs(now.0.saturating_add(self.pause_ms))));
     }
 
-    /// It said where its log ends. Said twice in a row without an answer between, something else
-    /// is wrong: it gets time.
+    /// Continues from the log end that it reported with a refusal. Two such reports without an
+    /// acknowledgement in between mean another problem, so it pauses.
     pub(super) fn feed_from(&mut self, end: Offset, now: UptimeMs) {
         if self.pause_ms > 0 {
             self.pause(now);
@@ -148,7 +147,7 @@ impl Peer {
         self.restart(Feed::Gone);
     }
 
-    /// A batch was appended at the log's end. Answers whether it is to be sent at once.
+    /// A batch was appended. Returns whether to send it at once.
     pub(super) fn appended(
         &mut self,
         prev_end: Offset,
@@ -167,13 +166,13 @@ impl Peer {
             self.feed = Feed::Behind { reading: false };
             return false;
         }
-        assert_eq!(self.next, prev_end, "{:?} is fed the tail", self.member);
+        assert_eq!(self.next, prev_end, "{:?} receives the tail", self.replica);
         self.push(end, bytes);
         true
     }
 
     fn push(&mut self, end: Offset, bytes: u64) {
-        // A late answer may have told of more than what is sent again here.
+        // A late acknowledgement may cover more than what is sent again here.
         if end > self.durable {
             self.window.push_back(Unanswered { end, bytes });
             self.unanswered += bytes;
@@ -181,7 +180,7 @@ impl Peer {
         self.next = end;
     }
 
-    /// What was read for it is handed to its connection. False when that is not wanted any more.
+    /// Batches were read for it. Returns false if they are not needed any more.
     pub(super) fn read(&mut self, stream: u32, end: Offset, bytes: u64) -> bool {
         if stream != self.stream || self.feed != (Feed::Behind { reading: true }) {
             return false;
@@ -192,13 +191,13 @@ impl Peer {
         true
     }
 
-    /// It answered. The caller looked whether that can be.
+    /// Handles its position, which the caller has checked.
     pub(super) fn answered(&mut self, position: &Position, log_end: Offset, now: UptimeMs) {
-        self.heard = self.heard.max(Some(position.sent_at.min(now)));
+        self.accepted_at = self.accepted_at.max(Some(position.sent_at.min(now)));
         let current = position.stream == self.stream;
         if position.durable > self.durable {
             self.durable = position.durable;
-            self.look_at_milestone(log_end, now);
+            self.update_lag(log_end, now);
             while let Some(first) = self.window.pop_front_if(|first| first.end <= self.durable) {
                 self.unanswered -= first.bytes;
             }
@@ -208,7 +207,7 @@ impl Peer {
                 self.feed = Feed::Behind { reading: false };
                 self.next = position.end;
             }
-            // It proceeds: the next refusal is the first again.
+            // Progress resets the pause.
             Feed::Tail | Feed::Behind { .. } if current => self.pause_ms = 0,
             Feed::Away
             | Feed::Asked(_)
@@ -219,7 +218,7 @@ impl Peer {
         }
     }
 
-    fn look_at_milestone(&mut self, log_end: Offset, now: UptimeMs) {
+    fn update_lag(&mut self, log_end: Offset, now: UptimeMs) {
         let (end, at) = self.milestone;
         if self.durable >= log_end {
             self.caught_up_at = now;
@@ -231,15 +230,15 @@ impl Peer {
         self.milestone = (log_end, now);
     }
 
-    /// Whether it had all that the log held at some time within the lag limit.
+    /// Whether it had the whole log at some time within the lag limit.
     pub(super) fn is_in_sync(&self, log_end: Offset, lag_max_ms: u64, now: UptimeMs) -> bool {
         self.durable >= log_end || now.since(self.caught_up_at) <= lag_max_ms
     }
 
-    /// What it is due now. `commit` is the leader's.
+    /// Adds what is due now to `out`.
     pub(super) fn due(
         &mut self,
-        (log_end, commit): (Offset, Offset),
+        (log_end, high_watermark): (Offset, Offset),
         limits: &SenderLimits,
         now: UptimeMs,
         out: &mut Vec<Effect>,
@@ -251,15 +250,15 @@ impl Peer {
         };
         if asks {
             self.restart(Feed::Asked(now));
-            out.push(Effect::Ask { to: self.member, stream: self.stream });
-            self.told(commit, now);
+            out.push(Effect::Ask { to: self.replica, stream: self.stream });
+            self.sent(high_watermark, now);
         }
         if self.feed == (Feed::Behind { reading: false }) {
             self.feed_behind(log_end, limits, out);
         }
-        if self.commit_due(commit, limits).is_some_and(|at| at <= now) {
-            out.push(Effect::TellCommit { to: self.member, stream: self.stream });
-            self.told(commit, now);
+        if self.high_watermark_due(high_watermark, limits).is_some_and(|at| at <= now) {
+            out.push(Effect::SendHighWatermark { to: self.replica, stream: self.stream });
+            self.sent(high_watermark, now);
         }
     }
 
@@ -268,38 +267,46 @@ impl Peer {
             self.feed = Feed::Tail;
             return;
         }
-        // Many small reads would cost more than they bring: half a window must be free.
+        // Avoids many small reads: half of the window must be free.
         let room = limits.window_bytes.saturating_sub(self.unanswered);
         if self.unanswered == 0 || room >= limits.window_bytes / 2 {
             self.feed = Feed::Behind { reading: true };
             let bytes_max = room.min(limits.read_bytes_max);
-            let (to, stream, from) = (self.member, self.stream, self.next);
+            let (to, stream, from) = (self.replica, self.stream, self.next);
             out.push(Effect::ReadFromDisk { to, stream, from, bytes_max });
         }
     }
 
-    /// It was told something, and the commit offset with it.
-    pub(super) fn told(&mut self, commit: Offset, now: UptimeMs) {
-        (self.commit_told, self.told_at) = (commit, now);
+    /// A message with the high watermark was sent.
+    pub(super) fn sent(&mut self, high_watermark: Offset, now: UptimeMs) {
+        (self.high_watermark_sent, self.last_sent_at) = (high_watermark, now);
     }
 
-    /// Whether it is connected and takes what it is sent, as far as is known.
-    pub(super) const fn listens(&self) -> bool {
+    /// Whether it is connected and accepts batches, as far as the leader knows.
+    pub(super) const fn accepts_batches(&self) -> bool {
         matches!(self.feed, Feed::Tail | Feed::Behind { .. })
     }
 
-    fn commit_due(&self, commit: Offset, limits: &SenderLimits) -> Option<UptimeMs> {
-        let due = UptimeMs(self.told_at.0.saturating_add(limits.commit_idle_ms));
-        (self.listens() && self.commit_told < commit).then_some(due)
+    fn high_watermark_due(
+        &self,
+        high_watermark: Offset,
+        limits: &SenderLimits,
+    ) -> Option<UptimeMs> {
+        let due = UptimeMs(self.last_sent_at.0.saturating_add(limits.commit_idle_ms));
+        (self.accepts_batches() && self.high_watermark_sent < high_watermark).then_some(due)
     }
 
-    /// When [`Peer::due`] has something to do for time's sake alone.
-    pub(super) fn next_due(&self, commit: Offset, limits: &SenderLimits) -> Option<UptimeMs> {
+    /// When [`Peer::due`] has something to do without another event.
+    pub(super) fn next_due(
+        &self,
+        high_watermark: Offset,
+        limits: &SenderLimits,
+    ) -> Option<UptimeMs> {
         match self.feed {
             Feed::Paused(until) => Some(until),
             Feed::Asked(at) => Some(UptimeMs(at.0.saturating_add(ASK_AGAIN_MS))),
             Feed::Away | Feed::Tail | Feed::Behind { .. } | Feed::Gone => {
-                self.commit_due(commit, limits)
+                self.high_watermark_due(high_watermark, limits)
             }
         }
     }
@@ -307,7 +314,7 @@ impl Peer {
     pub(super) fn check(&self, limits: &SenderLimits) {
         let Self { window, unanswered, next, durable, .. } = self;
         let sum: u64 = window.iter().map(|sent| sent.bytes).sum();
-        debug_assert_eq!(sum, *unanswered, "{:?}", self.member);
+        debug_assert_eq!(sum, *unanswered, "{:?}", self.replica);
         if let (Some(first), Some(last)) = (window.front(), window.back()) {
             let before = unanswered - last.bytes;
             assert!(before <= limits.window_bytes, "{before} bytes were unanswered already");

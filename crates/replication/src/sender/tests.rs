@@ -1,4 +1,4 @@
-//! What a leader sends to its members, as scripts: what happens, and what is to be done.
+//! What a leader sends to its followers, as scripts of events and effects.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use super::*;
 const LIMITS: SenderLimits =
     SenderLimits { window_bytes: 100, read_bytes_max: 60, lag_max_ms: 1000, commit_idle_ms: 5 };
 
-fn member(node: i32) -> Member {
-    Member { node: NodeId(node), storage: StorageId::default() }
+fn member(node: i32) -> ReplicaId {
+    ReplicaId { node: NodeId(node), storage: StorageId::default() }
 }
 
 fn say(effect: &Effect) -> String {
@@ -20,8 +20,8 @@ fn say(effect: &Effect) -> String {
             format!("read {}.{stream} from {from} up to {bytes_max}", to.node)
         }
         Effect::Ask { to, stream } => format!("ask {}.{stream}", to.node),
-        Effect::TellCommit { to, stream } => format!("tell {}.{stream}", to.node),
-        Effect::MemberGone(member) => format!("gone {}", member.node),
+        Effect::SendHighWatermark { to, stream } => format!("tell {}.{stream}", to.node),
+        Effect::ReplicaGone(member) => format!("gone {}", member.node),
         Effect::Fenced => "fenced".into(),
         Effect::Sealed => "sealed".into(),
     }
@@ -38,7 +38,7 @@ impl Script {
         let words: Vec<&str> = text.split(' ').collect();
         let number = |word: &str| word.parse::<i64>().unwrap();
         let unsigned = |word: &str| word.parse::<u64>().unwrap();
-        // `2.3` is stream 3 of member 2.
+        // `2.3` is stream 3 of replica 2.
         let stream = |word: &str| {
             let (node, stream) = word.split_once('.').unwrap();
             (member(node.parse().unwrap()), stream.parse().unwrap())
@@ -81,7 +81,7 @@ impl Script {
                     "sealed" => Refusal::Sealed { end },
                     "gap" => Refusal::Gap { end },
                     "busy" => Refusal::Busy,
-                    "stranger" => Refusal::NotMember,
+                    "stranger" => Refusal::NotReplica,
                     "disk" => Refusal::OtherStorage {
                         known: StorageId::default(),
                         given: StorageId::default(),
@@ -104,19 +104,19 @@ impl Script {
 
 /// Who is in sync; all others are behind.
 fn in_sync(senders: &Senders, now: UptimeMs) -> String {
-    let nodes: Vec<Member> = senders.in_sync(now).collect();
-    let both: BTreeSet<Member> = nodes.iter().copied().chain(senders.behind(now)).collect();
-    assert_eq!(both, senders.peers.iter().map(|peer| peer.member).collect());
+    let nodes: Vec<ReplicaId> = senders.in_sync(now).collect();
+    let both: BTreeSet<ReplicaId> = nodes.iter().copied().chain(senders.behind(now)).collect();
+    assert_eq!(both, senders.peers.iter().map(|peer| peer.replica).collect());
     let nodes = nodes.iter().map(|member| member.node.to_string());
     nodes.collect::<Vec<_>>().join(" ")
 }
 
-/// Plays events against the sender of an empty segment of `n` members, of which 1 leads.
+/// Plays events against the sender of an empty segment of `n` replicas, of which 1 leads.
 #[track_caller]
 fn check(n: i32, log_end: i64, script: &[(&str, &str)]) {
-    let members: Vec<Member> = (1..=n).map(member).collect();
-    let write_quorum = members.len() / 2 + 1;
-    let segment = OpenSegment { epoch: Epoch(1), base: Offset(0), members, write_quorum };
+    let replicas: Vec<ReplicaId> = (1..=n).map(member).collect();
+    let write_quorum = replicas.len() / 2 + 1;
+    let segment = OpenSegment { epoch: Epoch(1), base: Offset(0), replicas, write_quorum };
     let now = UptimeMs(0);
     let senders = Senders::open(member(1), &segment, Offset(log_end), LIMITS, now);
     let mut script_state = Script { senders, now };
@@ -126,7 +126,7 @@ fn check(n: i32, log_end: i64, script: &[(&str, &str)]) {
 }
 
 #[test]
-fn members_that_keep_up_get_each_batch_as_it_is_appended() {
+fn replicas_that_keep_up_get_each_batch_as_it_is_appended() {
     check(
         3,
         0,
@@ -146,7 +146,7 @@ fn members_that_keep_up_get_each_batch_as_it_is_appended() {
 }
 
 #[test]
-fn a_member_of_a_new_segment_is_sent_batches_without_a_question() {
+fn a_replica_of_a_new_segment_is_sent_batches_without_a_question() {
     check(2, 0, &[("up 2", ""), ("append 1 10", "send n2.1")]);
 }
 
@@ -164,7 +164,7 @@ fn batches_that_a_leader_takes_along_go_first() {
 }
 
 #[test]
-fn a_slow_member_leaves_the_window_and_holds_up_nobody() {
+fn a_slow_replica_leaves_the_window_and_holds_up_nobody() {
     check(
         3,
         0,
@@ -213,7 +213,7 @@ fn a_batch_larger_than_the_window_is_sent_all_the_same() {
 }
 
 #[test]
-fn a_member_that_was_fed_before_is_asked_for_its_end_when_it_is_back() {
+fn a_replica_that_was_fed_before_is_asked_for_its_end_when_it_is_back() {
     check(
         2,
         0,
@@ -256,7 +256,7 @@ fn a_question_without_an_answer_is_asked_again() {
 }
 
 #[test]
-fn a_member_that_has_not_applied_the_roll_is_asked_again_a_little_later_each_time() {
+fn a_replica_that_has_not_applied_the_roll_is_asked_again_a_little_later_each_time() {
     check(
         2,
         0,
@@ -271,7 +271,7 @@ fn a_member_that_has_not_applied_the_roll_is_asked_again_a_little_later_each_tim
             ("refuse 2.3 notyet", ""),
             ("due", "3"),
             ("at 3", "ask n2.5"),
-            ("refuse 2.5 busy", ""), // a full disk is a slow member, not an error (L23)
+            ("refuse 2.5 busy", ""), // a full disk is a slow replica, not an error (L23)
             ("due", "7"),
             ("at 9", "ask n2.7"),
             ("ack 2.7 0", "read n2.7 from 0 up to 60"),
@@ -283,7 +283,7 @@ fn a_member_that_has_not_applied_the_roll_is_asked_again_a_little_later_each_tim
 }
 
 #[test]
-fn a_gap_is_fed_from_where_the_member_stands() {
+fn a_gap_is_fed_from_where_the_replica_stands() {
     check(
         2,
         0,
@@ -306,7 +306,7 @@ fn a_gap_is_fed_from_where_the_member_stands() {
 }
 
 #[test]
-fn what_was_not_sent_is_tried_again_from_where_the_member_stands() {
+fn what_was_not_sent_is_tried_again_from_where_the_replica_stands() {
     check(
         2,
         3,
@@ -329,7 +329,7 @@ fn what_was_not_sent_is_tried_again_from_where_the_member_stands() {
 }
 
 #[test]
-fn members_can_be_asked_for_an_answer_that_extends_the_lease() {
+fn replicas_can_be_asked_for_an_answer_that_extends_the_lease() {
     check(
         3,
         0,
@@ -373,7 +373,7 @@ fn a_refusal_for_good_ends_the_sending_and_is_passed_on() {
 }
 
 #[test]
-fn an_idle_member_is_told_the_commit_offset_within_milliseconds() {
+fn an_idle_follower_receives_a_risen_high_watermark_within_milliseconds() {
     check(
         3,
         0,
@@ -396,7 +396,7 @@ fn an_idle_member_is_told_the_commit_offset_within_milliseconds() {
 }
 
 #[test]
-fn the_lease_counts_from_when_w_members_had_not_fenced() {
+fn the_lease_counts_from_when_w_replicas_had_not_fenced() {
     check(
         3,
         0,
@@ -421,7 +421,7 @@ fn the_lease_counts_from_when_w_members_had_not_fenced() {
 }
 
 #[test]
-fn members_within_the_lag_limit_are_in_sync() {
+fn replicas_within_the_lag_limit_are_in_sync() {
     check(
         3,
         0,
@@ -467,7 +467,7 @@ fn an_answer_that_cannot_be_is_ignored() {
             ("ack 2.4 1", ""),
             ("down 2", ""),
             ("up 2", "ask n2.7"),
-            ("ack 2.7 0", "read n2.7 from 0 up to 60"), // less than it said: fed again all the same
+            ("ack 2.7 0", "read n2.7 from 0 up to 60"), // less than it acknowledged: sent again anyway
             ("read 2.7 1 10", ""),
             ("append 2 10", "send n2.7"),
         ],

@@ -5,8 +5,8 @@
 //! and forced seals race. Everything is played by naive code here, but for the leader and
 //! the producer table, which are the real ones.
 //!
-//! Checked: a batch that was acknowledged is in the log once, where the producer was told; no
-//! batch is there twice; each producer's batches are in order without a gap; the commit offset is
+//! Checked: a batch that was acknowledged is in the log once, at the offset of its response; no
+//! batch is there twice; each producer's batches are in order without a gap; the high watermark is
 //! what sorting gives; a proposal counts what the segment holds.
 //!
 //! A run prints its seed first. `SEED=17 cargo test -p walrus-replication --test random` plays one.

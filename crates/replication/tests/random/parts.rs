@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use walrus_replication::{
-    Limits, Member, OpenSegment, PartitionLeader, ProducerTable, RollLimits, UptimeMs, write_quorum,
+    Limits, OpenSegment, PartitionLeader, ProducerTable, ReplicaId, RollLimits, UptimeMs,
+    write_quorum,
 };
 use walrus_types::{Epoch, NodeId, Offset, ProducerId, Sequence, StorageId, batch::BatchHeader};
 
@@ -59,23 +60,23 @@ impl Node {
 pub(crate) struct Shell {
     pub(crate) node: usize,
     pub(crate) leader: PartitionLeader,
-    pub(crate) members: Vec<usize>,
+    pub(crate) replicas: Vec<usize>,
     pub(crate) parked: VecDeque<BatchHeader>,
     pub(crate) waiting: Vec<(Key, Offset, Offset)>,
-    /// What each member was heard to hold in this epoch: the naive side of the commit rule.
+    /// What each replica has acknowledged in this epoch: the naive side of the commit rule.
     pub(crate) heard: BTreeMap<usize, Offset>,
 }
 
-pub(crate) fn member(node: usize) -> Member {
-    Member { node: NodeId(i32::try_from(node).unwrap()), storage: StorageId::default() }
+pub(crate) fn member(node: usize) -> ReplicaId {
+    ReplicaId { node: NodeId(i32::try_from(node).unwrap()), storage: StorageId::default() }
 }
 
-pub(crate) fn segment(epoch: Epoch, base: Offset, members: &[usize]) -> OpenSegment {
-    let write_quorum = write_quorum(members.len(), 2);
+pub(crate) fn segment(epoch: Epoch, base: Offset, replicas: &[usize]) -> OpenSegment {
+    let write_quorum = write_quorum(replicas.len(), 2);
     OpenSegment {
         epoch,
         base,
-        members: members.iter().copied().map(member).collect(),
+        replicas: replicas.iter().copied().map(member).collect(),
         write_quorum,
     }
 }
@@ -84,18 +85,18 @@ pub(crate) fn lead(
     node: usize,
     epoch: Epoch,
     base: Offset,
-    members: &[usize],
+    replicas: &[usize],
     table: &ProducerTable,
 ) -> Shell {
     // Through its bytes, as it comes from the file beside the sealed segment.
     let table = ProducerTable::decode(&table.encode()).unwrap();
     let roll = RollLimits { bytes: 0, entries: 0, age_ms: 0, interval_ms: 0, burst: 1 };
     let limits = Limits { min_insync: 1, roll };
-    let open = segment(epoch, base, members);
+    let open = segment(epoch, base, replicas);
     Shell {
         node,
         leader: PartitionLeader::open(member(node), &open, Offset::ZERO, table, limits, NOW),
-        members: members.to_vec(),
+        replicas: replicas.to_vec(),
         parked: VecDeque::new(),
         waiting: Vec::new(),
         heard: BTreeMap::new(),

@@ -68,8 +68,8 @@ impl World {
             sent_to: None,
         };
         let clients = (0..PRODUCERS).map(client).collect();
-        let members: Vec<usize> = (0..[1, 2, 3, 3, 5][rng.index(5)]).collect();
-        let first = lead(0, Epoch::FIRST, Offset::ZERO, &members, &nodes[0].table);
+        let replicas: Vec<usize> = (0..[1, 2, 3, 3, 5][rng.index(5)]).collect();
+        let first = lead(0, Epoch::FIRST, Offset::ZERO, &replicas, &nodes[0].table);
         Self {
             rng,
             nodes,
@@ -179,15 +179,16 @@ impl World {
                 waiting.push((key(&batch), base, end));
             }
             Ok(Accepted::Duplicate { base, end, committed, .. }) => {
-                assert_eq!(committed, end <= leader.cursors().commit());
+                assert_eq!(committed, end <= leader.cursors().high_watermark());
                 waiting.push((key(&batch), base, end));
                 self.answer_waiting(shell);
             }
             Ok(Accepted::Parked) => parked.push_back(batch),
             Err(AppendRefusal::Sequence(SequenceError::DuplicateOld { .. })) => {
-                let commit = leader.cursors().commit();
+                let high_watermark = leader.cursors().high_watermark();
                 let log = &self.nodes[*node].log;
-                let there = log.iter().any(|old| key(old) == key(&batch) && old.end() <= commit);
+                let there =
+                    log.iter().any(|old| key(old) == key(&batch) && old.end() <= high_watermark);
                 assert!(there, "{batch:?} was called an old duplicate and is not in the log");
                 self.clients[client].in_flight.retain(|sent| key(sent) != key(&batch));
             }
@@ -201,8 +202,8 @@ impl World {
     /// Acknowledges what is committed.
     fn answer_waiting(&mut self, shell: usize) {
         let Shell { leader, waiting, .. } = &mut self.shells[shell];
-        let commit = leader.cursors().commit();
-        for (key, base, _) in waiting.extract_if(.., |(_, _, end)| *end <= commit) {
+        let high_watermark = leader.cursors().high_watermark();
+        for (key, base, _) in waiting.extract_if(.., |(_, _, end)| *end <= high_watermark) {
             let told = *self.acked.entry(key).or_insert(base);
             assert_eq!(told, base, "{key:?} was acknowledged at two offsets");
             for client in &mut self.clients {
@@ -232,11 +233,11 @@ impl World {
         self.answer_waiting(shell);
     }
 
-    /// A member takes some of the leader's batches and answers.
+    /// A replica takes some of the leader's batches and answers.
     fn replicate(&mut self, shell: usize) {
-        let Shell { node: leads, leader, members, .. } = &self.shells[shell];
-        let to = members[self.rng.index(members.len())];
-        let (epoch, commit) = (leader.epoch(), leader.cursors().commit());
+        let Shell { node: leads, leader, replicas, .. } = &self.shells[shell];
+        let to = replicas[self.rng.index(replicas.len())];
+        let (epoch, high_watermark) = (leader.epoch(), leader.cursors().high_watermark());
         if to == *leads || self.nodes[to].follows != Some(epoch) {
             return;
         }
@@ -247,7 +248,7 @@ impl World {
             to_node.store(*batch);
             to_node.table.appended(batch);
         }
-        to_node.table.committed(commit.min(to_node.end()));
+        to_node.table.committed(high_watermark.min(to_node.end()));
         self.acks.push(Ack { epoch, member: to, end: to_node.end() });
     }
 
@@ -275,14 +276,14 @@ impl World {
     }
 
     fn check_commits(&self) {
-        for Shell { leader, members, heard, .. } in &self.shells {
+        for Shell { leader, replicas, heard, .. } in &self.shells {
             if matches!(leader.phase(), Phase::Open | Phase::Draining(_)) {
                 let base = leader.cursors().base();
                 let end = |node| heard.get(node).copied().unwrap_or(base).max(base);
-                let mut ends: Vec<Offset> = members.iter().map(end).collect();
+                let mut ends: Vec<Offset> = replicas.iter().map(end).collect();
                 ends.sort_unstable_by(|a, b| b.cmp(a));
                 let expected = ends[leader.cursors().write_quorum() - 1];
-                assert_eq!(leader.cursors().commit(), expected, "{ends:?}");
+                assert_eq!(leader.cursors().high_watermark(), expected, "{ends:?}");
             }
         }
     }
@@ -293,13 +294,13 @@ impl World {
         }
     }
 
-    /// The other members are silent and fenced; the leader goes on alone.
+    /// The other replicas are silent and fenced; the leader goes on alone.
     fn lose_quorum(&mut self, shell: usize) {
-        let Shell { node, leader, members, .. } = &mut self.shells[shell];
+        let Shell { node, leader, replicas, .. } = &mut self.shells[shell];
         if leader.epoch() != Epoch(i32::try_from(self.seals.len()).unwrap() + 1) {
             return;
         }
-        for &other in members.iter().filter(|other| *other != node) {
+        for &other in replicas.iter().filter(|other| *other != node) {
             self.nodes[other].follows = None;
         }
         if let Ok(proposal) = leader.begin_roll(RollReason::QuorumLost, NOW) {
@@ -331,28 +332,28 @@ impl World {
         let Some(proposal) = leader.proposal() else {
             return;
         };
-        let (next, members) = if proposal.reason == RollReason::QuorumLost {
+        let (next, replicas) = if proposal.reason == RollReason::QuorumLost {
             (*node, vec![*node])
         } else {
             let n = [1, 2, 3, 3, 5][self.rng.index(5)];
             let others = (0..NODES).filter(|other| other != node);
-            let members: Vec<usize> = std::iter::once(*node).chain(others).take(n).collect();
-            let next = if self.rng.one_in(2) { *node } else { members[self.rng.index(n)] };
-            (next, members)
+            let replicas: Vec<usize> = std::iter::once(*node).chain(others).take(n).collect();
+            let next = if self.rng.one_in(2) { *node } else { replicas[self.rng.index(n)] };
+            (next, replicas)
         };
         if self.rng.one_in(2) {
-            self.late_proposals.push((proposal, next, members.clone()));
+            self.late_proposals.push((proposal, next, replicas.clone()));
         }
         if self.rng.one_in(2) {
-            self.apply(proposal.expected, proposal.end, next, members);
+            self.apply(proposal.expected, proposal.end, next, replicas);
         }
     }
 
     fn apply_late(&mut self) {
         if !self.late_proposals.is_empty() {
             let at = self.rng.index(self.late_proposals.len());
-            let (proposal, next, members) = self.late_proposals.swap_remove(at);
-            self.apply(proposal.expected, proposal.end, next, members);
+            let (proposal, next, replicas) = self.late_proposals.swap_remove(at);
+            self.apply(proposal.expected, proposal.end, next, replicas);
         }
     }
 
@@ -397,12 +398,12 @@ impl World {
     fn force_seal(&mut self) {
         let epoch = self.epoch();
         let Some(shell) = self.shells.iter().find(|shell| shell.leader.epoch() == epoch) else {
-            return; // the successor's leader has not yet heard that it is
+            return; // the successor's leader does not know it yet
         };
         let (leads, w) = (shell.node, shell.leader.cursors().write_quorum());
         let mut voters: Vec<usize> =
-            shell.members.iter().copied().filter(|node| *node != leads).collect();
-        let needed = shell.members.len() - w + 1;
+            shell.replicas.iter().copied().filter(|node| *node != leads).collect();
+        let needed = shell.replicas.len() - w + 1;
         while voters.len() > needed && self.rng.one_in(2) {
             voters.swap_remove(self.rng.index(voters.len()));
         }
@@ -413,10 +414,10 @@ impl World {
         let end = voters.iter().map(|node| self.nodes[*node].end()).max().unwrap();
         let longest = voters.iter().copied().find(|node| self.nodes[*node].end() == end).unwrap();
         // The old leader is left out, as a fenced node is.
-        let members: Vec<usize> = std::iter::once(longest)
+        let replicas: Vec<usize> = std::iter::once(longest)
             .chain(voters.into_iter().filter(|node| *node != longest))
             .collect();
-        self.apply(epoch, end, longest, members);
+        self.apply(epoch, end, longest, replicas);
     }
 
     /// A leader reads that its segment is sealed.
@@ -434,7 +435,7 @@ impl World {
                 panic!("it leads")
             };
             assert_eq!(carry, end..self.nodes[shell.node].end());
-            shell.members.clone_from(&next_members);
+            shell.replicas.clone_from(&next_members);
             shell.heard.clear();
             self.answer_waiting(at);
             self.hand_in_parked(at);

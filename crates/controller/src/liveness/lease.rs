@@ -1,0 +1,290 @@
+//! The leases of a node's leaders, as the node itself computes them.
+
+use std::collections::BTreeMap;
+
+use walrus_replication::UptimeMs;
+use walrus_types::{NodeId, planted};
+
+use super::LeaseTimes;
+
+/// The lease of one broker epoch on all partitions that the node leads.
+///
+/// Invariants: only a fence shortens the lease; there is none after a fence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NodeLease {
+    terms: LeaseTimes,
+    /// When the last answered heartbeat was sent.
+    sent: Option<UptimeMs>,
+    /// The Raft term of the controller that responded last.
+    term: u64,
+    fenced: bool,
+}
+
+impl NodeLease {
+    /// A broker epoch that has just started and has no lease yet.
+    ///
+    /// # Panics
+    /// When the margin is not below the TTL.
+    #[must_use]
+    pub fn new(terms: LeaseTimes) -> Self {
+        let LeaseTimes { ttl_ms, margin_ms, .. } = terms;
+        assert!(margin_ms < ttl_ms, "a margin of {margin_ms} ms leaves nothing of {ttl_ms} ms");
+        Self { terms, sent: None, term: 0, fenced: false }
+    }
+
+    /// The controller of Raft term `term` responded to the heartbeat of time `sent`. Responses of
+    /// an earlier controller are ignored.
+    pub fn heartbeat_answered(&mut self, term: u64, sent: UptimeMs) {
+        if term >= self.term {
+            self.term = term;
+            self.sent = self.sent.max(Some(sent));
+        }
+    }
+
+    /// This broker epoch is fenced, as a follower, the metadata or the controller says. It never
+    /// writes again.
+    pub const fn mark_fenced(&mut self) {
+        self.fenced = true;
+    }
+
+    #[must_use]
+    pub const fn is_fenced(&self) -> bool {
+        self.fenced
+    }
+
+    /// The sending time of the newest message whose response extends the lease on `partition`.
+    fn newest(&self, partition: &PartitionLease, now: UptimeMs) -> Option<UptimeMs> {
+        self.sent.max(partition.quorum_sent(now)).filter(|_| !self.fenced)
+    }
+
+    fn lasts_from(&self, sent: UptimeMs) -> UptimeMs {
+        let LeaseTimes { ttl_ms, margin_ms, .. } = self.terms;
+        UptimeMs(sent.0.saturating_add(ttl_ms - margin_ms))
+    }
+
+    /// Whether the leader of `partition` may accept appends now. After it has proposed a roll they
+    /// are only parked, which is safe while the result is unknown.
+    #[must_use]
+    pub fn may_append(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.newest(partition, now).is_some_and(|sent| now < self.lasts_from(sent))
+    }
+
+    /// Until when the leader of `partition` may serve reads by itself; `None` without a lease.
+    #[must_use]
+    pub fn reads_until(&self, partition: &PartitionLease, now: UptimeMs) -> Option<UptimeMs> {
+        let newest = self.newest(partition, now)?;
+        let sent = partition.proposed.map_or(newest, |proposed| newest.min(proposed));
+        Some(self.lasts_from(sent))
+    }
+
+    /// Whether the leader of `partition` may serve reads by itself now.
+    #[must_use]
+    pub fn may_read(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.reads_until(partition, now).is_some_and(|until| now < until)
+    }
+
+    /// Whether this node certainly was the leader of `partition` after `asked`: a quorum of
+    /// replicas accepted a message that was sent later. Unlike a lease, this needs only the
+    /// leader's own clock (L6). Never true after a proposed roll, because its result is unknown
+    /// here.
+    #[must_use]
+    pub fn led_after(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
+        let sent = if partition.w == 1 { Some(UptimeMs(u64::MAX)) } else { partition.w_sent() };
+        !self.fenced && partition.proposed.is_none() && sent > Some(asked)
+    }
+}
+
+/// The lease of one open segment, extended by acknowledgements of appends and limited by its own
+/// roll.
+///
+/// Invariant: `others` are the followers, and `1 <= w <= others + 1`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionLease {
+    w: usize,
+    /// The sending time of the newest append that each follower has acknowledged.
+    others: BTreeMap<NodeId, Option<UptimeMs>>,
+    /// When the roll of this segment was first proposed.
+    proposed: Option<UptimeMs>,
+}
+
+impl PartitionLease {
+    /// A segment that was just opened, with its followers.
+    ///
+    /// # Panics
+    /// When the write quorum is larger than the number of replicas.
+    #[must_use]
+    pub fn open(w: usize, others: impl IntoIterator<Item = NodeId>) -> Self {
+        let others: BTreeMap<_, _> = others.into_iter().map(|node| (node, None)).collect();
+        let n = others.len() + 1;
+        assert!((1..=n).contains(&w), "w={w} with {n} replicas");
+        Self { w, others, proposed: None }
+    }
+
+    /// The leader proposes the segment's roll. From now on another node may be the leader, and this
+    /// node learns that only from its metadata, which may be late. The controller and the followers
+    /// do not know either, because this broker epoch is not fenced. So no response to a later
+    /// message extends the reads of this segment. Repeated calls change nothing.
+    pub fn proposed(&mut self, now: UptimeMs) {
+        if !planted::is("lease-after-proposal") {
+            self.proposed.get_or_insert(now);
+        }
+    }
+
+    /// `node` accepted an append, perhaps an empty one, that was sent at `sent`: it had not fenced
+    /// this leader then. The value comes from the network; an unknown node is ignored.
+    pub fn append_answered(&mut self, node: NodeId, sent: UptimeMs) {
+        if let Some(newest) = self.others.get_mut(&node) {
+            *newest = (*newest).max(Some(sent));
+        }
+    }
+
+    /// The latest time at which `w` replicas, including the leader, had certainly not fenced it. A
+    /// seal needs `n - w + 1` fenced replicas, so none had finished then.
+    fn quorum_sent(&self, now: UptimeMs) -> Option<UptimeMs> {
+        if self.w == 1 { Some(now) } else { self.w_sent() }
+    }
+
+    /// The same from the followers alone. There are some if `w` is above 1.
+    fn w_sent(&self) -> Option<UptimeMs> {
+        let mut sent: Vec<UptimeMs> = self.others.values().copied().flatten().collect();
+        sent.sort_unstable_by(|a, b| b.cmp(a));
+        sent.get(self.w - 2).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays `script` with `n` replicas and a TTL of 1000 ms, margin 100; compares until when
+    /// the leader may serve at the end of it. `beat 50` is: the heartbeat sent at 50 was answered.
+    #[track_caller]
+    fn check(n: i32, w: usize, script: &str, expected: Option<u64>) {
+        let mut node =
+            NodeLease::new(LeaseTimes { ttl_ms: 1000, margin_ms: 100, flush_max_ms: 2000 });
+        let mut partition = PartitionLease::open(w, (2..=n).map(NodeId));
+        let now = UptimeMs(5000);
+        for event in script.split(", ").filter(|event| !event.is_empty()) {
+            let words: Vec<&str> = event.split(' ').collect();
+            let time = |text: &str| UptimeMs(text.parse().unwrap());
+            match words[..] {
+                ["beat", sent] => node.heartbeat_answered(3, time(sent)),
+                ["beat", sent, "of", term] => {
+                    node.heartbeat_answered(term.parse().unwrap(), time(sent));
+                }
+                ["fence"] => node.mark_fenced(),
+                ["proposed", at] => partition.proposed(time(at)),
+                [from, sent] => {
+                    partition.append_answered(NodeId(from.parse().unwrap()), time(sent));
+                }
+                _ => panic!("{event}?"),
+            }
+        }
+        let until = node.reads_until(&partition, now);
+        assert_eq!(until, expected.map(UptimeMs), "n={n} w={w}: {script}");
+        if let Some(UptimeMs(until)) = until {
+            assert!(node.may_read(&partition, UptimeMs(until - 1)));
+            assert!(!node.may_read(&partition, UptimeMs(until)) || w == 1);
+        }
+    }
+
+    #[test]
+    fn a_heartbeat_extends_all_leases_from_when_it_was_sent() {
+        check(3, 2, "", None);
+        check(3, 2, "beat 4000", Some(4900)); // a margin before 5000
+        check(3, 2, "beat 4000, beat 4100", Some(5000));
+        check(3, 2, "beat 4100, beat 4000", Some(5000)); // answers may overtake each other
+    }
+
+    #[test]
+    fn a_deposed_controller_extends_nothing_once_its_successor_was_heard() {
+        check(3, 2, "beat 4000 of 5, beat 4500 of 4", Some(4900));
+        check(3, 2, "beat 4000 of 5, beat 4500 of 6", Some(5400));
+    }
+
+    #[test]
+    fn w_append_answers_extend_one_lease_from_when_they_were_sent() {
+        // M6. The leader is one of the w.
+        check(3, 2, "2 4000", Some(4900));
+        check(3, 2, "2 4000, 3 4200", Some(5100));
+        check(3, 3, "2 4000", None);
+        check(3, 3, "2 4000, 3 4200", Some(4900));
+        check(5, 3, "2 4000, 3 4200, 4 4300", Some(5100));
+        check(3, 2, "beat 4500, 2 4000", Some(5400));
+        check(3, 2, "beat 4000, 2 4500", Some(5400));
+        check(3, 2, "7 4000", None); // not a replica
+        check(3, 2, "2 4000, 2 3000", Some(4900));
+        // Nobody can seal a segment of one without its only replica.
+        check(1, 1, "", Some(5900));
+        check(2, 2, "beat 4000", Some(4900));
+    }
+
+    #[test]
+    fn reads_of_a_segment_whose_roll_is_proposed_end_a_lease_later_whatever_is_heard() {
+        check(3, 2, "beat 4000, proposed 4300", Some(4900));
+        check(3, 2, "proposed 4300, beat 4500, 2 4600", Some(5200));
+        check(3, 2, "proposed 4300, proposed 4800, beat 4900", Some(5200));
+        check(1, 1, "proposed 4300", Some(5200));
+        check(3, 2, "proposed 4300", None);
+    }
+
+    #[test]
+    fn appends_are_parked_for_as_long_as_a_proposal_has_no_outcome() {
+        let mut node = NodeLease::new(LeaseTimes::default());
+        let mut partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+        partition.proposed(UptimeMs(100));
+        node.heartbeat_answered(1, UptimeMs(3000));
+        let now = UptimeMs(3100);
+        assert!(node.may_append(&partition, now) && !node.may_read(&partition, now));
+        assert!(!node.may_append(&partition, UptimeMs(3900)));
+    }
+
+    #[test]
+    fn a_quorum_that_answered_what_was_sent_later_confirms_the_lead() {
+        // Who answered what was sent when.
+        type Answered<'a> = &'a [(i32, u64)];
+        // Members, w, answers, whether a roll is proposed, whether it is fenced; confirmed?
+        let cases: &[(i32, usize, Answered<'_>, bool, bool, bool)] = &[
+            (3, 2, &[], false, false, false),
+            (3, 2, &[(2, 100)], false, false, false), // it may have been sent before
+            (3, 2, &[(2, 101)], false, false, true),
+            (3, 3, &[(2, 101)], false, false, false),
+            (3, 3, &[(2, 101), (3, 102)], false, false, true),
+            (3, 2, &[(7, 101)], false, false, false), // not a replica
+            (3, 2, &[(2, 101)], true, false, false),
+            (3, 2, &[(2, 101)], false, true, false),
+            (1, 1, &[], false, false, true),
+            (1, 1, &[], false, true, false),
+            (1, 1, &[], true, false, false),
+        ];
+        for case @ (n, w, answered, proposed, fenced, confirmed) in cases {
+            let mut node = NodeLease::new(LeaseTimes::default());
+            // A controller's word does not count: it may be a lease old.
+            node.heartbeat_answered(1, UptimeMs(500));
+            let mut partition = PartitionLease::open(*w, (2..=*n).map(NodeId));
+            for (member, sent) in *answered {
+                partition.append_answered(NodeId(*member), UptimeMs(*sent));
+            }
+            if *proposed {
+                partition.proposed(UptimeMs(99));
+            }
+            if *fenced {
+                node.mark_fenced();
+            }
+            assert_eq!(node.led_after(&partition, UptimeMs(100)), *confirmed, "{case:?}");
+        }
+    }
+
+    #[test]
+    fn a_fence_ends_everything_for_good() {
+        check(3, 2, "beat 4000, 2 4500, fence", None);
+        check(3, 2, "fence, beat 4900, 2 4900", None);
+        check(1, 1, "fence", None);
+    }
+
+    #[test]
+    #[should_panic(expected = "leaves nothing")]
+    fn a_lease_that_is_all_margin_is_refused() {
+        let _lease = NodeLease::new(LeaseTimes { ttl_ms: 100, margin_ms: 100, flush_max_ms: 1 });
+    }
+}

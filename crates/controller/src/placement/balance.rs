@@ -1,0 +1,390 @@
+//! Which open segments should roll so that leaderships and replicas are where they belong: not on
+//! nodes that drain or are gone, as many as the replication factor, and evenly distributed. A new
+//! node gets its share this way, without any copying.
+//!
+//! The result is ordered by priority, and by traffic within each part: first wrong replica sets
+//! (leaders stay if possible), then leaderships, then replicas. Only nodes whose counts differ by
+//! two or more exchange anything, so a balanced cluster stays as it is. The partitions of one topic
+//! are distributed as well: otherwise a node that returns would get the busiest partitions. The
+//! caller limits the number of rolls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_replication::{ReplicaId, RollReason, write_quorum};
+use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
+
+use super::{
+    Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request, Why, place,
+    placed,
+};
+
+/// An open segment and its leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LedSegment<'a> {
+    pub partition: TopicPartition,
+    pub epoch: Epoch,
+    pub replicas: &'a [ReplicaId],
+    pub write_quorum: usize,
+    pub leader: NodeId,
+    /// The topic's replication factor.
+    pub target: usize,
+    /// `min.insync.replicas`.
+    pub min_insync: usize,
+    pub policy: LeaderPolicy,
+    /// Its traffic, for example in bytes per second.
+    pub hotness: u64,
+    /// The next leader if a roll is in progress. The segment counts there and is not moved again.
+    pub moving_to: Option<NodeId>,
+    /// The nodes of a reassignment; empty without one.
+    pub assigned: &'a [NodeId],
+}
+
+/// The purpose of a roll.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// A replica, the leader or the write quorum has to change. The placement contains the reasons.
+    Reshape,
+    /// The partition is under-replicated, and more nodes are available.
+    Widen {
+        /// The present number of replicas.
+        have: usize,
+        /// The number of replicas of the next segment.
+        next: usize,
+    },
+    /// Another node leads fewer partitions.
+    Lease { from: NodeId, to: NodeId },
+    /// Another node has fewer replicas. The leader stays.
+    Spread { from: NodeId, to: NodeId },
+}
+
+/// A roll to make.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Move {
+    pub partition: TopicPartition,
+    pub epoch: Epoch,
+    /// The placement of the next segment.
+    pub placed: Placed,
+    pub cause: Cause,
+}
+
+/// The most important rolls, at most `limit`. Segments whose leader is not alive are left to the
+/// forced seal. Loads are counted from `segments`; those of `nodes` are ignored.
+#[must_use]
+pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Vec<Move> {
+    let mut hottest: Vec<LedSegment<'_>> = segments.to_vec();
+    hottest.sort_by_key(|s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
+    let free = hottest.iter().map(|s| s.moving_to.is_none() && nodes.is_alive(s.leader)).collect();
+    let mut plan = Plan {
+        nodes: nodes.clone(),
+        segments: hottest,
+        free,
+        leads: BTreeMap::new(),
+        moves: Vec::new(),
+        limit,
+    };
+    plan.count();
+    plan.reshape();
+    while plan.moves.len() < limit && plan.level_one_lease() {}
+    while plan.moves.len() < limit && plan.level_one_topic() {}
+    while plan.moves.len() < limit && plan.level_one_replica() {}
+    plan.moves
+}
+
+struct Plan<'a> {
+    /// With the loads after all moves.
+    nodes: Nodes,
+    /// Busiest first.
+    segments: Vec<LedSegment<'a>>,
+    /// Whether each of them may still be moved.
+    free: Vec<bool>,
+    /// Number of partitions per topic and leader after all moves.
+    leads: BTreeMap<TopicId, BTreeMap<NodeId, u32>>,
+    moves: Vec<Move>,
+    limit: usize,
+}
+
+impl Plan<'_> {
+    fn count(&mut self) {
+        for node in self.nodes.iter_mut() {
+            (node.leases, node.held) = (0, 0);
+        }
+        for segment in &self.segments {
+            let leader = segment.moving_to.unwrap_or(segment.leader);
+            if let Some(node) = self.nodes.get_mut(leader) {
+                node.leases += 1;
+            }
+            let topic = self.leads.entry(segment.partition.topic).or_default();
+            *topic.entry(leader).or_default() += 1;
+            for replica in segment.replicas {
+                if let Some(node) = self.nodes.get_mut(replica.node) {
+                    node.held += 1;
+                }
+            }
+        }
+    }
+
+    fn reshape(&mut self) {
+        for at in 0..self.segments.len() {
+            if self.moves.len() >= self.limit {
+                return;
+            }
+            let segment = self.segments[at];
+            if !self.free[at] || self.is_well(&segment) {
+                continue;
+            }
+            let previous =
+                Previous { replicas: segment.replicas, leader: segment.leader, short: &[] };
+            let request = Request {
+                partition: segment.partition.partition,
+                target: segment.target,
+                min_insync: segment.min_insync,
+                previous: Some(previous),
+                policy: LeaderPolicy::Keep,
+                occasion: Occasion::Planned(RollReason::Reshape),
+                salt: 0,
+                assigned: segment.assigned,
+            };
+            let Ok(placed) = place(&self.nodes, &request) else {
+                continue;
+            };
+            let (have, next) = (segment.replicas.len(), placed.replicas.len());
+            if next > have {
+                self.make(at, placed, Cause::Widen { have, next });
+            } else if placed.replicas != segment.replicas
+                || placed.write_quorum != segment.write_quorum
+                || (placed.leader.node != segment.leader && !self.may_keep(&segment))
+            {
+                self.make(at, placed, Cause::Reshape);
+            }
+        }
+    }
+
+    /// Whether the present leader may stay. A node that waits for leaderships keeps the ones it
+    /// has.
+    fn may_keep(&self, segment: &LedSegment<'_>) -> bool {
+        let replicas: Vec<NodeId> = segment.replicas.iter().map(|replica| replica.node).collect();
+        let leads_on = |node: &Node| node.takes_segments() && !node.disk_slow;
+        self.nodes.get(segment.leader).is_some_and(leads_on)
+            && self.nodes.cut(segment.leader, &replicas) == 0
+    }
+
+    /// Whether nothing has to change. Fast, because every round checks every segment.
+    fn is_well(&self, segment: &LedSegment<'_>) -> bool {
+        let n = segment.replicas.len();
+        let well = |replica: &ReplicaId| {
+            self.nodes.get(replica.node).is_some_and(|node| {
+                node.takes_segments()
+                    && !(node.disk_slow && node.id == segment.leader)
+                    && node.storage == replica.storage
+                    && self.nodes.linked(segment.leader, node.id)
+            })
+        };
+        let is_there = segment.assigned.is_empty()
+            || segment.replicas.iter().map(|replica| &replica.node).eq(segment.assigned);
+        n == segment.target
+            && is_there
+            && segment.write_quorum == write_quorum(n, segment.min_insync)
+            && segment.replicas.iter().all(well)
+    }
+
+    fn make(&mut self, at: usize, placed: Placed, cause: Cause) {
+        let segment = self.segments[at];
+        let mut change = |id, leases: i32, held: i32| {
+            if let Some(node) = self.nodes.get_mut(id) {
+                node.leases = node.leases.saturating_add_signed(leases);
+                node.held = node.held.saturating_add_signed(held);
+            }
+        };
+        change(segment.leader, -1, 0);
+        change(placed.leader.node, 1, 0);
+        let topic = self.leads.entry(segment.partition.topic).or_default();
+        let before = topic.entry(segment.leader).or_default();
+        *before = before.saturating_sub(1);
+        *topic.entry(placed.leader.node).or_default() += 1;
+        for replica in segment.replicas {
+            change(replica.node, 0, -1);
+        }
+        for replica in &placed.replicas {
+            change(replica.node, 0, 1);
+        }
+        self.free[at] = false;
+        let LedSegment { partition, epoch, .. } = segment;
+        self.moves.push(Move { partition, epoch, placed, cause });
+    }
+
+    /// Moves one leadership to a node that has at least two fewer.
+    fn level_one_lease(&mut self) -> bool {
+        let able = self.nodes.iter().filter(|node| node.takes_leases());
+        let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.leases, node.id)).collect();
+        counts.sort_unstable();
+        for &(most, from) in counts.iter().rev() {
+            for &(_, to) in counts.iter().take_while(|(least, _)| least + 2 <= most) {
+                if let Some((_, step)) = self.best_lease(from, to) {
+                    self.give_lease(&step, from, to);
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    fn give_lease(&mut self, step: &Step, from: NodeId, to: NodeId) {
+        let mut why = step.left.map_or_else(Vec::new, |left| exchange(left, to));
+        why.push(Why::Leads { node: to, because: Lead::Share { from } });
+        let placed = self.as_placed(step, to, why);
+        self.make(step.at, placed, Cause::Lease { from, to });
+    }
+
+    /// Distributes the leaderships of one topic without changing the balance of the nodes: one
+    /// leadership moves to a node that has one fewer, or two nodes exchange one.
+    fn level_one_topic(&mut self) -> bool {
+        let able = self.nodes.iter().filter(|node| node.takes_leases());
+        let able: BTreeMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
+        for (from, to) in self.uneven_pairs(&able) {
+            let (many, few) = (able[&from], able[&to]);
+            if few > many || few == many && self.moves.len() + 2 > self.limit {
+                continue;
+            }
+            let Some((true, step)) = self.best_lease(from, to) else { continue };
+            if few < many {
+                self.give_lease(&step, from, to);
+                return true;
+            }
+            if let Some((true, back)) = self.best_lease(to, from) {
+                self.give_lease(&step, from, to);
+                self.give_lease(&back, to, from);
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Nodes between which a leadership can move to distribute its topic more evenly. This is looked
+    /// for in every round, so it is quick in a cluster whose topics are even.
+    fn uneven_pairs(&self, able: &BTreeMap<NodeId, u32>) -> BTreeSet<(NodeId, NodeId)> {
+        let is_uneven = |leads: &BTreeMap<NodeId, u32>| {
+            let most = leads.values().copied().max().unwrap_or_default();
+            let has_few = |node| leads.get(node).copied().unwrap_or_default() + 2 <= most;
+            most >= 2 && able.keys().any(has_few)
+        };
+        let uneven = self.leads.iter().filter(|(_, leads)| is_uneven(leads));
+        let uneven: BTreeSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
+        let mut pairs = BTreeSet::new();
+        for (at, segment) in self.segments.iter().enumerate() {
+            let (topic, from) = (segment.partition.topic, segment.leader);
+            if uneven.contains(&topic) && able.contains_key(&from) && self.may_move(at) {
+                let gains = able.keys().filter(|to| self.spreads_topic(topic, from, **to));
+                pairs.extend(gains.map(|to| (from, *to)));
+            }
+        }
+        pairs
+    }
+
+    /// Whether moving a leadership from one node to another distributes its topic more evenly.
+    fn spreads_topic(&self, topic: TopicId, from: NodeId, to: NodeId) -> bool {
+        let leads = |node| self.leads.get(&topic).and_then(|of| of.get(&node)).copied();
+        leads(from).unwrap_or_default() >= leads(to).unwrap_or_default() + 2
+    }
+
+    /// The best leadership to move, and whether that distributes its topic more evenly. Such moves
+    /// come first, then those that change no replica set. Leaderships with the policy `Keep` come
+    /// last.
+    fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
+        let mut best: Option<((bool, bool, bool), Step)> = None;
+        for (at, segment) in self.segments.iter().enumerate() {
+            if segment.leader != from || !self.may_move(at) {
+                continue;
+            }
+            let replicas: Vec<NodeId> = segment.replicas.iter().map(|m| m.node).collect();
+            let is_member = replicas.contains(&to);
+            if is_member && segment.policy == LeaderPolicy::Rotate {
+                continue; // the policy moves it anyway
+            }
+            let spreads = self.spreads_topic(segment.partition.topic, from, to);
+            let rank = (!spreads, segment.policy == LeaderPolicy::Keep, !is_member);
+            if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
+                continue;
+            }
+            let step = if is_member {
+                Some(Step { at, replicas, left: None })
+            } else {
+                self.exchanged(at, to, |_| true)
+            };
+            best = step.map(|step| (rank, step)).or(best);
+        }
+        best.map(|((no_spread, ..), step)| (!no_spread, step))
+    }
+
+    /// Whether a segment needs no other change and may be moved for the balance.
+    fn may_move(&self, at: usize) -> bool {
+        self.free[at]
+            && self.segments[at].assigned.is_empty()
+            && self.segments[at].replicas.iter().all(|m| self.nodes.is_alive(m.node))
+    }
+
+    /// The replicas with `to` in place of one that may leave: the one whose node has the most
+    /// segments, if racks do not get worse and `to` reaches the others.
+    fn exchanged(&self, at: usize, to: NodeId, may_leave: impl Fn(NodeId) -> bool) -> Option<Step> {
+        let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|m| m.node).collect();
+        let pairs = self.nodes.rack_pairs(&replicas);
+        let options = (0..replicas.len()).filter(|place| may_leave(replicas[*place]));
+        let options = options.filter_map(|place| {
+            let mut next = replicas.clone();
+            let left = std::mem::replace(&mut next[place], to);
+            let next_pairs = self.nodes.rack_pairs(&next);
+            let fits = next_pairs <= pairs && self.nodes.cut(to, &next) == 0;
+            let rank = (next_pairs, std::cmp::Reverse(self.nodes.at(left).held), place);
+            fits.then_some((rank, Step { at, replicas: next, left: Some(left) }))
+        });
+        options.min_by_key(|(rank, _)| *rank).map(|(_, step)| step)
+    }
+
+    /// Moves one replica from a node with many segments to the one with the fewest, if the
+    /// difference is larger than chance explains.
+    fn level_one_replica(&mut self) -> bool {
+        let able = self.nodes.iter().filter(|node| node.takes_segments());
+        let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
+        counts.sort_unstable();
+        let Some(&(least, to)) = counts.first() else {
+            return false;
+        };
+        let total: u32 = counts.iter().map(|(held, _)| held).sum();
+        let nodes = u32::try_from(counts.len()).expect("far fewer nodes than u32 counts");
+        let slack = 2 + total / nodes / 10;
+        for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
+            for at in 0..self.segments.len() {
+                let LedSegment { replicas, leader, .. } = self.segments[at];
+                let has = |id| replicas.iter().any(|replica| replica.node == id);
+                if leader == from || !has(from) || has(to) || !self.may_move(at) {
+                    continue;
+                }
+                if let Some(step) = self.exchanged(at, to, |id| id == from) {
+                    let placed = self.as_placed(&step, leader, exchange(from, to));
+                    self.make(at, placed, Cause::Spread { from, to });
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    fn as_placed(&self, step: &Step, leader: NodeId, why: Vec<Why>) -> Placed {
+        let LedSegment { target, min_insync, .. } = self.segments[step.at];
+        let w = write_quorum(step.replicas.len(), min_insync);
+        placed(&self.nodes, target, leader, &step.replicas, (w, why))
+    }
+}
+
+/// A segment by its index, its next replicas, and the node that is replaced.
+struct Step {
+    at: usize,
+    replicas: Vec<NodeId>,
+    left: Option<NodeId>,
+}
+
+fn exchange(left: NodeId, to: NodeId) -> Vec<Why> {
+    vec![
+        Why::Left { node: left, because: Leave::Balance },
+        Why::Joined { node: to, because: Join::InPlaceOf(left) },
+    ]
+}
