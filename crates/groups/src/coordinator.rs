@@ -1,9 +1,9 @@
-//! All groups of one partition of `__consumer_offsets`: what the shell holds.
+//! The coordinator: all groups of one partition of `__consumer_offsets`.
 //!
-//! The shell keeps four promises. It carries the effects out in their order. It reports the outcome
-//! of every append, in the order of the appends. When its node leads the partition no more, or when
-//! it cannot tell what became of an append, it calls [`Coordinator::resign`] and begins anew from
-//! the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
+//! The caller has four duties. It carries out the effects in their order. It reports the outcome of
+//! every append, in the order of the appends. When its node does not lead the partition any more,
+//! or when the outcome of an append cannot be known, it calls [`Coordinator::resign`] and loads a
+//! new coordinator from the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ use crate::{
     effects::{Answer, AppendId, Effect, Outcome, Waiter},
     errors::GroupError,
     group::Group,
+    in_flight::{Context, InFlight},
     limits::{
         GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits, MEMBER_BYTES_MAX, OFFSETS_MAX, PROTOCOLS_MAX,
     },
@@ -20,20 +21,17 @@ use crate::{
     offsets::{CommittedOffset, IsGone},
     records::Record,
     requests::{At, Commit, Identity, Join, Leaver, Sync},
-    under_way::{Turn, UnderWay},
     views::{Described, Listed},
 };
 
-/// The groups of one partition.
-///
-/// Invariant: `offsets` is how many its groups have together; a group's `timer` is in `timers`.
+/// Invariants: `offsets` is the total of all groups; a group's `timer` is in `timers`.
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
     groups: BTreeMap<String, Group>,
-    /// When which group is to be looked at: no later than its deadline.
+    /// When to call [`Group::tick`] for each group: no later than its deadline.
     timers: BTreeSet<(UptimeMs, String)>,
-    under_way: UnderWay,
+    in_flight: InFlight,
     offsets: usize,
 }
 
@@ -46,34 +44,35 @@ impl Coordinator {
     ) -> Self {
         let offsets = groups.values().map(|group| group.offsets.len()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
-        let (timers, under_way) = (BTreeSet::new(), UnderWay::default());
-        let mut coordinator = Self { limits, groups, timers, under_way, offsets };
+        let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
+        let mut coordinator = Self { limits, groups, timers, in_flight, offsets };
         for id in &ids {
-            coordinator.turn(id, at, out, |group, turn| group.shrink_if_over(turn));
+            coordinator.with_group(id, at, out, |group, context| group.shrink_if_over(context));
         }
         coordinator
     }
 
-    /// The settings have changed.
+    /// Applies changed settings.
     pub fn set_limits(&mut self, limits: GroupLimits) {
         self.limits = limits;
     }
 
-    /// One event of one group, and what follows from it. `None` when there is no such group.
-    fn turn<T>(
+    /// Runs one event of a group and updates what depends on it. `None` if the group does not
+    /// exist.
+    fn with_group<T>(
         &mut self,
         id: &str,
         at: At,
         out: &mut Vec<Effect>,
-        act: impl FnOnce(&mut Group, &mut Turn<'_>) -> T,
+        act: impl FnOnce(&mut Group, &mut Context<'_>) -> T,
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
         let before = group.offsets.len();
-        let mut turn = Turn { at, limits: &self.limits, under_way: &mut self.under_way, out };
-        let done = act(group, &mut turn);
+        let mut context = Context { at, limits: &self.limits, in_flight: &mut self.in_flight, out };
+        let done = act(group, &mut context);
         self.offsets = self.offsets - before + group.offsets.len();
         if cfg!(debug_assertions) {
-            group.assert_sound();
+            group.check_invariants();
         }
         if group.is_vacant() {
             self.remove(id);
@@ -91,7 +90,7 @@ impl Coordinator {
         }
     }
 
-    /// A timer that is too early does no harm, so only an earlier deadline moves it.
+    /// A timer that is too early does no harm, so only an earlier deadline changes it.
     fn set_timer(&mut self, id: &str) {
         let Some(group) = self.groups.get_mut(id) else { return };
         let Some(deadline) = group.deadline() else { return };
@@ -104,16 +103,16 @@ impl Coordinator {
         self.timers.insert((deadline, id.to_owned()));
     }
 
-    /// JoinGroup. Answered through the effects.
+    /// JoinGroup. The response is an effect.
     pub fn join(&mut self, join: &Join, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
         if let Err(error) = self.admit(join, at) {
             let refusal = crate::JoinRefusal { error, member: join.member.clone() };
             return out.push(Effect::Answer { waiter, answer: Answer::Join(Err(refusal)) });
         }
-        self.turn(&join.group, at, out, |group, turn| group.join(join, waiter, turn));
+        self.with_group(&join.group, at, out, |group, context| group.join(join, waiter, context));
     }
 
-    /// Judges what can be judged without the group, and makes the group if it may be made.
+    /// Checks what does not depend on the group, and creates the group if necessary.
     fn admit(&mut self, join: &Join, at: At) -> Result<(), GroupError> {
         let names = [&join.client_id, &join.client_host, &join.protocol_type, &join.random];
         let names = names.into_iter().chain(&join.instance).chain([&join.member]);
@@ -148,13 +147,14 @@ impl Coordinator {
         Ok(())
     }
 
-    /// SyncGroup. Answered through the effects.
+    /// SyncGroup. The response is an effect.
     pub fn sync(&mut self, sync: Sync, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
         let id = sync.group.clone();
         if let Err(error) = check_group_name(&id) {
             return out.push(Effect::Answer { waiter, answer: Answer::Sync(Err(error)) });
         }
-        let known = self.turn(&id, at, out, |group, turn| group.sync(sync, waiter, turn));
+        let known =
+            self.with_group(&id, at, out, |group, context| group.sync(sync, waiter, context));
         if known.is_none() {
             let answer = Answer::Sync(Err(GroupError::UnknownMember));
             out.push(Effect::Answer { waiter, answer });
@@ -164,23 +164,23 @@ impl Coordinator {
     /// Heartbeat.
     ///
     /// # Errors
-    /// [`GroupError`], `Rebalancing` among them.
+    /// [`GroupError`], such as `Rebalancing`.
     pub fn heartbeat(
         &mut self,
         group: &str,
-        who: Identity<'_>,
+        identity: Identity<'_>,
         now: UptimeMs,
     ) -> Result<(), GroupError> {
         check_group_name(group)?;
-        // No timer is set: a session that is longer than its timer thinks is found then.
+        // The timer stays as it is. `tick` finds out that the session has become longer.
         let group = self.groups.get_mut(group).ok_or(GroupError::UnknownMember)?;
-        group.heartbeat(who, now)
+        group.heartbeat(identity, now)
     }
 
-    /// LeaveGroup: one answer for each member, in their order.
+    /// LeaveGroup. Returns a result for each member, in their order.
     ///
     /// # Errors
-    /// [`GroupError`] about the group.
+    /// [`GroupError`], if the group does not exist or is being deleted.
     pub fn leave(
         &mut self,
         group: &str,
@@ -189,22 +189,22 @@ impl Coordinator {
         out: &mut Vec<Effect>,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         check_group_name(group)?;
-        let left = self.turn(group, at, out, |group, turn| group.leave(leavers, turn));
+        let left = self.with_group(group, at, out, |group, context| group.leave(leavers, context));
         left.unwrap_or_else(|| Ok(vec![Err(GroupError::UnknownMember); leavers.len()]))
     }
 
-    /// OffsetCommit. Answered through the effects. Its topics exist.
+    /// OffsetCommit. The response is an effect. The caller has checked that the topics exist.
     pub fn commit(&mut self, commit: Commit, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
         let id = commit.group.clone();
         if let Err(error) = self.admit_commit(&commit, at) {
             return out.push(Effect::Answer { waiter, answer: Answer::Commit(Err(error)) });
         }
         let room = OFFSETS_MAX.saturating_sub(self.offsets);
-        self.turn(&id, at, out, |group, turn| group.commit(commit, room, waiter, turn));
+        self.with_group(&id, at, out, |group, context| group.commit(commit, room, waiter, context));
     }
 
     fn admit_commit(&mut self, commit: &Commit, at: At) -> Result<(), GroupError> {
-        if self.under_way.is_full() {
+        if self.in_flight.is_full() {
             return Err(GroupError::Busy);
         }
         if commit.group.len() > GROUP_NAME_BYTES_MAX {
@@ -219,11 +219,11 @@ impl Coordinator {
         self.make(&commit.group, at)
     }
 
-    /// OffsetDelete. Answered through the effects.
+    /// OffsetDelete. The response is an effect.
     pub fn delete_offsets(
         &mut self,
         group: &str,
-        places: Vec<(String, i32)>,
+        partitions: Vec<(String, i32)>,
         waiter: Waiter,
         at: At,
         out: &mut Vec<Effect>,
@@ -231,8 +231,8 @@ impl Coordinator {
         if let Err(error) = check_group_name(group) {
             return out.push(Effect::Answer { waiter, answer: Answer::DeleteOffsets(Err(error)) });
         }
-        let known = self.turn(group, at, out, |group, turn| {
-            group.delete_offsets(places, waiter, turn);
+        let known = self.with_group(group, at, out, |group, context| {
+            group.delete_offsets(partitions, waiter, context);
         });
         if known.is_none() {
             let answer = Answer::DeleteOffsets(Err(GroupError::NotFound));
@@ -240,73 +240,76 @@ impl Coordinator {
         }
     }
 
-    /// DeleteGroups, for one group. Answered through the effects.
+    /// DeleteGroups, for one group. The response is an effect.
     pub fn delete(&mut self, group: &str, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
-        let known = self.turn(group, at, out, |group, turn| group.delete(waiter, turn));
+        let known = self.with_group(group, at, out, |group, context| group.delete(waiter, context));
         if known.is_none() {
             let answer = Answer::DeleteGroup(Err(GroupError::NotFound));
             out.push(Effect::Answer { waiter, answer });
         }
     }
 
-    /// What became of an append.
+    /// Reports the outcome of an append.
     ///
     /// # Panics
-    /// When it is not the oldest whose outcome was not known.
+    /// If it is not the oldest append without an outcome.
     pub fn appended(&mut self, id: AppendId, outcome: Outcome, at: At, out: &mut Vec<Effect>) {
-        let change = self.under_way.settle(id);
-        let group = change.group.clone();
-        let gone = self.turn(&group, at, out, |group, turn| group.appended(change, outcome, turn));
-        if gone.expect("a group with changes under way stays") {
+        let append = self.in_flight.settle(id);
+        let group = append.group.clone();
+        let gone = self
+            .with_group(&group, at, out, |group, context| group.appended(append, outcome, context));
+        if gone.expect("a group with appends in flight is not removed") {
             self.remove(&group);
         }
     }
 
-    /// Time has passed: sessions and rebalances end, and commits that take too long are answered.
+    /// Ends sessions and rebalances whose time has passed, and sends timeout errors for late
+    /// commits.
     pub fn tick(&mut self, at: At, out: &mut Vec<Effect>) {
         while self.timers.first().is_some_and(|(timer, _)| *timer <= at.now) {
             let Some((_, id)) = self.timers.pop_first() else { break };
             if let Some(group) = self.groups.get_mut(&id) {
                 group.timer = None;
             }
-            self.turn(&id, at, out, Group::tick);
+            self.with_group(&id, at, out, Group::tick);
         }
-        self.under_way.tell_late(&self.limits, at.now, out);
+        self.in_flight.time_out_late(&self.limits, at.now, out);
     }
 
-    /// When [`Coordinator::tick`] is due.
+    /// When [`Coordinator::tick`] has to be called.
     #[must_use]
     pub fn deadline(&self) -> Option<UptimeMs> {
         let group = self.timers.first().map(|(timer, _)| *timer);
-        group.into_iter().chain(self.under_way.deadline(&self.limits)).min()
+        group.into_iter().chain(self.in_flight.deadline(&self.limits)).min()
     }
 
-    /// Forgets what has been kept long enough (`offsets.retention.minutes`).
+    /// Deletes offsets and groups after `offsets.retention.minutes`.
     pub fn expire(&mut self, at: At, out: &mut Vec<Effect>) {
         self.each(at, out, Group::expire);
     }
 
-    /// Forgets the offsets of topics that are no more.
+    /// Deletes the offsets of deleted topics.
     pub fn forget_topics(&mut self, is_gone: IsGone<'_>, at: At, out: &mut Vec<Effect>) {
-        self.each(at, out, |group, turn| group.forget_topics(is_gone, turn));
+        self.each(at, out, |group, context| group.forget_topics(is_gone, context));
     }
 
-    fn each(&mut self, at: At, out: &mut Vec<Effect>, act: impl Fn(&mut Group, &mut Turn<'_>)) {
+    fn each(&mut self, at: At, out: &mut Vec<Effect>, act: impl Fn(&mut Group, &mut Context<'_>)) {
         let ids: Vec<String> = self.groups.keys().cloned().collect();
         for id in ids {
-            if self.under_way.is_full() {
-                // The next time goes on with those that are left.
+            if self.in_flight.is_full() {
+                // The next call continues with the remaining groups.
                 return;
             }
-            self.turn(&id, at, out, &act);
+            self.with_group(&id, at, out, &act);
         }
     }
 
-    /// This node coordinates no more, or cannot tell what became of an append: everybody who waits
-    /// is told to ask for the coordinator.
+    /// Ends the coordinator, because the node does not lead the partition any more or the outcome
+    /// of an append cannot be known. All waiting clients get NOT_COORDINATOR and look for the new
+    /// one.
     pub fn resign(mut self, out: &mut Vec<Effect>) {
-        for mut change in self.under_way.drain() {
-            if let Some((waiter, answer)) = change.what.refusal(GroupError::NotCoordinator) {
+        for mut append in self.in_flight.drain() {
+            if let Some((waiter, answer)) = append.change.refusal(GroupError::NotCoordinator) {
                 out.push(Effect::Answer { waiter, answer });
             }
         }
@@ -322,44 +325,43 @@ impl Coordinator {
         }
     }
 
-    /// Whether no change is under way, so that [`Coordinator::snapshot`] says all that the log says.
+    /// Whether all appends have an outcome, so that [`Coordinator::snapshot`] agrees with the log.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.under_way.is_empty()
+        self.in_flight.is_empty()
     }
 
-    /// The whole state as records: a log that begins with them needs nothing of what came before.
+    /// The whole state as records. A log that begins with them needs no earlier records (L7).
     ///
     /// # Panics
-    /// While a change is under way: the log would have it before records that do not know of it.
+    /// If an append has no outcome yet: its records would precede a snapshot that does not include
+    /// them.
     pub fn snapshot(&self) -> impl Iterator<Item = Record> {
-        assert!(self.is_settled(), "{} changes are under way", self.under_way.len());
+        assert!(self.is_settled(), "{} appends have no outcome yet", self.in_flight.len());
         self.groups.values().flat_map(Group::snapshot)
     }
 
-    /// How many records [`Coordinator::snapshot`] has, about.
+    /// The approximate number of records of [`Coordinator::snapshot`].
     #[must_use]
     pub fn live_records(&self) -> usize {
         self.groups.len() + self.offsets
     }
 
-    /// Where a group is in a partition, as far as it is committed.
+    /// The committed offset of a group for a partition.
     #[must_use]
     pub fn offset(&self, group: &str, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.groups.get(group)?.offsets.get(topic, partition)
     }
 
-    /// Everything that a group has committed, by topic and partition.
+    /// All committed offsets of a group, by topic and partition.
     pub fn offsets(&self, group: &str) -> impl Iterator<Item = (&str, i32, &CommittedOffset)> {
         self.groups.get(group).into_iter().flat_map(|group| group.offsets.iter())
     }
 
-    /// All groups.
     pub fn list(&self) -> impl Iterator<Item = Listed> {
         self.groups.values().map(Group::listed)
     }
 
-    /// One group and its members.
     #[must_use]
     pub fn describe(&self, group: &str) -> Option<Described> {
         self.groups.get(group).map(Group::described)

@@ -1,4 +1,4 @@
-//! What the shell is to do, and what those who wait are told.
+//! What the caller has to do: append records, and send responses to clients.
 
 use bytes::Bytes;
 
@@ -7,108 +7,96 @@ use crate::{
     records::Record,
 };
 
-/// A client that waits for its answer: a number of the shell's choosing, never used twice.
+/// A client that waits for a response. The caller chooses the number and never uses it twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Waiter(pub u64);
 
-/// An append, to be named when its outcome is known.
+/// Names an append when its outcome is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AppendId(pub u64);
 
-/// What the shell is to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Append these records behind those of every earlier effect, as one batch unless they are
-    /// tombstones that take more than a batch may, and report
-    /// [`Coordinator::appended`](crate::Coordinator::appended) when the outcome is known, in the
-    /// order of the effects.
+    /// Append these records after those of all earlier effects. Report the outcome with
+    /// [`Coordinator::appended`](crate::Coordinator::appended), in the order of the effects. The
+    /// records are one batch, unless they are tombstones that do not fit into one.
     Append {
-        /// Which.
         id: AppendId,
-        /// What; never empty.
+        /// Never empty.
         records: Vec<Record>,
     },
-    /// Answer a client.
-    Answer {
-        /// Who waits.
-        waiter: Waiter,
-        /// What it is told.
-        answer: Answer,
-    },
+    /// Send a response to a client.
+    Answer { waiter: Waiter, answer: Answer },
 }
 
-/// What became of an append.
+/// The outcome of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// The records are committed.
     Committed,
-    /// They are not in the log and never will be; the next attempt may succeed.
+    /// The records are not in the log and never will be. The next attempt may succeed.
     Refused,
-    /// They are not in the log: too many bytes for it.
+    /// The records are not in the log, because they have too many bytes.
     TooLarge,
 }
 
-/// What a client is told.
+/// The response to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// To a JoinGroup.
+    /// To JoinGroup.
     Join(Result<Joined, JoinRefusal>),
-    /// To a SyncGroup.
+    /// To SyncGroup.
     Sync(Result<Synced, GroupError>),
-    /// To an OffsetCommit: one for each offset, in their order.
+    /// To OffsetCommit: a result for each offset, in their order.
     Commit(Result<Vec<Result<(), OffsetError>>, GroupError>),
-    /// To an OffsetDelete: one for each partition, in their order.
+    /// To OffsetDelete: a result for each partition, in their order.
     DeleteOffsets(Result<Vec<Result<(), OffsetError>>, GroupError>),
-    /// To a DeleteGroups, for one group.
+    /// To DeleteGroups, for one group.
     DeleteGroup(Result<(), GroupError>),
 }
 
-/// The member is in the next generation.
+/// The member belongs to the next generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Joined {
-    /// Its id.
+    /// Its member id.
     pub member: String,
-    /// The generation.
     pub generation: i32,
-    /// `consumer`, `connect` or anything else.
+    /// Such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// What all members can do and most like best.
+    /// The protocol that all members support and most of them prefer.
     pub protocol: String,
-    /// Who assigns. A static follower that came back is told its leader's former id.
+    /// The member that assigns partitions. For a static leader that returned with a client that
+    /// does not know KIP-814, this is its former id, so that it does not assign again.
     pub leader: String,
     /// The leader need not assign again (KIP-814).
     pub skip_assignment: bool,
-    /// All members, for the leader alone.
+    /// All members, for the leader only.
     pub members: Vec<JoinedMember>,
 }
 
-/// A member, as the leader sees it.
+/// A member in the response to the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinedMember {
-    /// Its id.
+    /// Its member id.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
-    /// What it said for the chosen protocol.
+    /// Its metadata for the chosen protocol.
     pub metadata: Bytes,
 }
 
-/// Why a JoinGroup is refused.
+/// Why a JoinGroup was refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinRefusal {
-    /// Why.
     pub error: GroupError,
-    /// The member's id, new for [`GroupError::MemberIdRequired`].
+    /// The member id, which is new with [`GroupError::MemberIdRequired`].
     pub member: String,
 }
 
-/// What the member has to do.
+/// The response to SyncGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Synced {
-    /// The group's type.
     pub protocol_type: String,
-    /// The chosen protocol.
     pub protocol: String,
-    /// In the words of the leader.
+    /// The bytes that the leader sent for this member.
     pub assignment: Bytes,
 }

@@ -1,75 +1,69 @@
-//! Why a group's coordinator refuses.
+//! The errors of a group coordinator.
 
-/// Why a request about a group, or about one of its members, is refused. Nothing was changed
-/// unless a variant says otherwise.
+/// Why a request about a group or one of its members was refused. Nothing was changed unless a
+/// variant says otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
-    /// The name is empty or too long.
-    #[error("a group's name has 1 to {max} bytes", max = crate::GROUP_NAME_BYTES_MAX)]
+    #[error("a group name must have 1 to {max} bytes", max = crate::GROUP_NAME_BYTES_MAX)]
     InvalidName,
-    /// Its session timeout is outside what the broker allows.
-    #[error("the session timeout is outside what the broker allows")]
+    /// Outside of `group.min.session.timeout.ms` and `group.max.session.timeout.ms`.
+    #[error(
+        "session.timeout.ms is outside of group.min.session.timeout.ms and group.max.session.timeout.ms"
+    )]
     InvalidSessionTimeout,
-    /// The group has no such member, or there is no such group.
-    #[error("the group has no such member")]
+    /// The group has no such member, or does not exist.
+    #[error("the group has no member with this id: join again")]
     UnknownMember,
-    /// The member has to come again with the id that it was given (KIP-394).
+    /// The member has to join again with the member id of the response (KIP-394).
     #[error("join again with this member id")]
     MemberIdRequired,
-    /// Another member has taken the place of this instance (KIP-345).
-    #[error("another member has taken the place of this instance")]
+    /// Another member has joined with the same instance id (KIP-345).
+    #[error("another member has joined with the same group.instance.id")]
     FencedInstance,
-    /// The generation is not the group's.
-    #[error("the generation is not the group's")]
+    #[error("the group has another generation: join again")]
     IllegalGeneration,
-    /// The group has another type, or nothing in common with what was offered.
-    #[error("the group has no protocol in common with what was offered")]
+    /// The group has another protocol type, or shares no protocol with the member.
+    #[error("the member and the group share no protocol: check partition.assignment.strategy")]
     InconsistentProtocol,
-    /// Members are being gathered: join again.
-    #[error("the group rebalances")]
+    /// The member has to join again.
+    #[error("the group is rebalancing: join again")]
     Rebalancing,
-    /// It has as many members as it may have.
-    #[error("the group has as many members as it may have")]
+    #[error("the group already has group.max.size members")]
     GroupFull,
-    /// The coordinator has as many groups as it may have.
-    #[error("the coordinator has as many groups as it may have, {max}", max = crate::GROUPS_MAX)]
+    #[error("the coordinator already has {max} groups, the maximum", max = crate::GROUPS_MAX)]
     TooManyGroups,
-    /// What the member brings, or the group with it, is larger than allowed.
-    #[error("the member's metadata or the group with it is larger than allowed")]
+    /// The member's metadata is too large, or that of the whole group with it.
+    #[error("the metadata of the member or of the whole group is too large")]
     TooLarge,
-    /// The commit is larger than a batch may be.
-    #[error("the commit takes more than {max} bytes", max = crate::COMMIT_BYTES_MAX)]
+    #[error("the commit has more than {max} bytes: commit fewer partitions at once", max = crate::COMMIT_BYTES_MAX)]
     CommitTooLarge,
-    /// The group is being deleted, or the record could not be stored now. Try again.
-    #[error("the coordinator cannot do this now")]
+    /// The group is being deleted, or its record could not be written. The client may try again.
+    #[error("the group is being deleted, or its record could not be written: try again")]
     NotAvailable,
-    /// Another node coordinates the group, or this one not any more. The change may happen or not.
-    #[error("another node coordinates the group")]
+    /// This node is not the coordinator, or has just ceased to be. The change may still take
+    /// effect.
+    #[error("this node is not the coordinator of the group")]
     NotCoordinator,
-    /// Too many changes wait for their records. Try again.
-    #[error("the coordinator has too much under way")]
+    /// Too many appends have no known outcome yet. The client may try again.
+    #[error("the coordinator is waiting for too many writes: try again")]
     Busy,
-    /// The record was not confirmed in time. The change may happen or not.
-    #[error("the change was not confirmed in time; it may still be")]
+    /// The record was not committed in time. The change may still take effect.
+    #[error("request timed out; the change may still take effect")]
     TimedOut,
-    /// There is no such group.
-    #[error("there is no such group")]
+    #[error("the group does not exist")]
     NotFound,
-    /// It has members.
-    #[error("the group has members")]
+    #[error("the group has members: stop them first")]
     NonEmpty,
 }
 
-/// Why one offset of a request was passed over; the others were not.
+/// Why one offset of a request was refused. The other ones were not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OffsetError {
-    /// Its metadata is too long.
     #[error("the metadata is longer than offset.metadata.max.bytes")]
     MetadataTooLarge,
-    /// The coordinator keeps as many offsets as it may.
-    #[error("the coordinator keeps as many offsets as it may, {max}", max = crate::OFFSETS_MAX)]
+    #[error("the coordinator already stores {max} offsets, the maximum", max = crate::OFFSETS_MAX)]
     TooManyOffsets,
-    /// A member of the group reads this topic.
+    /// A member of the group is subscribed to the topic.
     #[error("the group is subscribed to the topic")]
     Subscribed,
 }

@@ -1,18 +1,18 @@
-//! One group: its members, its generation and what it committed.
+//! A group: its members, its generation and its committed offsets.
 //!
 //! ```text
 //!            join                  all joined, or time is up         leader's assignment committed
 //!   Empty ---------> Preparing ------------------------> Completing ------------------> Stable
 //!     ^                |   ^      next generation             |                            |
-//!     |  nobody left   |   |                                  |  somebody comes, goes,     |
-//!     +----------------+   +----------------------------------+  or asks for it            |
+//!     |  no members    |   |                                  |  a member joins, leaves,   |
+//!     +----------------+   +----------------------------------+  or changes its protocols  |
 //!     |                    +---------------------------------------------------------------+
-//!     +--> Dead: its deletion is written; gone when that is committed, Empty when it is refused
+//!     +--> Dead: its deletion is written; removed when that is committed, Empty when it is refused
 //! ```
 //!
-//! Owns who is in and who waits. `group/join.rs` takes members in, `group/rebalance.rs` moves from
-//! state to state, `group/replace.rs` gives a static member's place to its next life,
-//! `group/sync.rs` spreads assignments, `group/commit.rs` judges offsets.
+//! This file has the state. `group/join.rs` adds members, `group/rebalance.rs` moves between the
+//! phases, `group/replace.rs` replaces a static member that has restarted, `group/sync.rs`
+//! distributes assignments, and `group/commit.rs` handles offsets.
 
 mod commit;
 mod join;
@@ -27,82 +27,80 @@ use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::{
     errors::GroupError,
+    in_flight::{Change, Context},
     member::Member,
     offsets::Offsets,
     records::{GroupValue, Record},
     requests::Identity,
     subscription::{self, CONSUMER},
-    under_way::{Turn, What},
 };
 
-/// Where a group is in its rebalance.
+/// The phase of the rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// No members.
     Empty,
-    /// Members are gathered until then, or until all are there.
+    /// Waits for the members to join, until all have joined or the time is over.
     Preparing {
         until: UptimeMs,
-        /// The group was empty: it waits for more members in any case.
+        /// Set if the group was empty: then it waits for more members in any case.
         initial: Option<Initial>,
     },
-    /// The generation waits for its leader's assignments.
+    /// The generation waits for the leader's assignments.
     Completing {
-        /// Who has not asked for its assignment by then is out.
+        /// Members without a SyncGroup by then are removed.
         until: UptimeMs,
-        /// They are written, and not known to be committed.
+        /// The record with the assignments is written, but not known to be committed.
         assigning: bool,
     },
-    /// Everybody knows what to do, or is waited for until then.
+    /// The assignments are in force. Members without a SyncGroup by `until` are removed.
     Stable { until: UptimeMs },
-    /// Its deletion is under way.
+    /// The deletion is being written.
     Dead,
 }
 
-/// The wait of a group that was empty.
+/// The first rebalance of a group that was empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Initial {
-    /// How much longer it may wait than it does now, ms.
+    /// How much longer than `until` it may wait.
     remaining_ms: u64,
-    /// Somebody came since the wait began: there may be more.
+    /// A member has joined since the wait began, so there may be more.
     came: bool,
 }
 
-/// An id that was given out and not used yet (KIP-394).
+/// A member that got a member id and has not joined with it yet (KIP-394).
 #[derive(Debug)]
-struct Handed {
+struct PendingMember {
     id: String,
     expires: UptimeMs,
 }
 
-/// One group.
-///
-/// Invariants: `leader` and the values of `instances` are members; `unsynced` are members;
-/// `Empty` and `Dead` have no members; `protocol` is there in `Completing` and `Stable`.
+/// Invariants: `leader`, the values of `instances` and `unsynced` are members; `Empty` and `Dead`
+/// have no members; `Completing` and `Stable` have a `protocol`.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: String,
     pub(crate) phase: Phase,
-    /// Since when, by the wall clock.
+    /// The time of the last change of the phase.
     since: TimestampMs,
     pub(crate) protocol_type: Option<String>,
     pub(crate) generation: i32,
     pub(crate) protocol: Option<String>,
     leader: Option<String>,
     pub(crate) members: BTreeMap<String, Member>,
-    /// The ids of static members, by name.
+    /// The member ids of static members, by instance id.
     instances: BTreeMap<String, String>,
-    handed: VecDeque<Handed>,
-    /// Members of this generation that have not asked for their assignment.
+    pending: VecDeque<PendingMember>,
+    /// Members of this generation that have not sent a SyncGroup.
     unsynced: BTreeSet<String>,
-    /// The topics that the generation reads; `None` when that cannot be known.
+    /// The topics to which the members are subscribed; `None` if their metadata cannot be read.
     subscribed: Option<BTreeSet<String>>,
     pub(crate) offsets: Offsets,
-    /// What the last committed record says.
+    /// The last committed record of the group.
     persisted: Option<GroupValue>,
-    /// Changes whose records are not known to be committed.
-    under_way: usize,
-    /// When the coordinator looks at it again; kept here, used there.
+    /// The number of the group's appends whose outcome is not known.
+    in_flight: usize,
+    /// When the coordinator calls [`Group::tick`] next. Only the coordinator uses it.
     pub(crate) timer: Option<UptimeMs>,
 }
 
@@ -118,17 +116,17 @@ impl Group {
             leader: None,
             members: BTreeMap::new(),
             instances: BTreeMap::new(),
-            handed: VecDeque::new(),
+            pending: VecDeque::new(),
             unsynced: BTreeSet::new(),
             subscribed: None,
             offsets: Offsets::default(),
             persisted: None,
-            under_way: 0,
+            in_flight: 0,
             timer: None,
         }
     }
 
-    /// A group as its records have it. The members' sessions begin now.
+    /// A group from its records. The sessions of its members start now.
     pub(crate) fn restored(
         id: &str,
         value: Option<GroupValue>,
@@ -160,23 +158,23 @@ impl Group {
         group
     }
 
-    /// Whether nothing would be lost if it were not there.
+    /// Whether the group has no state, so that it can be removed from memory.
     pub(crate) fn is_vacant(&self) -> bool {
         self.phase == Phase::Empty
-            && self.handed.is_empty()
+            && self.pending.is_empty()
             && self.offsets.is_empty()
             && self.persisted.is_none()
-            && self.under_way == 0
+            && self.in_flight == 0
     }
 
-    /// A group that was loaded with more members than are allowed now gathers them again.
-    pub(crate) fn shrink_if_over(&mut self, turn: &mut Turn<'_>) {
-        if self.members.len() > turn.limits.members_max {
-            self.gather(turn);
+    /// Starts a rebalance if the group was loaded with more members than are allowed now.
+    pub(crate) fn shrink_if_over(&mut self, context: &mut Context<'_>) {
+        if self.members.len() > context.limits.members_max {
+            self.rebalance(context);
         }
     }
 
-    /// What a new segment of the log has to begin with, to load this group from it alone.
+    /// The records from which the group can be loaded.
     pub(crate) fn snapshot(&self) -> impl Iterator<Item = Record> {
         let offsets = self.offsets.iter().map(|(topic, partition, offset)| Record::Offset {
             key: self.key((topic.to_owned(), partition)),
@@ -188,7 +186,7 @@ impl Group {
         offsets.chain(members)
     }
 
-    /// When it is to be looked at again.
+    /// When [`Group::tick`] has to be called.
     pub(crate) fn deadline(&self) -> Option<UptimeMs> {
         let phase = match self.phase {
             Phase::Preparing { until, .. } | Phase::Completing { until, .. } => Some(until),
@@ -196,17 +194,17 @@ impl Group {
             Phase::Stable { .. } | Phase::Empty | Phase::Dead => None,
         };
         let members = self.members.values().filter_map(Member::deadline);
-        let handed = self.handed.iter().map(|handed| handed.expires);
-        members.chain(handed).chain(phase).min()
+        let pending = self.pending.iter().map(|pending| pending.expires);
+        members.chain(pending).chain(phase).min()
     }
 
-    /// A request of a member: is it the member it says, and in the group's generation?
-    fn check(&self, who: Identity<'_>) -> Result<(), GroupError> {
+    /// Checks that the request comes from a member of the current generation.
+    fn check(&self, identity: Identity<'_>) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
-        self.check_member(who.member, who.instance)?;
-        if who.generation != self.generation {
+        self.check_member(identity.member, identity.instance)?;
+        if identity.generation != self.generation {
             return Err(GroupError::IllegalGeneration);
         }
         Ok(())
@@ -223,10 +221,10 @@ impl Group {
         if self.members.contains_key(member) { Ok(()) } else { Err(GroupError::UnknownMember) }
     }
 
-    /// Takes a member out. Its own requests that wait are answered.
-    fn remove(&mut self, id: &str, turn: &mut Turn<'_>) {
+    /// Removes a member, and refuses its requests that wait.
+    fn remove(&mut self, id: &str, context: &mut Context<'_>) {
         let Some(mut gone) = self.members.remove(id) else { return };
-        gone.answer_waiting(GroupError::UnknownMember, turn);
+        gone.answer_waiting(GroupError::UnknownMember, context);
         if let Some(instance) = gone.instance {
             self.instances.remove(&instance);
         }
@@ -243,7 +241,8 @@ impl Group {
         }
     }
 
-    /// Whether a member of this generation reads `topic`. Unknown counts as yes for consumers.
+    /// Whether a member is subscribed to `topic`. If that is unknown, consumers count as
+    /// subscribed.
     pub(crate) fn is_subscribed(&self, topic: &str) -> bool {
         match &self.subscribed {
             Some(topics) => topics.contains(topic),
@@ -251,7 +250,7 @@ impl Group {
         }
     }
 
-    /// The topics that all members of the generation read together.
+    /// The topics to which the members of the generation are subscribed.
     fn subscription(&self) -> Option<BTreeSet<String>> {
         if self.members.is_empty() {
             return Some(BTreeSet::new());
@@ -267,7 +266,7 @@ impl Group {
         Some(all)
     }
 
-    /// The group as its record is to have it, with the assignments in force or with new ones.
+    /// The group for its record, with the current assignments or with new ones.
     fn value(
         &self,
         wall: TimestampMs,
@@ -284,17 +283,17 @@ impl Group {
         }
     }
 
-    fn append(&mut self, turn: &mut Turn<'_>, what: What, records: Vec<Record>) {
-        self.under_way += 1;
-        turn.append(&self.id, what, records);
+    fn append(&mut self, context: &mut Context<'_>, change: Change, records: Vec<Record>) {
+        self.in_flight += 1;
+        context.append(&self.id, change, records);
     }
 
-    fn append_value(&mut self, turn: &mut Turn<'_>, what: What, value: GroupValue) {
+    fn append_value(&mut self, context: &mut Context<'_>, change: Change, value: GroupValue) {
         let record = Record::Group { group: self.id.clone(), value: Some(value) };
-        self.append(turn, what, vec![record]);
+        self.append(context, change, vec![record]);
     }
 
-    /// What its members bring, in bytes.
+    /// The approximate size of the group's record.
     fn bytes(&self) -> usize {
         self.members.values().map(Member::bytes).sum()
     }
@@ -303,12 +302,16 @@ impl Group {
         self.leader.as_deref()
     }
 
-    /// What must hold between events.
-    pub(crate) fn assert_sound(&self) {
+    /// Asserts the invariants between events.
+    pub(crate) fn check_invariants(&self) {
         let is_member = |id: &String| self.members.contains_key(id);
-        assert!(self.leader.iter().all(is_member), "{}: the leader is no member", self.id);
-        assert!(self.instances.values().all(is_member), "{}: a name without its member", self.id);
-        assert!(self.unsynced.iter().all(is_member), "{}: nobody is waited for", self.id);
+        assert!(self.leader.iter().all(is_member), "{}: the leader is not a member", self.id);
+        assert!(
+            self.instances.values().all(is_member),
+            "{}: an instance id has no member",
+            self.id
+        );
+        assert!(self.unsynced.iter().all(is_member), "{}: a removed member has to sync", self.id);
         match self.phase {
             Phase::Empty | Phase::Dead => assert!(self.members.is_empty(), "{}", self.id),
             Phase::Completing { .. } | Phase::Stable { .. } => {
@@ -323,13 +326,13 @@ impl Group {
 }
 
 impl Member {
-    /// Tells whoever waits for this member that it will not come to be.
-    fn answer_waiting(&mut self, error: GroupError, turn: &mut Turn<'_>) {
+    /// Refuses the member's requests that wait.
+    fn answer_waiting(&mut self, error: GroupError, context: &mut Context<'_>) {
         if let Some(waiter) = self.joining.take() {
-            turn.refuse_join(waiter, error, &self.id);
+            context.refuse_join(waiter, error, &self.id);
         }
         if let Some(waiter) = self.syncing.take() {
-            turn.answer(waiter, crate::Answer::Sync(Err(error)));
+            context.answer(waiter, crate::Answer::Sync(Err(error)));
         }
     }
 }

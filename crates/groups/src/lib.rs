@@ -1,17 +1,17 @@
-//! Who is in a consumer group, which generation counts, and how far each group has read.
+//! Consumer groups: members, generations and committed offsets.
 //!
-//! One [`Coordinator`] decides for all groups of one partition of `__consumer_offsets`. Everything
-//! here is plain structs: events in, [`Effect`]s out. No files, sockets, clocks, tasks or
-//! randomness; the shell passes time and the random part of member ids in, appends the records
-//! that it is told to, and says what became of them.
+//! A [`Coordinator`] decides for all groups of one partition of `__consumer_offsets`. This crate is
+//! pure: events go in, [`Effect`]s come out, and there are no files, sockets, clocks, tasks or
+//! random numbers. The caller passes in the time and the random part of member ids, appends the
+//! records of the effects to the partition, and reports the outcome of each append.
 //!
-//! A change that must outlive this node is a record first: it shows, and is answered, once the
-//! record is committed. What is only of the moment (who waits in a rebalance, when a session ends)
-//! is nowhere but here; a coordinator that is loaded elsewhere begins it anew.
+//! A change that must outlive the node is a record first: it takes effect, and the client gets its
+//! response, when the record is committed. Waiting requests and session deadlines are in memory
+//! only. A coordinator that is loaded on another node starts with new sessions.
 //!
-//! Where to read next: [`records`] draws the bytes; `coordinator.rs` is what the shell holds;
-//! `group.rs` is one group, its rebalance in `group/`; `offsets.rs` what it committed; `under_way.rs`
-//! the records whose outcome is not known.
+//! Where to read next: [`records`] describes the bytes; `coordinator.rs` is the interface;
+//! `group.rs` is one group, its rebalance is in `group/`; `offsets.rs` has the committed offsets;
+//! `in_flight.rs` has the appends whose outcome is not known yet.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
@@ -19,6 +19,7 @@ mod coordinator;
 mod effects;
 mod errors;
 mod group;
+mod in_flight;
 mod limits;
 mod load;
 mod member;
@@ -26,7 +27,6 @@ mod offsets;
 pub mod records;
 mod requests;
 mod subscription;
-mod under_way;
 mod views;
 
 pub use coordinator::Coordinator;
@@ -36,8 +36,8 @@ pub use effects::{
 pub use errors::{GroupError, OffsetError};
 pub use limits::{
     COMMIT_BYTES_MAX, GROUP_BYTES_MAX, GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits,
-    MEMBER_BYTES_MAX, NEW_MEMBER_MS, OFFSETS_MAX, PENDING_MEMBERS_MAX, PROTOCOLS_MAX,
-    UNDER_WAY_MAX,
+    IN_FLIGHT_MAX, MEMBER_BYTES_MAX, NEW_MEMBER_MS, OFFSETS_MAX, PENDING_MEMBERS_MAX,
+    PROTOCOLS_MAX,
 };
 pub use load::Loader;
 pub use member::Protocol;
@@ -45,12 +45,13 @@ pub use offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH};
 pub use requests::{At, Commit, Identity, Join, Leaver, NewOffset, Sync};
 pub use views::{Described, DescribedMember, Listed, State};
 
-/// Groups of this name are the cursors of the text protocol's queues, one for each topic. A queue
-/// that nobody asked for a week must not begin anew: their offsets go with the topic only.
+/// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.
+/// Their offsets never expire, because a queue that nobody has read for a week must not start again
+/// at the beginning. They are deleted with the topic.
 pub const CURSOR_PREFIX: &str = "walrus.get.";
 
-/// The partition of `__consumer_offsets`, of so many, that has a group: Java's hash of the name
-/// over UTF-16, without its sign.
+/// The partition of `__consumer_offsets` that stores the group: the hash of the name as Java
+/// computes it over UTF-16, without its sign, modulo the number of `partitions`.
 #[must_use]
 pub fn partition_of(group: &str, partitions: i32) -> i32 {
     let hash = group

@@ -1,53 +1,55 @@
-//! What groups may take: the settings that Kafka has too, and the bounds that have none.
+//! Limits of groups: Kafka's settings, and limits that Kafka does not have.
 
-/// Groups of one coordinator, which is one partition of `__consumer_offsets`.
+/// The greatest number of groups of one coordinator, which has one partition of
+/// `__consumer_offsets`.
 pub const GROUPS_MAX: usize = 20_000;
 
-/// Partitions for which the groups of one coordinator may have committed offsets.
+/// The greatest number of committed offsets of one coordinator.
 pub const OFFSETS_MAX: usize = 1_000_000;
 
-/// The longest name of a group, an instance or a protocol, in bytes. Kafka's is what a string of
-/// the protocol holds, 32,767.
+/// The greatest length of the name of a group, an instance or a protocol. Kafka allows 32,767
+/// bytes.
 pub const GROUP_NAME_BYTES_MAX: usize = 4096;
 
-/// Protocols that a member may offer.
+/// The greatest number of protocols that a member offers.
 pub const PROTOCOLS_MAX: usize = 64;
 
-/// What one member may bring: the metadata of all its protocols, in bytes.
+/// The greatest size of a member's metadata for all its protocols.
 pub const MEMBER_BYTES_MAX: usize = 1 << 20;
 
-/// What a group's record may take, in bytes: it has to fit a batch.
+/// The greatest size of a group's record, which has to fit into a batch.
 pub const GROUP_BYTES_MAX: usize = 8 << 20;
 
-/// What the records of one commit may take, in bytes: they are one batch.
+/// The greatest size of the records of one commit, which are one batch.
 pub const COMMIT_BYTES_MAX: usize = 8 << 20;
 
-/// Members of one group that were given an id and did not come back with it (KIP-394). Past it
-/// the oldest is forgotten.
+/// The greatest number of pending members of one group: those that got a member id and have not
+/// joined with it yet (KIP-394). After that the oldest is removed.
 pub const PENDING_MEMBERS_MAX: usize = 1_000;
 
-/// Appends of one coordinator whose outcome is not known. Past it changes are refused.
-pub const UNDER_WAY_MAX: usize = 4_096;
+/// The greatest number of appends of one coordinator whose outcome is not known. After that changes
+/// are refused.
+pub const IN_FLIGHT_MAX: usize = 4_096;
 
-/// A member that is new may wait so long for the rebalance that takes it in.
+/// How long a new member waits for the rebalance that adds it to the group.
 pub const NEW_MEMBER_MS: u64 = 300_000;
 
-/// The settings of all groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupLimits {
     /// `group.min.session.timeout.ms`.
     pub session_timeout_min_ms: u32,
     /// `group.max.session.timeout.ms`.
     pub session_timeout_max_ms: u32,
-    /// `group.initial.rebalance.delay.ms`: how long a group that was empty waits for more members.
+    /// `group.initial.rebalance.delay.ms`: how long an empty group waits for more members.
     pub initial_delay_ms: u32,
-    /// `group.max.size`. Not zero.
+    /// `group.max.size`; at least 1.
     pub members_max: usize,
-    /// `offset.metadata.max.bytes`; counted, as Kafka does, in units of UTF-16.
+    /// `offset.metadata.max.bytes`; like Kafka, it counts units of UTF-16.
     pub offset_metadata_max: usize,
-    /// `offsets.retention.minutes`, in ms.
+    /// `offsets.retention.minutes`, in milliseconds.
     pub offsets_retention_ms: u64,
-    /// `offsets.commit.timeout.ms`: when a commit that is not confirmed is answered as unknown.
+    /// `offsets.commit.timeout.ms`: after this time a commit without a known outcome gets a timeout
+    /// error.
     pub commit_timeout_ms: u32,
 }
 

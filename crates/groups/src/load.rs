@@ -1,4 +1,4 @@
-//! From the records of a partition to the coordinator of its groups.
+//! Builds a coordinator from the records of its partition.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::{
     requests::At,
 };
 
-/// What the records that were read so far say.
+/// The state after the records that were read so far.
 #[derive(Debug, Default)]
 pub struct Loader {
     groups: BTreeMap<String, Loaded>,
@@ -25,7 +25,7 @@ struct Loaded {
 }
 
 impl Loader {
-    /// The next record of the log.
+    /// Applies the next record of the log.
     pub fn replay(&mut self, record: Record) {
         match record {
             Record::Offset { key, value: Some(offset) } => {
@@ -43,8 +43,8 @@ impl Loader {
         }
     }
 
-    /// All committed records were read: members are as the last ones say, and their sessions begin
-    /// now, so that who stays notices nothing of the move.
+    /// Creates the coordinator after all committed records were read. The sessions of the members
+    /// start now, so that active members do not notice that the coordinator has moved.
     #[must_use]
     pub fn finish(self, limits: GroupLimits, at: At, out: &mut Vec<Effect>) -> Coordinator {
         let groups = self.groups.into_iter().map(|(id, loaded)| {

@@ -1,4 +1,4 @@
-//! One member of a group.
+//! A member of a group.
 
 use std::collections::BTreeMap;
 
@@ -7,19 +7,16 @@ use walrus_types::UptimeMs;
 
 use crate::{effects::Waiter, limits::NEW_MEMBER_MS, records::MemberValue, requests::Join};
 
-/// One way of sharing the work, and what the member says for it.
+/// A protocol that a member supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Protocol {
-    /// Its name.
     pub name: String,
-    /// The member's words, which its leader understands.
+    /// The member's metadata, which only the leader understands.
     pub metadata: Bytes,
 }
 
-/// A member of a group.
-///
-/// Invariant: `joining` only while the group gathers or a replacement is written, `syncing` only
-/// while it waits for its leader.
+/// Invariant: `joining` is set only in `Preparing`, or while a replacement is being written;
+/// `syncing` only while the member waits for the leader's assignments.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) id: String,
@@ -28,21 +25,21 @@ pub(crate) struct Member {
     pub(crate) client_host: String,
     pub(crate) session_timeout_ms: u32,
     pub(crate) rebalance_timeout_ms: u32,
-    /// What it likes best first; never empty.
+    /// In the order of the member's preference; never empty.
     pub(crate) protocols: Vec<Protocol>,
     pub(crate) assignment: Bytes,
-    /// Its JoinGroup.
+    /// Its JoinGroup that waits for a response.
     pub(crate) joining: Option<Waiter>,
-    /// Its SyncGroup.
+    /// Its SyncGroup that waits for a response.
     pub(crate) syncing: Option<Waiter>,
-    /// No rebalance has taken it in yet.
+    /// No generation has included it yet.
     pub(crate) is_new: bool,
-    /// When it is out, unless it is heard of.
+    /// When the session ends without another request of the member.
     pub(crate) expires: UptimeMs,
 }
 
 impl Member {
-    /// A member that is to be taken in.
+    /// A member that has just joined.
     pub(crate) fn new(id: String, join: &Join, now: UptimeMs) -> Self {
         Self {
             id,
@@ -60,7 +57,7 @@ impl Member {
         }
     }
 
-    /// A member as its group's record has it. Its session begins now.
+    /// A member from the record of its group. Its session starts now.
     pub(crate) fn restored(value: &MemberValue, protocol: &str, now: UptimeMs) -> Self {
         let mut member = Self {
             id: value.member.clone(),
@@ -79,12 +76,12 @@ impl Member {
             is_new: false,
             expires: now,
         };
-        member.heard(now);
+        member.renew_session(now);
         member
     }
 
-    /// It joins again: what it says now counts.
-    pub(crate) fn joins_again(&mut self, join: &Join) {
+    /// Takes over the settings of another JoinGroup of the member.
+    pub(crate) fn rejoin(&mut self, join: &Join) {
         self.session_timeout_ms = timeout_ms(join.session_timeout_ms);
         self.rebalance_timeout_ms = timeout_ms(join.rebalance_timeout_ms);
         self.client_id.clone_from(&join.client_id);
@@ -92,29 +89,30 @@ impl Member {
         self.protocols.clone_from(&join.protocols);
     }
 
-    /// It is there: its session begins anew.
-    pub(crate) fn heard(&mut self, now: UptimeMs) {
+    /// Starts the session again after a request of the member.
+    pub(crate) fn renew_session(&mut self, now: UptimeMs) {
         self.expires = UptimeMs(now.0.saturating_add(u64::from(self.session_timeout_ms)));
     }
 
-    /// When it is out. While its own request waits here only a new one's patience ends.
+    /// When the session ends. While a request of the member waits here, only that of a new member
+    /// can end.
     pub(crate) fn deadline(&self) -> Option<UptimeMs> {
         let is_waiting = self.joining.is_some() || self.syncing.is_some();
         (self.is_new || !is_waiting).then_some(self.expires)
     }
 
-    /// What it said for `protocol`.
+    /// The member's metadata for `protocol`.
     pub(crate) fn metadata(&self, protocol: &str) -> Bytes {
         let own = self.protocols.iter().find(|own| own.name == protocol);
         own.map(|own| own.metadata.clone()).unwrap_or_default()
     }
 
-    /// What it brings, in bytes.
+    /// The approximate size of the member in the group's record.
     pub(crate) fn bytes(&self) -> usize {
         bytes_of(&self.protocols) + self.assignment.len() + self.id.len() + 64
     }
 
-    /// As its group's record has it.
+    /// The member for the group's record.
     pub(crate) fn value(
         &self,
         protocol: &str,
@@ -137,12 +135,12 @@ impl Member {
     }
 }
 
-/// What these protocols take, in bytes.
+/// The size of these protocols with their metadata.
 pub(crate) fn bytes_of(protocols: &[Protocol]) -> usize {
     protocols.iter().map(|one| one.name.len() + one.metadata.len()).sum()
 }
 
-/// A negative one, which clients do not send, is none.
+/// Clients do not send negative timeouts. One counts as 0.
 fn timeout_ms(given: i32) -> u32 {
     u32::try_from(given).unwrap_or(0)
 }

@@ -1,36 +1,32 @@
-//! How far one group has read, as far as it is committed.
+//! The committed offsets of a group.
 
 use std::collections::BTreeMap;
 
 use walrus_types::TimestampMs;
 
-/// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedOffset {
     /// The next offset to read.
     pub offset: i64,
-    /// The epoch of the record before it, or [`NO_LEADER_EPOCH`].
+    /// The leader epoch of the record before it, or [`NO_LEADER_EPOCH`].
     pub leader_epoch: i32,
-    /// The client's own words.
+    /// Free text of the client.
     pub metadata: String,
-    /// When it was committed.
     pub committed_at: TimestampMs,
-    /// Until when it is kept, where the client said so.
+    /// Set only if the client sent a retention time.
     pub expires_at: Option<TimestampMs>,
 }
 
-/// Where the client knows of no epoch.
+/// The client did not send a leader epoch.
 pub const NO_LEADER_EPOCH: i32 = -1;
 
-/// Whether a topic is gone for which something was committed with a leader epoch.
+/// Whether the topic for which an offset was committed with this leader epoch was deleted.
 pub type IsGone<'a> = &'a dyn Fn(&str, i32) -> bool;
 
-/// A topic's partition, by name as groups have it.
-pub(crate) type Place = (String, i32);
+/// A partition by the name of its topic: clients commit offsets by name.
+pub(crate) type NamedPartition = (String, i32);
 
-/// The offsets of one group.
-///
-/// Invariant: `count` is how many there are; no topic is there without any.
+/// Invariant: `count` is the number of offsets; each topic in the map has at least one.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
     topics: BTreeMap<String, BTreeMap<i32, CommittedOffset>>,
@@ -50,7 +46,7 @@ impl Offsets {
         self.topics.get(topic)?.get(&partition)
     }
 
-    pub(crate) fn set(&mut self, (topic, partition): Place, offset: CommittedOffset) {
+    pub(crate) fn set(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
         if self.topics.entry(topic).or_default().insert(partition, offset).is_none() {
             self.count += 1;
         }

@@ -1,75 +1,69 @@
-//! What clients ask of a coordinator, in its own words.
+//! The requests of clients, as the coordinator uses them.
 
 use bytes::Bytes;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::member::Protocol;
 
-/// When something happens, by both clocks.
+/// The time of an event, by two clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct At {
-    /// Sessions and rebalances go by this one.
+    /// For sessions and rebalances.
     pub now: UptimeMs,
-    /// Records and the retention of offsets go by this one.
+    /// For records and the retention of offsets.
     pub wall: TimestampMs,
 }
 
 /// JoinGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Join {
-    /// Which group.
     pub group: String,
-    /// The member's id; empty when it has none.
+    /// The member id; empty for a new member.
     pub member: String,
-    /// The name of a static member (KIP-345).
+    /// The instance id of a static member (KIP-345).
     pub instance: Option<String>,
-    /// What the client calls itself.
     pub client_id: String,
-    /// Where it connects from.
     pub client_host: String,
-    /// Without a heartbeat for so long it is out.
+    /// The member is removed after this time without a heartbeat.
     pub session_timeout_ms: i32,
-    /// How long others wait for it in a rebalance.
+    /// How long a rebalance waits for this member.
     pub rebalance_timeout_ms: i32,
-    /// `consumer`, `connect` or anything else.
+    /// Such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// What it can do, what it likes best first.
+    /// The protocols that the member supports, in the order of its preference.
     pub protocols: Vec<Protocol>,
-    /// Whether a new member has to come again with its id (KIP-394: from version 4 on).
+    /// Whether a new member has to join again with its member id (KIP-394: since version 4).
     pub id_required: bool,
-    /// Whether it understands that its assignment stays (KIP-814: from version 9 on).
+    /// Whether the client knows `skip_assignment` (KIP-814: since version 9).
     pub can_skip_assignment: bool,
-    /// What makes a new member's id different from all others.
+    /// The part of a new member id that makes it unique.
     pub random: String,
 }
 
-/// Who sends a request: a member of a generation.
+/// The member and generation that a request names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Identity<'a> {
-    /// Its id.
+    /// The member id.
     pub member: &'a str,
-    /// Its name, if it is static and says so.
+    /// The instance id of a static member, if the client sends it.
     pub instance: Option<&'a str>,
-    /// The generation that it believes in; negative for none.
+    /// Negative if the client is not in a generation.
     pub generation: i32,
 }
 
 /// SyncGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sync {
-    /// Which group.
     pub group: String,
-    /// Who.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
-    /// Of which generation.
     pub generation: i32,
-    /// The group's type, if the client says so.
+    /// The protocol type, if the client sends it.
     pub protocol_type: Option<String>,
-    /// The chosen protocol, if the client says so.
+    /// The chosen protocol, if the client sends it.
     pub protocol: Option<String>,
-    /// The leader's answer to who does what, by member.
+    /// The leader's assignments, by member id.
     pub assignments: Vec<(String, Bytes)>,
 }
 
@@ -83,43 +77,39 @@ impl Sync {
     }
 }
 
-/// One member that LeaveGroup names.
+/// A member in a LeaveGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaver {
-    /// Its id; empty when only its name is known.
+    /// The member id; empty if only the instance id is known.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
 }
 
 /// OffsetCommit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Commit {
-    /// Which group.
     pub group: String,
-    /// Who; empty for a client that is no member.
+    /// Empty for a client that is not a member.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
-    /// Of which generation; negative for none.
+    /// Negative if the client is not in a generation.
     pub generation: i32,
-    /// How long the offsets are kept, for clients that say so (versions 2 to 4).
+    /// How long the offsets are kept, if the client sends it (versions 2 to 4).
     pub retention_ms: Option<u64>,
-    /// What is committed.
     pub offsets: Vec<NewOffset>,
 }
 
-/// One partition's offset in a commit.
+/// The offset of one partition in a commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewOffset {
-    /// Which topic.
     pub topic: String,
-    /// Which partition.
     pub partition: i32,
     /// The next offset to read.
     pub offset: i64,
-    /// The epoch of the record before it, or -1.
+    /// The leader epoch of the record before it, or -1.
     pub leader_epoch: i32,
-    /// The client's own words.
+    /// Free text of the client.
     pub metadata: String,
 }

@@ -1,4 +1,4 @@
-//! The topics in a consumer's metadata, and the partitions in its assignment.
+//! The topics in a consumer's subscription, and the partitions in its assignment.
 //!
 //! ```text
 //! i16 version · i32 count · count × topic · more, by version
@@ -7,14 +7,14 @@
 //! ```
 //!
 //! Source: Kafka's `ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`; all versions
-//! begin alike.
+//! begin with these fields.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 /// The protocol type of consumers.
 pub(crate) const CONSUMER: &str = "consumer";
 
-/// The topics; `None` when the bytes are no subscription. Takes no more memory than a small
+/// The topics of a subscription; `None` if the bytes are not one. Uses no more memory than a small
 /// multiple of the bytes.
 pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
     let (count, mut rest) = count(metadata)?;
@@ -27,9 +27,8 @@ pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
     Some(topics)
 }
 
-/// The partitions; `None` when the bytes are no assignment. Takes no more memory than a small
-/// multiple of the bytes: a topic's name is copied once for each of its partitions, so the names
-/// are shared.
+/// The partitions of an assignment; `None` if the bytes are not one. Uses no more memory than a
+/// small multiple of the bytes, because the partitions of a topic share its name.
 pub(crate) fn partitions(assignment: &[u8]) -> Option<Vec<(Arc<str>, i32)>> {
     let (topics, mut rest) = count(assignment)?;
     let mut found = Vec::new();
@@ -47,7 +46,7 @@ pub(crate) fn partitions(assignment: &[u8]) -> Option<Vec<(Arc<str>, i32)>> {
     Some(found)
 }
 
-/// How many topics follow.
+/// Reads the number of topics.
 fn count(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let (version, rest) = bytes.split_first_chunk::<2>()?;
     if i16::from_be_bytes(*version) < 0 {
@@ -57,7 +56,7 @@ fn count(bytes: &[u8]) -> Option<(i32, &[u8])> {
     Some((i32::from_be_bytes(*count).max(0), rest))
 }
 
-/// One name.
+/// Reads one topic name.
 fn topic(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<2>()?;
     let length = usize::try_from(i16::from_be_bytes(*length)).ok()?;

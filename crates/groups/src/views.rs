@@ -1,4 +1,4 @@
-//! What operators see of groups.
+//! Groups as operators see them, in ListGroups and DescribeGroups.
 
 use std::sync::Arc;
 
@@ -9,23 +9,23 @@ use crate::{
     subscription,
 };
 
-/// A group's state, in Kafka's words.
+/// The state of a group, with Kafka's names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// No members.
+    /// It has no members.
     Empty,
-    /// Members are gathered.
+    /// It waits for its members to join.
     PreparingRebalance,
-    /// The leader assigns.
+    /// It waits for the leader's assignments.
     CompletingRebalance,
-    /// Members do their work.
+    /// Its members have their assignments.
     Stable,
     /// It is being deleted.
     Dead,
 }
 
 impl State {
-    /// Kafka's word.
+    /// The name in Kafka's responses.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -41,51 +41,43 @@ impl State {
 /// A group in a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
-    /// Its name.
     pub group: String,
-    /// `consumer` or another; empty when it never had members.
+    /// Such as `consumer`; empty if the group never had members.
     pub protocol_type: String,
-    /// How it stands.
     pub state: State,
 }
 
-/// A group and its members.
+/// A group with its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Described {
-    /// How it stands.
     pub state: State,
-    /// `consumer` or another; empty when it never had members.
+    /// Such as `consumer`; empty if the group never had members.
     pub protocol_type: String,
     /// The chosen protocol; empty unless the group is stable.
     pub protocol: String,
-    /// The generation, which Kafka's answer has no place for.
+    /// Not part of Kafka's response.
     pub generation: i32,
-    /// The member that assigns, if there is one.
+    /// The member id of the leader.
     pub leader: Option<String>,
-    /// Its members.
     pub members: Vec<DescribedMember>,
 }
 
-/// A member, as operators see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribedMember {
-    /// Its id.
+    /// The member id.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
-    /// What its client calls itself.
     pub client_id: String,
-    /// Where it connects from.
     pub client_host: String,
-    /// What it said for the protocol; empty unless the group is stable.
+    /// The metadata for the chosen protocol; empty unless the group is stable.
     pub metadata: Bytes,
-    /// What it has to do; empty unless the group is stable.
+    /// Empty unless the group is stable.
     pub assignment: Bytes,
 }
 
 impl DescribedMember {
-    /// The partitions that its assignment names, as consumers' assignments do; none where it is
-    /// something else.
+    /// The assigned partitions of a consumer. Empty if the assignment has another format.
     #[must_use]
     pub fn partitions(&self) -> Vec<(Arc<str>, i32)> {
         subscription::partitions(&self.assignment).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Offsets: which commits count, what is deleted, what has been kept long enough.
+//! Offsets: commits, deletion and expiry.
 
 use walrus_types::{TimestampMs, planted};
 
@@ -7,63 +7,67 @@ use crate::{
     CURSOR_PREFIX,
     effects::{Answer, Outcome, Waiter},
     errors::{GroupError, OffsetError},
+    in_flight::{Change, Context, PendingAppend},
     limits::COMMIT_BYTES_MAX,
-    offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH, Place},
+    offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH, NamedPartition},
     records::{OffsetKey, Record},
     requests::{Commit, Identity, NewOffset},
     subscription::CONSUMER,
-    under_way::{Change, Turn, What},
 };
 
-/// What a record takes beside its texts, at most.
+/// The greatest size of a record without its strings.
 const RECORD_BYTES: usize = 64;
 
 impl Group {
-    pub(super) fn key(&self, (topic, partition): Place) -> OffsetKey {
+    pub(super) fn key(&self, (topic, partition): NamedPartition) -> OffsetKey {
         OffsetKey { group: self.id.clone(), topic, partition }
     }
 
-    /// A commit. `room` is how many offsets more the coordinator keeps.
+    /// Handles a commit. `room` is how many new offsets the coordinator can store.
     pub(crate) fn commit(
         &mut self,
         commit: Commit,
         room: usize,
         waiter: Waiter,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) {
-        let who = Identity {
+        let identity = Identity {
             member: &commit.member,
             instance: commit.instance.as_deref(),
             generation: commit.generation,
         };
-        let judged = self.check_commit(who).and_then(|()| self.check_bytes(&commit));
-        if let Err(error) = judged {
-            return turn.answer(waiter, Answer::Commit(Err(error)));
+        let checked = self.check_commit(identity).and_then(|()| self.check_bytes(&commit));
+        if let Err(error) = checked {
+            return context.answer(waiter, Answer::Commit(Err(error)));
         }
         if let Some(member) = self.members.get_mut(&commit.member) {
-            member.heard(turn.at.now);
+            member.renew_session(context.at.now);
         }
-        let wall = turn.at.wall;
+        let wall = context.at.wall;
         let kept_ms = commit.retention_ms.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
         let expires_at = kept_ms.map(|ms| TimestampMs(wall.0.saturating_add(ms)));
-        let mut judged = Vec::with_capacity(commit.offsets.len());
+        let mut results = Vec::with_capacity(commit.offsets.len());
         let mut offsets = Vec::new();
         for new in commit.offsets {
-            let verdict = self.check_offset(&new, room, turn);
-            judged.push(verdict);
+            let verdict = self.check_offset(&new, room, context);
+            results.push(verdict);
             if verdict.is_ok() {
                 let NewOffset { topic, partition, offset, leader_epoch, metadata } = new;
                 let committed_at = wall;
+                let known = planted::is("old-offset-committed")
+                    .then(|| self.offsets.get(&topic, partition))
+                    .flatten();
+                let offset = known.map_or(offset, |known| known.offset);
                 let offset =
                     CommittedOffset { offset, leader_epoch, metadata, committed_at, expires_at };
                 offsets.push(((topic, partition), offset));
             }
         }
         if offsets.is_empty() {
-            return turn.answer(waiter, Answer::Commit(Ok(judged)));
+            return context.answer(waiter, Answer::Commit(Ok(results)));
         }
-        let record = |(place, offset): &(Place, CommittedOffset)| Record::Offset {
-            key: self.key(place.clone()),
+        let record = |(named, offset): &(NamedPartition, CommittedOffset)| Record::Offset {
+            key: self.key(named.clone()),
             value: Some(offset.clone()),
         };
         let records = offsets.iter().map(record).collect();
@@ -71,28 +75,29 @@ impl Group {
         if planted::is("commit-answered-early")
             && let Some(waiter) = waiter.take()
         {
-            turn.answer(waiter, Answer::Commit(Ok(judged.clone())));
+            context.answer(waiter, Answer::Commit(Ok(results.clone())));
         }
-        self.append(turn, What::Committed { waiter, offsets, judged }, records);
+        self.append(context, Change::Committed { waiter, offsets, results }, records);
     }
 
-    /// Who may commit: a member of the generation, or anybody while there are no members.
-    fn check_commit(&self, who: Identity<'_>) -> Result<(), GroupError> {
+    /// Only members of the current generation may commit, or any client while there are no members.
+    fn check_commit(&self, identity: Identity<'_>) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
-        if who.generation < 0 && self.phase == Phase::Empty {
+        if identity.generation < 0 && self.phase == Phase::Empty {
             return Ok(());
         }
-        let is_anonymous = who.generation < 0 && who.member.is_empty() && who.instance.is_none();
+        let is_anonymous =
+            identity.generation < 0 && identity.member.is_empty() && identity.instance.is_none();
         if is_anonymous {
             return Err(GroupError::UnknownMember);
         }
-        self.check_member(who.member, who.instance)?;
-        if who.generation != self.generation && !planted::is("old-generation-commits") {
+        self.check_member(identity.member, identity.instance)?;
+        if identity.generation != self.generation && !planted::is("old-generation-commits") {
             return Err(GroupError::IllegalGeneration);
         }
-        // Its member knows the generation and has no assignment in it: let it wait for one.
+        // The member knows the generation, but has no assignment yet.
         if matches!(self.phase, Phase::Completing { .. }) {
             return Err(GroupError::Rebalancing);
         }
@@ -110,11 +115,11 @@ impl Group {
         &self,
         new: &NewOffset,
         room: usize,
-        turn: &Turn<'_>,
+        context: &Context<'_>,
     ) -> Result<(), OffsetError> {
         let NewOffset { topic, partition, metadata, .. } = new;
-        // As Kafka counts; most are short enough whatever is counted.
-        let max = turn.limits.offset_metadata_max;
+        // Kafka counts UTF-16 units. There are never more of them than bytes.
+        let max = context.limits.offset_metadata_max;
         if metadata.len() > max && metadata.encode_utf16().count() > max {
             return Err(OffsetError::MetadataTooLarge);
         }
@@ -124,12 +129,12 @@ impl Group {
         Ok(())
     }
 
-    /// Forgets the offsets of partitions that no member reads.
+    /// Deletes the offsets of partitions to which no member is subscribed.
     pub(crate) fn delete_offsets(
         &mut self,
-        places: Vec<Place>,
+        partitions: Vec<NamedPartition>,
         waiter: Waiter,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) {
         let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER);
         let refusal = match self.phase {
@@ -145,89 +150,92 @@ impl Group {
             | Phase::Stable { .. } => None,
         };
         if let Some(error) = refusal {
-            return turn.answer(waiter, Answer::DeleteOffsets(Err(error)));
+            return context.answer(waiter, Answer::DeleteOffsets(Err(error)));
         }
-        let judge = |(topic, _): &Place| {
+        let judge = |(topic, _): &NamedPartition| {
             if self.is_subscribed(topic) { Err(OffsetError::Subscribed) } else { Ok(()) }
         };
-        let judged: Vec<_> = places.iter().map(judge).collect();
-        let allowed = places.into_iter().zip(&judged).filter(|(_, verdict)| verdict.is_ok());
-        let there: Vec<Place> = allowed
-            .map(|(place, _)| place)
+        let results: Vec<_> = partitions.iter().map(judge).collect();
+        let allowed = partitions.into_iter().zip(&results).filter(|(_, verdict)| verdict.is_ok());
+        let there: Vec<NamedPartition> = allowed
+            .map(|(named, _)| named)
             .filter(|(topic, partition)| {
                 self.offsets.get(topic, *partition).is_some()
-                    || turn
-                        .under_way
-                        .places_of(&self.id)
-                        .any(|place| place.0 == *topic && place.1 == *partition)
+                    || context
+                        .in_flight
+                        .partitions_of(&self.id)
+                        .any(|named| named.0 == *topic && named.1 == *partition)
             })
             .collect();
         if there.is_empty() {
-            return turn.answer(waiter, Answer::DeleteOffsets(Ok(judged)));
+            return context.answer(waiter, Answer::DeleteOffsets(Ok(results)));
         }
-        self.forget(there, Some(waiter), judged, turn);
+        self.forget(there, Some(waiter), results, context);
     }
 
     fn forget(
         &mut self,
-        places: Vec<Place>,
+        partitions: Vec<NamedPartition>,
         waiter: Option<Waiter>,
-        judged: Vec<Result<(), OffsetError>>,
-        turn: &mut Turn<'_>,
+        results: Vec<Result<(), OffsetError>>,
+        context: &mut Context<'_>,
     ) {
-        let gone = |place: &Place| Record::Offset { key: self.key(place.clone()), value: None };
-        let records = places.iter().map(gone).collect();
-        self.append(turn, What::Forgotten { waiter, places, judged }, records);
+        let gone =
+            |named: &NamedPartition| Record::Offset { key: self.key(named.clone()), value: None };
+        let records = partitions.iter().map(gone).collect();
+        self.append(context, Change::Forgotten { waiter, partitions, results }, records);
     }
 
     /// Deletes the group with its offsets, if it has no members.
-    pub(crate) fn delete(&mut self, waiter: Waiter, turn: &mut Turn<'_>) {
+    pub(crate) fn delete(&mut self, waiter: Waiter, context: &mut Context<'_>) {
         match self.phase {
-            Phase::Empty => self.delete_all(Some(waiter), turn),
-            Phase::Dead => turn.answer(waiter, Answer::DeleteGroup(Err(GroupError::NotFound))),
+            Phase::Empty => self.delete_all(Some(waiter), context),
+            Phase::Dead => context.answer(waiter, Answer::DeleteGroup(Err(GroupError::NotFound))),
             Phase::Preparing { .. } | Phase::Completing { .. } | Phase::Stable { .. } => {
-                turn.answer(waiter, Answer::DeleteGroup(Err(GroupError::NonEmpty)));
+                context.answer(waiter, Answer::DeleteGroup(Err(GroupError::NonEmpty)));
             }
         }
     }
 
-    fn delete_all(&mut self, waiter: Option<Waiter>, turn: &mut Turn<'_>) {
-        let mut places: Vec<Place> = self.offsets.iter().map(place).collect();
-        places.extend(turn.under_way.places_of(&self.id).cloned());
-        places.sort();
-        places.dedup();
-        let gone = |place: Place| Record::Offset { key: self.key(place), value: None };
-        let mut records: Vec<Record> = places.into_iter().map(gone).collect();
+    fn delete_all(&mut self, waiter: Option<Waiter>, context: &mut Context<'_>) {
+        let mut partitions: Vec<NamedPartition> = self.offsets.iter().map(named).collect();
+        partitions.extend(context.in_flight.partitions_of(&self.id).cloned());
+        partitions.sort();
+        partitions.dedup();
+        let gone = |named: NamedPartition| Record::Offset { key: self.key(named), value: None };
+        let mut records: Vec<Record> = partitions.into_iter().map(gone).collect();
         records.push(Record::Group { group: self.id.clone(), value: None });
         self.phase = Phase::Dead;
-        self.handed.clear();
-        self.append(turn, What::Deleted { waiter }, records);
+        self.pending.clear();
+        self.append(context, Change::Deleted { waiter }, records);
     }
 
-    /// Forgets what has been kept long enough, and the group itself when nothing is left of it.
-    /// A group with changes under way is left for the next time, a queue's cursor for ever.
-    pub(crate) fn expire(&mut self, turn: &mut Turn<'_>) {
-        if self.under_way > 0 || self.phase == Phase::Dead || self.id.starts_with(CURSOR_PREFIX) {
+    /// Deletes expired offsets, and the group itself if nothing else is left. Skips groups with
+    /// appends in flight until the next call, and the cursors of queues always.
+    pub(crate) fn expire(&mut self, context: &mut Context<'_>) {
+        if self.in_flight > 0 || self.phase == Phase::Dead || self.id.starts_with(CURSOR_PREFIX) {
             return;
         }
-        let is_over = |topic: &str, offset: &CommittedOffset| self.is_over_age(topic, offset, turn);
-        let over: Vec<Place> = self
+        let is_over =
+            |topic: &str, offset: &CommittedOffset| self.is_expired(topic, offset, context);
+        let over: Vec<NamedPartition> = self
             .offsets
             .iter()
             .filter(|(topic, _, offset)| is_over(topic, offset))
-            .map(place)
+            .map(named)
             .collect();
         let nothing_stays = over.len() == self.offsets.len();
-        if nothing_stays && self.phase == Phase::Empty && self.handed.is_empty() {
-            self.delete_all(None, turn);
+        if nothing_stays && self.phase == Phase::Empty && self.pending.is_empty() {
+            self.delete_all(None, context);
         } else if !over.is_empty() {
-            self.forget(over, None, Vec::new(), turn);
+            self.forget(over, None, Vec::new(), context);
         }
     }
 
-    /// A group without members is kept for the retention from when the last one went; a client
-    /// that never was a member, and a topic that no member reads any more, from the commit.
-    fn is_over_age(&self, topic: &str, offset: &CommittedOffset, turn: &Turn<'_>) -> bool {
+    /// Whether the retention time is over. For a group without members it starts when the last
+    /// member left. For clients that were never members, and for topics to which no member is
+    /// subscribed any more, it starts with the commit.
+    fn is_expired(&self, topic: &str, offset: &CommittedOffset, context: &Context<'_>) -> bool {
         let from = match (&self.protocol_type, self.phase) {
             (None, _) => offset.committed_at,
             (Some(_), Phase::Empty) if self.since == TimestampMs::NONE => offset.committed_at,
@@ -238,91 +246,91 @@ impl Group {
         if self.is_subscribed(topic) {
             return false;
         }
-        let TimestampMs(wall) = turn.at.wall;
+        let TimestampMs(wall) = context.at.wall;
         match offset.expires_at {
             Some(TimestampMs(expires_at)) => wall >= expires_at,
             None => {
                 let age_ms = u64::try_from(wall.saturating_sub(from.0)).unwrap_or(0);
-                age_ms >= turn.limits.offsets_retention_ms
+                age_ms >= context.limits.offsets_retention_ms
             }
         }
     }
 
-    /// Forgets the offsets of topics that are no more.
-    pub(crate) fn forget_topics(&mut self, is_gone: IsGone<'_>, turn: &mut Turn<'_>) {
+    /// Deletes the offsets of deleted topics.
+    pub(crate) fn forget_topics(&mut self, is_gone: IsGone<'_>, context: &mut Context<'_>) {
         if self.phase == Phase::Dead {
             return;
         }
         let committed = self.offsets.iter();
         let of_gone = committed.filter(|(topic, _, offset)| is_gone(topic, offset.leader_epoch));
-        let mut gone: Vec<Place> = of_gone.map(place).collect();
-        let new = turn.under_way.places_of(&self.id);
+        let mut gone: Vec<NamedPartition> = of_gone.map(named).collect();
+        let new = context.in_flight.partitions_of(&self.id);
         gone.extend(new.filter(|(topic, _)| is_gone(topic, NO_LEADER_EPOCH)).cloned());
         gone.sort();
         gone.dedup();
         if !gone.is_empty() {
-            self.forget(gone, None, Vec::new(), turn);
+            self.forget(gone, None, Vec::new(), context);
         }
     }
 
-    /// What became of a change of this group. True when the group is gone.
+    /// Handles the outcome of one of the group's appends. Returns `true` if the group is deleted.
     pub(crate) fn appended(
         &mut self,
-        change: Change,
+        append: PendingAppend,
         outcome: Outcome,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) -> bool {
-        self.under_way -= 1;
-        let Change { mut what, .. } = change;
+        self.in_flight -= 1;
+        let PendingAppend { mut change, .. } = append;
         if outcome != Outcome::Committed
-            && let Some((waiter, answer)) = what.refusal(refusal(&what, outcome))
+            && let Some((waiter, answer)) = change.refusal(refusal(&change, outcome))
         {
-            turn.answer(waiter, answer);
+            context.answer(waiter, answer);
         }
         let is_committed = outcome == Outcome::Committed;
-        match what {
-            What::Assigned { value, assignments } => {
-                self.assigned(value, assignments, outcome, turn);
+        match change {
+            Change::Assigned { value, assignments } => {
+                self.assigned(value, assignments, outcome, context);
             }
-            What::Replaced(replacement) => self.replaced(*replacement, outcome, turn),
-            What::Emptied { value } if is_committed => self.persisted = Some(value),
-            What::Committed { waiter, offsets, judged } if is_committed => {
-                for (place, offset) in offsets {
-                    self.offsets.set(place, offset);
+            Change::Replaced(replacement) => self.replaced(*replacement, outcome, context),
+            Change::Emptied { value } if is_committed => self.persisted = Some(value),
+            Change::Committed { waiter, offsets, results } if is_committed => {
+                for (named, offset) in offsets {
+                    self.offsets.set(named, offset);
                 }
                 if let Some(waiter) = waiter {
-                    turn.answer(waiter, Answer::Commit(Ok(judged)));
+                    context.answer(waiter, Answer::Commit(Ok(results)));
                 }
             }
-            What::Forgotten { waiter, places, judged } if is_committed => {
-                for (topic, partition) in places {
+            Change::Forgotten { waiter, partitions, results } if is_committed => {
+                for (topic, partition) in partitions {
                     self.offsets.forget(&topic, partition);
                 }
                 if let Some(waiter) = waiter {
-                    turn.answer(waiter, Answer::DeleteOffsets(Ok(judged)));
+                    context.answer(waiter, Answer::DeleteOffsets(Ok(results)));
                 }
             }
-            What::Deleted { waiter } if is_committed => {
+            Change::Deleted { waiter } if is_committed => {
                 if let Some(waiter) = waiter {
-                    turn.answer(waiter, Answer::DeleteGroup(Ok(())));
+                    context.answer(waiter, Answer::DeleteGroup(Ok(())));
                 }
                 return true;
             }
-            What::Deleted { .. } => self.phase = Phase::Empty,
-            What::Emptied { .. } | What::Committed { .. } | What::Forgotten { .. } => {}
+            Change::Deleted { .. } => self.phase = Phase::Empty,
+            Change::Emptied { .. } | Change::Committed { .. } | Change::Forgotten { .. } => {}
         }
         false
     }
 }
 
-fn place((topic, partition, _): (&str, i32, &CommittedOffset)) -> Place {
+fn named((topic, partition, _): (&str, i32, &CommittedOffset)) -> NamedPartition {
     (topic.to_owned(), partition)
 }
 
-/// How a client is refused whose records are not in the log.
-fn refusal(what: &What, outcome: Outcome) -> GroupError {
-    match (what, outcome) {
-        (What::Committed { .. }, Outcome::TooLarge) => GroupError::CommitTooLarge,
+/// The error for a client whose records are not in the log.
+fn refusal(change: &Change, outcome: Outcome) -> GroupError {
+    match (change, outcome) {
+        (Change::Committed { .. }, Outcome::TooLarge) => GroupError::CommitTooLarge,
         (_, Outcome::TooLarge) => GroupError::TooLarge,
         (_, Outcome::Refused | Outcome::Committed) => GroupError::NotAvailable,
     }

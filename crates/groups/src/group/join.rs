@@ -1,41 +1,41 @@
-//! JoinGroup: who is taken in, and what a member is told that was in already.
+//! JoinGroup: adds a member, or lets a known one join the next generation.
 
 use walrus_types::UptimeMs;
 
-use super::{Group, Handed, Phase};
+use super::{Group, PendingMember, Phase};
 use crate::{
     effects::{Answer, Joined, JoinedMember, Waiter},
     errors::GroupError,
+    in_flight::Context,
     limits::{GROUP_BYTES_MAX, PENDING_MEMBERS_MAX},
     member::{Member, Protocol, bytes_of},
     requests::Join,
-    under_way::Turn,
 };
 
 impl Group {
-    /// A JoinGroup whose names, sizes and timeouts were checked.
-    pub(crate) fn join(&mut self, join: &Join, waiter: Waiter, turn: &mut Turn<'_>) {
-        if self.is_full(&join.member, turn.limits.members_max) {
+    /// Handles a JoinGroup whose names, sizes and timeouts the coordinator has checked.
+    pub(crate) fn join(&mut self, join: &Join, waiter: Waiter, context: &mut Context<'_>) {
+        if self.is_full(&join.member, context.limits.members_max) {
             if self.members.contains_key(&join.member) {
-                self.remove(&join.member, turn);
-                self.departed(turn);
+                self.remove(&join.member, context);
+                self.member_left(context);
             }
-            return turn.refuse_join(waiter, GroupError::GroupFull, "");
+            return context.refuse_join(waiter, GroupError::GroupFull, "");
         }
-        let judged = if self.phase == Phase::Dead {
+        let checked = if self.phase == Phase::Dead {
             Err(GroupError::NotAvailable)
         } else if !self.supports(&join.protocol_type, &join.protocols) {
             Err(GroupError::InconsistentProtocol)
         } else if self.bytes() + bytes_of(&join.protocols) > GROUP_BYTES_MAX {
             Err(GroupError::TooLarge)
         } else if join.member.is_empty() {
-            self.new_member(join, waiter, turn);
+            self.new_member(join, waiter, context);
             Ok(())
         } else {
-            self.known_member(join, waiter, turn)
+            self.known_member(join, waiter, context)
         };
-        if let Err(error) = judged {
-            turn.refuse_join(waiter, error, &join.member);
+        if let Err(error) = checked {
+            context.refuse_join(waiter, error, &join.member);
         }
     }
 
@@ -53,7 +53,7 @@ impl Group {
         }
     }
 
-    /// Whether all members could work with one of these protocols.
+    /// Whether all members support one of these protocols.
     fn supports(&self, protocol_type: &str, protocols: &[Protocol]) -> bool {
         if protocol_type.is_empty() || protocols.is_empty() {
             return false;
@@ -68,36 +68,37 @@ impl Group {
         self.members.values().all(can)
     }
 
-    fn new_member(&mut self, join: &Join, waiter: Waiter, turn: &mut Turn<'_>) {
+    fn new_member(&mut self, join: &Join, waiter: Waiter, context: &mut Context<'_>) {
         let name = join.instance.as_ref().unwrap_or(&join.client_id);
         let id = format!("{name}-{}", join.random);
         let old = join.instance.as_ref().and_then(|instance| self.instances.get(instance));
         if let Some(old) = old.cloned() {
-            return self.replace(&old, id, join, waiter, turn);
+            return self.replace(&old, id, join, waiter, context);
         }
         if join.id_required && join.instance.is_none() {
-            if self.handed.len() >= PENDING_MEMBERS_MAX {
-                self.handed.pop_front();
+            if self.pending.len() >= PENDING_MEMBERS_MAX {
+                self.pending.pop_front();
             }
             let session_ms = u64::try_from(join.session_timeout_ms).unwrap_or(0);
-            self.handed.push_back(Handed { id: id.clone(), expires: turn.after(session_ms) });
-            return turn.refuse_join(waiter, GroupError::MemberIdRequired, &id);
+            self.pending
+                .push_back(PendingMember { id: id.clone(), expires: context.after(session_ms) });
+            return context.refuse_join(waiter, GroupError::MemberIdRequired, &id);
         }
-        self.add(id, join, waiter, turn);
+        self.add(id, join, waiter, context);
     }
 
     fn known_member(
         &mut self,
         join: &Join,
         waiter: Waiter,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) -> Result<(), GroupError> {
-        if self.take_handed(&join.member) {
-            self.add(join.member.clone(), join, waiter, turn);
+        if self.take_pending(&join.member) {
+            self.add(join.member.clone(), join, waiter, context);
             return Ok(());
         }
         self.check_member(&join.member, join.instance.as_deref())?;
-        let member = self.members.get_mut(&join.member).expect("it was found");
+        let member = self.members.get_mut(&join.member).expect("check_member has found it");
         let is_changed = member.protocols != join.protocols;
         let is_leader = self.leader.as_deref() == Some(join.member.as_str());
         let stays = match self.phase {
@@ -107,37 +108,37 @@ impl Group {
             Phase::Stable { .. } => !is_changed && !is_leader,
         };
         if stays {
-            // The answer to its last JoinGroup was lost, or it has nothing new to say.
-            member.heard(turn.at.now);
+            // The response to its last JoinGroup was lost, or nothing has changed.
+            member.renew_session(context.at.now);
             let joined = self.joined(&join.member);
-            turn.answer(waiter, Answer::Join(Ok(joined)));
+            context.answer(waiter, Answer::Join(Ok(joined)));
             return Ok(());
         }
-        member.joins_again(join);
+        member.rejoin(join);
         if let Some(earlier) = member.joining.replace(waiter) {
-            turn.refuse_join(earlier, GroupError::Rebalancing, &join.member);
+            context.refuse_join(earlier, GroupError::Rebalancing, &join.member);
         }
-        self.gather(turn);
+        self.rebalance(context);
         Ok(())
     }
 
-    /// Whether this id was given out and not used; it is used now.
-    pub(super) fn take_handed(&mut self, id: &str) -> bool {
-        let at = self.handed.iter().position(|handed| handed.id == id);
-        at.and_then(|at| self.handed.remove(at)).is_some()
+    /// Whether `id` is a pending member id. It is not pending any more then.
+    pub(super) fn take_pending(&mut self, id: &str) -> bool {
+        let at = self.pending.iter().position(|pending| pending.id == id);
+        at.and_then(|at| self.pending.remove(at)).is_some()
     }
 
-    pub(super) fn expire_handed(&mut self, now: UptimeMs) -> bool {
-        let before = self.handed.len();
-        self.handed.retain(|handed| handed.expires > now);
-        self.handed.len() < before
+    pub(super) fn expire_pending(&mut self, now: UptimeMs) -> bool {
+        let before = self.pending.len();
+        self.pending.retain(|pending| pending.expires > now);
+        self.pending.len() < before
     }
 
-    fn add(&mut self, id: String, join: &Join, waiter: Waiter, turn: &mut Turn<'_>) {
+    fn add(&mut self, id: String, join: &Join, waiter: Waiter, context: &mut Context<'_>) {
         if self.members.is_empty() {
             self.protocol_type = Some(join.protocol_type.clone());
         }
-        let mut member = Member::new(id.clone(), join, turn.at.now);
+        let mut member = Member::new(id.clone(), join, context.at.now);
         member.joining = Some(waiter);
         if let Some(instance) = &member.instance {
             self.instances.insert(instance.clone(), id.clone());
@@ -147,10 +148,10 @@ impl Group {
         if let Phase::Preparing { initial: Some(initial), .. } = &mut self.phase {
             initial.came = true;
         }
-        self.gather(turn);
+        self.rebalance(context);
     }
 
-    /// What a member is told of the generation. Its leader is told all members.
+    /// The response to a member of the generation. The leader gets the list of all members.
     pub(super) fn joined(&self, member: &str) -> Joined {
         let protocol = self.protocol.clone().unwrap_or_default();
         let leader = self.leader.clone().unwrap_or_default();
@@ -167,11 +168,11 @@ impl Group {
     }
 
     pub(super) fn for_leader(&self, protocol: &str) -> Vec<JoinedMember> {
-        let told = |member: &Member| JoinedMember {
+        let joined = |member: &Member| JoinedMember {
             member: member.id.clone(),
             instance: member.instance.clone(),
             metadata: member.metadata(protocol),
         };
-        self.members.values().map(told).collect()
+        self.members.values().map(joined).collect()
     }
 }

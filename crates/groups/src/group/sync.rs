@@ -1,4 +1,4 @@
-//! SyncGroup, Heartbeat and LeaveGroup: what a member of a generation does.
+//! SyncGroup, Heartbeat and LeaveGroup: the requests of the members of a generation.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +9,31 @@ use super::{Group, Phase};
 use crate::{
     effects::{Answer, Outcome, Synced, Waiter},
     errors::GroupError,
+    in_flight::{Change, Context},
     limits::GROUP_BYTES_MAX,
     member::Member,
     records::GroupValue,
     requests::{Identity, Leaver, Sync},
-    under_way::{Turn, What},
 };
 
 impl Group {
-    /// A member asks for its assignment; the leader brings everybody's.
-    pub(crate) fn sync(&mut self, sync: Sync, waiter: Waiter, turn: &mut Turn<'_>) {
-        let judged = self.check_sync(&sync);
-        if let Err(error) = judged {
-            return turn.answer(waiter, Answer::Sync(Err(error)));
+    /// A member requests its assignment. The leader sends the assignments of all members with it.
+    pub(crate) fn sync(&mut self, sync: Sync, waiter: Waiter, context: &mut Context<'_>) {
+        let checked = self.check_sync(&sync);
+        if let Err(error) = checked {
+            return context.answer(waiter, Answer::Sync(Err(error)));
         }
         let is_leader = self.leader.as_deref() == Some(sync.member.as_str());
         self.unsynced.remove(&sync.member);
         let member = self.members.get_mut(&sync.member).expect("it was checked");
-        member.heard(turn.at.now);
+        member.renew_session(context.at.now);
         if let Phase::Completing { assigning, .. } = self.phase {
             if let Some(earlier) = member.syncing.replace(waiter) {
-                turn.answer(earlier, Answer::Sync(Err(GroupError::Rebalancing)));
+                context.answer(earlier, Answer::Sync(Err(GroupError::Rebalancing)));
             }
-            // The first word of the leader counts: who has asked meanwhile may know it already.
+            // Only the leader's first assignments count: members may have received them already.
             if is_leader && !assigning {
-                self.assign(sync.assignments, turn);
+                self.assign(sync.assignments, context);
             }
             return;
         }
@@ -45,7 +45,7 @@ impl Group {
             }
         }
         let synced = self.synced(&self.members[&sync.member]);
-        turn.answer(waiter, Answer::Sync(Ok(synced)));
+        context.answer(waiter, Answer::Sync(Ok(synced)));
     }
 
     fn check_sync(&self, sync: &Sync) -> Result<(), GroupError> {
@@ -64,27 +64,27 @@ impl Group {
         }
     }
 
-    fn assign(&mut self, assignments: Vec<(String, Bytes)>, turn: &mut Turn<'_>) {
+    fn assign(&mut self, assignments: Vec<(String, Bytes)>, context: &mut Context<'_>) {
         let known = assignments.into_iter().filter(|(id, _)| self.members.contains_key(id));
         let assignments: BTreeMap<String, Bytes> = known.collect();
         let bytes: usize = assignments.values().map(Bytes::len).sum();
         if self.bytes() + bytes > GROUP_BYTES_MAX {
-            self.refuse_syncs(GroupError::TooLarge, turn);
-            return self.gather(turn);
+            self.refuse_syncs(GroupError::TooLarge, context);
+            return self.rebalance(context);
         }
         let Phase::Completing { until, .. } = self.phase else { return };
         self.phase = Phase::Completing { until, assigning: true };
-        let value = self.value(turn.at.wall, Some(&assignments));
-        self.append_value(turn, What::Assigned { value: value.clone(), assignments }, value);
+        let value = self.value(context.at.wall, Some(&assignments));
+        self.append_value(context, Change::Assigned { value: value.clone(), assignments }, value);
     }
 
-    /// The record of a generation's assignments is committed or not.
+    /// Handles the outcome of the record with a generation's assignments.
     pub(super) fn assigned(
         &mut self,
         value: GroupValue,
         mut assignments: BTreeMap<String, Bytes>,
         outcome: Outcome,
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) {
         let generation = value.generation;
         if outcome == Outcome::Committed {
@@ -97,26 +97,26 @@ impl Group {
         match outcome {
             Outcome::Committed => {}
             Outcome::Refused => {
-                self.refuse_syncs(GroupError::NotAvailable, turn);
-                return self.gather(turn);
+                self.refuse_syncs(GroupError::NotAvailable, context);
+                return self.rebalance(context);
             }
             Outcome::TooLarge => {
-                self.refuse_syncs(GroupError::TooLarge, turn);
-                return self.gather(turn);
+                self.refuse_syncs(GroupError::TooLarge, context);
+                return self.rebalance(context);
             }
         }
         self.phase = Phase::Stable { until };
-        self.since = turn.at.wall;
+        self.since = context.at.wall;
         for member in self.members.values_mut() {
             member.assignment = assignments.remove(&member.id).unwrap_or_default();
-            member.heard(turn.at.now);
+            member.renew_session(context.at.now);
         }
         let ids: Vec<String> = self.members.keys().cloned().collect();
         for id in ids {
             let synced = self.synced(&self.members[&id]);
             let waiter = self.members.get_mut(&id).and_then(|member| member.syncing.take());
             if let Some(waiter) = waiter {
-                turn.answer(waiter, Answer::Sync(Ok(synced)));
+                context.answer(waiter, Answer::Sync(Ok(synced)));
             }
         }
     }
@@ -129,15 +129,15 @@ impl Group {
         }
     }
 
-    /// A member is there.
+    /// Renews the session of a member.
     pub(crate) fn heartbeat(
         &mut self,
-        who: Identity<'_>,
+        identity: Identity<'_>,
         now: walrus_types::UptimeMs,
     ) -> Result<(), GroupError> {
-        self.check(who)?;
-        let member = self.members.get_mut(who.member).expect("it was checked");
-        member.heard(now);
+        self.check(identity)?;
+        let member = self.members.get_mut(identity.member).expect("it was checked");
+        member.renew_session(now);
         match self.phase {
             Phase::Empty | Phase::Dead => Err(GroupError::UnknownMember),
             Phase::Preparing { .. } => Err(GroupError::Rebalancing),
@@ -145,28 +145,28 @@ impl Group {
         }
     }
 
-    /// Members go, each judged alone.
+    /// Removes members. Each of them gets a result of its own.
     pub(crate) fn leave(
         &mut self,
         leavers: &[Leaver],
-        turn: &mut Turn<'_>,
+        context: &mut Context<'_>,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
         let before = self.members.len();
-        let judged = leavers.iter().map(|leaver| self.leaves(leaver, turn)).collect();
+        let results = leavers.iter().map(|leaver| self.leaves(leaver, context)).collect();
         if self.members.len() < before {
-            self.departed(turn);
+            self.member_left(context);
         } else if matches!(self.phase, Phase::Preparing { .. }) {
-            self.gather(turn);
+            self.rebalance(context);
         }
-        Ok(judged)
+        Ok(results)
     }
 
-    fn leaves(&mut self, leaver: &Leaver, turn: &mut Turn<'_>) -> Result<(), GroupError> {
+    fn leaves(&mut self, leaver: &Leaver, context: &mut Context<'_>) -> Result<(), GroupError> {
         let Leaver { member, instance } = leaver;
-        if self.take_handed(member) {
+        if self.take_pending(member) {
             return Ok(());
         }
         let id = match instance.as_deref() {
@@ -178,7 +178,7 @@ impl Group {
                 member.clone()
             }
         };
-        self.remove(&id, turn);
+        self.remove(&id, context);
         Ok(())
     }
 }

@@ -1,13 +1,13 @@
-//! Kafka's fields, read with bounds and written.
+//! Decodes and encodes Kafka's primitive types.
 
 use super::DecodeError;
 
-/// Takes fields off the front of a key or a value.
+/// Reads the fields of a key or a value in their order.
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
-    /// What is read, for errors.
+    /// `key` or `value`, for errors.
     what: &'static str,
-    /// Lengths are varints, and tagged fields may follow (KIP-482).
+    /// Whether lengths are varints and structs have tagged fields (KIP-482).
     flexible: bool,
 }
 
@@ -16,7 +16,7 @@ impl<'a> Reader<'a> {
         Self { rest: bytes, what, flexible: false }
     }
 
-    /// From here on lengths are varints.
+    /// From now on lengths are varints.
     pub(super) const fn set_flexible(&mut self) {
         self.flexible = true;
     }
@@ -60,7 +60,7 @@ impl<'a> Reader<'a> {
         Err(self.cut())
     }
 
-    /// A length; `None` is null. `wide` lengths have 32 bits where they are no varints.
+    /// A length; `None` is null. A `wide` length has 32 bits if it is not a varint.
     fn length(&mut self, wide: bool) -> Result<Option<usize>, DecodeError> {
         let length = if self.flexible {
             i64::from(self.varint()?) - 1
@@ -81,7 +81,8 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// A text, or null. A varint can say a length that the versions we write cannot.
+    /// A string or null. Refuses a varint length that does not fit the i16 of the versions that we
+    /// write.
     pub(super) fn nullable_text(&mut self) -> Result<Option<String>, DecodeError> {
         let Some(length) = self.length(false)? else { return Ok(None) };
         if i16::try_from(length).is_err() {
@@ -101,13 +102,13 @@ impl<'a> Reader<'a> {
         Ok(bytes::Bytes::copy_from_slice(self.slice(length)?))
     }
 
-    /// How many elements an array has; each takes a byte at least, so no more than there are bytes.
+    /// The length of an array. Each element has at least one byte, so a greater length is refused.
     pub(super) fn count(&mut self) -> Result<usize, DecodeError> {
         let count = self.length(true)?.ok_or(self.cut())?;
         if count > self.rest.len() { Err(self.cut()) } else { Ok(count) }
     }
 
-    /// Passes over the tagged fields of a struct, where there may be some.
+    /// Skips the tagged fields of a struct, if the version has them.
     pub(super) fn tags(&mut self) -> Result<(), DecodeError> {
         if !self.flexible {
             return Ok(());
@@ -122,17 +123,17 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a text, its length in an i16 before it.
+/// Appends a string with its i16 length.
 ///
 /// # Panics
-/// When it is longer than an i16 says: names are bounded where they come in and where they are read.
+/// If it is too long for an i16. Strings are limited when requests and records are decoded.
 pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
     let length = i16::try_from(text.len()).expect("names and metadata are bounded on their way in");
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Appends a text, or -1.
+/// Appends a string, or -1 for null.
 pub(super) fn put_nullable_text(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_text(out, text),
@@ -140,10 +141,10 @@ pub(super) fn put_nullable_text(out: &mut Vec<u8>, text: Option<&str>) {
     }
 }
 
-/// Appends bytes, their length in an i32 before them.
+/// Appends bytes with their i32 length.
 ///
 /// # Panics
-/// When they are 2 GiB or more.
+/// If there are 2 GiB or more.
 pub(super) fn put_blob(out: &mut Vec<u8>, blob: &[u8]) {
     let length = i32::try_from(blob.len()).expect("what a member brings is bounded");
     out.extend_from_slice(&length.to_be_bytes());

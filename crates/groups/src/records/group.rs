@@ -1,18 +1,19 @@
-//! Who is in a group.
+//! The generation and the members of a group.
 //!
 //! ```text
-//! key     i16 kind (2) · text group
+//! key     i16 kind (2) · string group
 //! value   i16 version
-//!         text protocol type · i32 generation · text? protocol · text? leader
+//!         string protocol type · i32 generation · string? protocol · string? leader
 //!         [2+ i64 state since] · i32 count · count × member · [4 tagged fields]
-//! member  text id · [3+ text? instance] · text client id · text client host
+//! member  string id · [3+ string? instance] · string client id · string client host
 //!         [1+ i32 rebalance timeout] · i32 session timeout
 //!         bytes subscription · bytes assignment · [4 tagged fields]
 //! ```
 //!
-//! A text is an i16 length and UTF-8, `text?` may be -1 for none; bytes are an i32 length and so
-//! many; in version 4 lengths are varints of one more. Times are ms. Versions 0 to 4 are read, 3 is
-//! written, as Kafka does. Source: `GroupMetadataKey` and `GroupMetadataValue`.
+//! A string is an i16 length and UTF-8, and `string?` may have the length -1 for null. Bytes have
+//! an i32 length. In version 4 lengths are varints and one greater. Times are in milliseconds.
+//! Versions 0 to 4 are read; like Kafka, this writes version 3. Source: `GroupMetadataKey` and
+//! `GroupMetadataValue`.
 
 use bytes::Bytes;
 use walrus_types::TimestampMs;
@@ -27,41 +28,32 @@ pub(super) const KEY_VERSION: i16 = 2;
 const VERSION: i16 = 3;
 const FLEXIBLE_SINCE: i16 = 4;
 
-/// A group's generation and its members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupValue {
-    /// `consumer`, `connect` or anything else.
+    /// Such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// The generation.
     pub generation: i32,
-    /// What its members chose.
+    /// The chosen protocol.
     pub protocol: Option<String>,
-    /// The member that assigned.
+    /// The member id of the leader.
     pub leader: Option<String>,
-    /// Since when the group is as it is; [`TimestampMs::NONE`] from old versions.
+    /// The time of the last change of the group's state; [`TimestampMs::NONE`] in old versions.
     pub since: TimestampMs,
-    /// Its members; none is an empty group.
     pub members: Vec<MemberValue>,
 }
 
-/// A member of a generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberValue {
-    /// Its id.
+    /// The member id.
     pub member: String,
-    /// Its name, if it is static.
+    /// The instance id of a static member.
     pub instance: Option<String>,
-    /// What its client calls itself.
     pub client_id: String,
-    /// Where its client connects from.
     pub client_host: String,
-    /// How long others wait for it in a rebalance, ms.
     pub rebalance_timeout_ms: i32,
-    /// Without a heartbeat for so long it is out, ms.
     pub session_timeout_ms: i32,
-    /// What it said for the chosen protocol.
+    /// The metadata for the chosen protocol.
     pub subscription: Bytes,
-    /// What it has to do.
     pub assignment: Bytes,
 }
 

@@ -1,17 +1,18 @@
-//! The records of `__consumer_offsets`, byte for byte as Kafka writes them and its tools read them.
+//! The records of `__consumer_offsets`, with the same bytes as Kafka's, so that its tools can read
+//! them.
 //!
-//! A key begins with an i16 that says what kind of record it is; a record without a value takes
-//! back what was said under its key. All numbers are big-endian.
+//! The key begins with an i16 for the kind of record. A record without a value deletes what the
+//! earlier ones with the same key say. All numbers are big-endian.
 //!
 //! ```text
-//! kind    what                    drawn in
-//! 0, 1    how far a group has read a partition    offset.rs
-//! 2       who is in a group                       group.rs
-//! other   later protocols of Kafka: passed over
+//! kind    content                           format in
+//! 0, 1    committed offset of a partition   offset.rs
+//! 2       generation and members of a group group.rs
+//! other   later protocols of Kafka, ignored
 //! ```
 //!
-//! The bytes come from a disk: nothing here panics on them, and what is built takes no more memory
-//! than a small multiple of them.
+//! The bytes come from a disk. They never cause a panic, and decoding uses no more memory than a
+//! small multiple of them.
 
 mod bytes;
 mod group;
@@ -23,41 +24,30 @@ pub use self::{
 };
 use crate::offsets::CommittedOffset;
 
-/// Why a record cannot be read.
+/// Why a record cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    /// The key or value ends within a field, or a length is negative.
-    #[error("the {0} is cut or has a length that cannot be")]
+    /// The key or value ends within a field, or a length is invalid.
+    #[error("the {0} is cut off or has an invalid length")]
     Cut(&'static str),
-    /// A text is no UTF-8.
-    #[error("a text in the {0} is no UTF-8")]
+    /// A string is not UTF-8.
+    #[error("a string in the {0} is not UTF-8")]
     Text(&'static str),
-    /// A later Kafka wrote the value.
-    #[error("value of version {0}, which is not known here")]
+    /// A later version of Kafka wrote the value.
+    #[error("version {0} of the value is not supported")]
     Version(i16),
 }
 
-/// One record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// How far a group has read a partition; without a value, that nothing is known any more.
-    Offset {
-        /// Whose, and of what.
-        key: OffsetKey,
-        /// How far.
-        value: Option<CommittedOffset>,
-    },
-    /// Who is in a group; without a value, that there is no such group.
-    Group {
-        /// Which group.
-        group: String,
-        /// Who.
-        value: Option<GroupValue>,
-    },
+    /// The committed offset of a partition. Without a value it is deleted.
+    Offset { key: OffsetKey, value: Option<CommittedOffset> },
+    /// The generation and members of a group. Without a value the group is deleted.
+    Group { group: String, value: Option<GroupValue> },
 }
 
 impl Record {
-    /// The group that it is about.
+    /// The name of the group.
     #[must_use]
     pub fn group(&self) -> &str {
         match self {
@@ -66,7 +56,7 @@ impl Record {
         }
     }
 
-    /// Key and value.
+    /// The key and the value.
     #[must_use]
     pub fn encode(&self) -> (Vec<u8>, Option<Vec<u8>>) {
         match self {
@@ -79,7 +69,7 @@ impl Record {
         }
     }
 
-    /// Reads key and value; `None` for kinds of record that are passed over.
+    /// Decodes key and value. `None` for kinds of records that are ignored.
     ///
     /// # Errors
     /// [`DecodeError`].

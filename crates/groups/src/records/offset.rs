@@ -1,15 +1,15 @@
-//! How far a group has read a partition.
+//! The committed offset of a partition.
 //!
 //! ```text
-//! key    i16 kind (0 or 1) · text group · text topic · i32 partition
+//! key    i16 kind (0 or 1) · string group · string topic · i32 partition
 //! value  i16 version
-//!        i64 offset · [3+ i32 leader epoch] · text metadata · i64 committed at
+//!        i64 offset · [3+ i32 leader epoch] · string metadata · i64 committed at
 //!        [1 i64 expires at] · [4 tagged fields]
 //! ```
 //!
-//! A text is an i16 length and UTF-8, in version 4 a varint of the length and 1 more. Times are ms
-//! since 1970. Versions 0 to 4 are read; written is 3, or 1 where the client said how long the
-//! offset is to be kept, as Kafka does. Source: `OffsetCommitKey` and `OffsetCommitValue`.
+//! A string is an i16 length and UTF-8; in version 4 the length is a varint and one greater. Times
+//! are milliseconds since 1970. Versions 0 to 4 are read. Like Kafka, this writes version 3, or 1
+//! if the client sent a retention time. Source: `OffsetCommitKey` and `OffsetCommitValue`.
 
 use std::ops::RangeInclusive;
 
@@ -21,20 +21,17 @@ use super::{
 };
 use crate::offsets::{CommittedOffset, NO_LEADER_EPOCH};
 
-/// Both kinds of key look alike; 1 is written.
+/// Both kinds have the same format; 1 is written.
 pub(super) const KEY_VERSIONS: RangeInclusive<i16> = 0..=1;
 const FLEXIBLE_SINCE: i16 = 4;
 const EPOCH_SINCE: i16 = 3;
 const EXPIRES_IN: i16 = 1;
 
-/// Whose offset, and of what.
+/// The group and the partition of a committed offset.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OffsetKey {
-    /// The group.
     pub group: String,
-    /// The topic that it reads.
     pub topic: String,
-    /// Which partition of it.
     pub partition: i32,
 }
 

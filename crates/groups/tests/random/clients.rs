@@ -1,74 +1,75 @@
-//! What a client does: join, share the work when it leads, work, commit, and believe its errors.
+//! A client of the group: it joins, assigns partitions if it is the leader, commits offsets, and
+//! reacts to errors.
 
 use walrus_groups::{GroupError, JoinedMember};
 
-/// What a client has in hand.
+/// The state of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Doing {
-    /// Nothing: it will join.
+pub(crate) enum ClientState {
+    /// Not a member. It joins next.
     Out,
-    /// It has asked, and asks again when no answer has come until then.
+    /// Waits for a response, and sends JoinGroup again after `until`.
     Waiting { until: u64 },
-    /// It has its generation and, when it leads, everybody in it.
+    /// Has joined a generation. The leader also has the list of members.
     Joined { members: Vec<JoinedMember> },
-    /// It works.
-    Working { partitions: Vec<u8> },
-    /// Another has its name.
+    /// Has an assignment.
+    Stable { partitions: Vec<u8> },
+    /// Another client uses its instance id.
     Fenced,
 }
 
-/// A client, through its lives.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
-    pub(crate) name: Option<String>,
-    /// Counts its crashes: answers to an earlier life are lost.
-    pub(crate) life: u64,
+    /// The `group.instance.id` of a static member.
+    pub(crate) instance: Option<String>,
+    /// The number of restarts. Responses to requests from before a restart are lost.
+    pub(crate) restarts: u64,
     pub(crate) member: String,
     pub(crate) generation: i32,
-    pub(crate) doing: Doing,
-    /// Does nothing before then.
+    pub(crate) state: ClientState,
+    /// Sends nothing before this time.
     pub(crate) paused_until: u64,
-    pub(crate) beats_at: u64,
+    pub(crate) heartbeat_at: u64,
 }
 
 impl Client {
-    pub(crate) fn new(name: Option<String>) -> Self {
+    pub(crate) fn new(instance: Option<String>) -> Self {
         Self {
-            name,
-            life: 0,
+            instance,
+            restarts: 0,
             member: String::new(),
             generation: -1,
-            doing: Doing::Out,
+            state: ClientState::Out,
             paused_until: 0,
-            beats_at: 0,
+            heartbeat_at: 0,
         }
     }
 
-    /// Dies and comes back knowing nothing.
+    /// Restarts without its member id and generation.
     pub(crate) fn crash(&mut self) {
-        *self = Self { life: self.life + 1, ..Self::new(self.name.clone()) };
+        *self = Self { restarts: self.restarts + 1, ..Self::new(self.instance.clone()) };
     }
 
-    /// Whom the work belongs to, through lives of a static member.
+    /// The owner of the assignment: the same before and after a restart of a static member.
     pub(crate) fn owner(&self) -> String {
-        self.name.clone().unwrap_or_else(|| self.member.clone())
+        self.instance.clone().unwrap_or_else(|| self.member.clone())
     }
 
-    /// Believes an error.
+    /// Reacts to an error as Kafka's clients do.
     pub(crate) fn refused(&mut self, error: GroupError) {
         match error {
             GroupError::UnknownMember => {
                 self.member.clear();
-                self.doing = Doing::Out;
+                self.state = ClientState::Out;
             }
-            GroupError::FencedInstance => self.doing = Doing::Fenced,
+            GroupError::FencedInstance => self.state = ClientState::Fenced,
             GroupError::IllegalGeneration
             | GroupError::Rebalancing
-            | GroupError::MemberIdRequired => self.doing = Doing::Out,
-            // It asks again, whoever coordinates now.
+            | GroupError::MemberIdRequired => self.state = ClientState::Out,
+            // Retriable: it sends the request again, to the current coordinator.
             _ => {
-                if !matches!(self.doing, Doing::Working { .. }) {
-                    self.doing = Doing::Out;
+                if !matches!(self.state, ClientState::Stable { .. }) {
+                    self.state = ClientState::Out;
                 }
             }
         }

@@ -1,17 +1,15 @@
-//! A group whose clients crash, pause, leave and come back, whose messages are lost, late or come
-//! twice, and whose coordinator moves from node to node with records in flight, against what must
-//! hold whatever happens.
+//! Random tests of one group. Clients crash, pause, leave and return; messages are lost, delayed or
+//! duplicated; the coordinator moves between nodes with records in flight.
 //!
-//! Held, by seed: a partition has one owner in a generation; a commit of an old generation is
-//! refused; what was acknowledged is in the log, and every coordinator that is loaded from it says
-//! what the log says; when the faults end the group works again in a bounded time, and every
-//! partition has an owner.
+//! Checked for each seed: a partition has one owner in a generation; a commit of an old generation
+//! is refused; each acknowledged commit is in the log, and each coordinator that loads the log has
+//! the same offsets; when the faults end, every partition has an owner again within a limit.
 //!
-//! `WALRUS_SIM_SECONDS` says how long to try seeds (10), `WALRUS_SIM_SEED` runs one.
+//! `WALRUS_SIM_SECONDS` is how long to try seeds (10), `WALRUS_SIM_SEED` runs only one seed.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
-#![expect(clippy::print_stdout, reason = "seeds and what was reached are printed")]
-#![expect(clippy::disallowed_methods, reason = "how long to try seeds goes by the clock")]
+#![expect(clippy::print_stdout, reason = "seeds and the counts of events are printed")]
+#![expect(clippy::disallowed_methods, reason = "the time limit uses the real clock")]
 
 mod clients;
 mod reached;
@@ -47,7 +45,7 @@ fn number(name: &str) -> Option<u64> {
 }
 
 #[test]
-fn owners_are_one_commits_are_kept_and_the_group_works_again() {
+fn each_partition_has_one_owner_and_commits_survive_faults() {
     let seconds = number("WALRUS_SIM_SECONDS").unwrap_or(10);
     let until = Instant::now() + Duration::from_secs(seconds);
     let only = number("WALRUS_SIM_SEED");
@@ -62,16 +60,20 @@ fn owners_are_one_commits_are_kept_and_the_group_works_again() {
         }
     }
     println!("up to seed {}: {reached:?}", seed - 1);
-    // A test that does nothing finds nothing.
+    // A test in which an event never happens does not test it.
     if only.is_none() {
         reached.assert_all();
     }
 }
 
-/// Each bug, and within how many seeds it must be caught.
+/// Each planted bug, and the number of seeds that must find it.
 #[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] =
-    &[("old-generation-commits", 50), ("second-assignment", 50), ("commit-answered-early", 50)];
+const PLANTED: &[(&str, u64)] = &[
+    ("old-generation-commits", 50),
+    ("second-assignment", 50),
+    ("commit-answered-early", 50),
+    ("old-offset-committed", 50),
+];
 
 #[cfg(feature = "planted")]
 #[test]

@@ -1,6 +1,6 @@
-//! What came of a run.
+//! Counts of the events of a run.
 
-/// What a run came to: without these it says nothing.
+/// Each event must happen in some run; otherwise the test does not test it.
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Reached {
     pub(crate) generations: u64,

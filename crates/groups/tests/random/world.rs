@@ -1,5 +1,5 @@
-//! The world of one group: its clients, the network, the log, and the nodes that coordinate or
-//! think that they do.
+//! The world of one group: its clients, the network, the log, the coordinator, and a former
+//! coordinator that does not know yet that it was replaced.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,7 +11,7 @@ use walrus_groups::{
 use walrus_types::{TimestampMs, UptimeMs, chance::Chance};
 
 use crate::{
-    clients::{Client, Doing},
+    clients::{Client, ClientState},
     reached::Reached,
 };
 
@@ -23,7 +23,7 @@ const SESSION_MS: u64 = 6_000;
 const REBALANCE_MS: u64 = 4_000;
 const DELAY_MS: u32 = 1_000;
 const PATIENCE_MS: u64 = 12_000;
-/// In this time a group works again, whatever was before.
+/// The limit within which a group must be stable after the faults end.
 const HEALED_MS: u64 = 4 * (SESSION_MS + REBALANCE_MS + PATIENCE_MS);
 
 #[derive(Debug, Clone)]
@@ -39,21 +39,21 @@ enum Request {
 #[derive(Debug, Clone)]
 struct Sent {
     client: usize,
-    life: u64,
-    /// Goes to a node that coordinates no more, if there is one.
+    restarts: u64,
+    /// Sent to the former coordinator, if there is one.
     to_old: bool,
     request: Request,
 }
 
-/// What a waiter asked, and what was true then.
+/// A request that waits for its response.
 #[derive(Debug, Clone)]
-struct Asked {
+struct Pending {
     sent: Sent,
-    /// A commit of a generation before one that had its work.
+    /// A commit of a generation that is older than the newest one with assignments.
     is_stale: bool,
 }
 
-/// A node that coordinates, or did.
+/// A coordinator, current or former.
 struct Node {
     coordinator: Coordinator,
     appends: VecDeque<(AppendId, Vec<Record>)>,
@@ -65,16 +65,16 @@ pub(crate) struct World {
     clients: Vec<Client>,
     requests: Vec<Sent>,
     answers: Vec<(Sent, Answer)>,
-    asked: BTreeMap<Waiter, Asked>,
+    pending: BTreeMap<Waiter, Pending>,
     leader: Node,
     old: Option<Node>,
-    /// What a node that loads reads.
+    /// The records that a new coordinator loads.
     log: Vec<Record>,
-    /// Everything that was ever committed.
+    /// All committed records, also those that snapshots replaced.
     history: Vec<Record>,
     owners: BTreeMap<(i32, u8), String>,
-    /// The newest generation that was told its work.
-    working: i32,
+    /// The newest generation with assignments.
+    assigned: i32,
     acked: Vec<(u8, i64)>,
     count: u64,
     healing: bool,
@@ -97,21 +97,21 @@ fn load(log: &[Record], at: At, out: &mut Vec<Effect>) -> Node {
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
         let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
-        // Some are static.
-        let name = |n: usize| (n % 2 == 1).then(|| format!("i{n}"));
+        // Every second client is a static member.
+        let instance = |n: usize| (n % 2 == 1).then(|| format!("i{n}"));
         Self {
             rng: Chance::seeded(seed),
             now: 0,
-            clients: (0..CLIENTS).map(|n| Client::new(name(n))).collect(),
+            clients: (0..CLIENTS).map(|n| Client::new(instance(n))).collect(),
             requests: Vec::new(),
             answers: Vec::new(),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             leader: load(&[], at, &mut Vec::new()),
             old: None,
             log: Vec::new(),
             history: Vec::new(),
             owners: BTreeMap::new(),
-            working: 0,
+            assigned: 0,
             acked: Vec::new(),
             count: 0,
             healing: false,
@@ -133,12 +133,12 @@ impl World {
             85..=93 => self.commit_next(),
             94 => self.refuse_next(),
             95 if self.rng.one_in(4) => self.move_leader(),
-            96 => self.old_one_learns(),
+            96 => self.resign_old(),
             97 => self.write_snapshot(),
-            98 => self.trouble(),
+            98 => self.client_fault(),
             _ => {}
         }
-        self.check_view();
+        self.check_offsets();
     }
 
     fn pass(&mut self) {
@@ -152,7 +152,7 @@ impl World {
                 node.coordinator.tick(at, &mut out);
                 assert!(
                     node.coordinator.deadline().is_none_or(|due| due > at.now),
-                    "a tick leaves nothing that is due"
+                    "after a tick no deadline is in the past"
                 );
             }
             self.carry_out(is_old, out);
@@ -164,23 +164,26 @@ impl World {
             match effect {
                 Effect::Append { id, records } => {
                     let node = if is_old { self.old.as_mut() } else { Some(&mut self.leader) };
-                    // What an old one appends is in no log.
-                    node.expect("it has just decided").appends.push_back((id, records));
+                    // Appends of the former coordinator never reach the log.
+                    node.expect("it has just returned this effect")
+                        .appends
+                        .push_back((id, records));
                 }
                 Effect::Answer { waiter, answer } => {
-                    let asked = self.asked.remove(&waiter).expect("each waiter is answered once");
-                    self.check_answer(&asked, &answer);
-                    self.answers.push((asked.sent, answer));
+                    let pending =
+                        self.pending.remove(&waiter).expect("each waiter is answered once");
+                    self.check_answer(&pending, &answer);
+                    self.answers.push((pending.sent, answer));
                 }
             }
         }
     }
 
-    fn check_answer(&mut self, asked: &Asked, answer: &Answer) {
-        match (&asked.sent.request, answer) {
+    fn check_answer(&mut self, pending: &Pending, answer: &Answer) {
+        match (&pending.sent.request, answer) {
             (Request::Sync { generation, member, .. }, Answer::Sync(Ok(synced))) => {
-                let client = &self.clients[asked.sent.client];
-                let owner = client.name.clone().unwrap_or_else(|| member.clone());
+                let client = &self.clients[pending.sent.client];
+                let owner = client.instance.clone().unwrap_or_else(|| member.clone());
                 for partition in &synced.assignment {
                     let one = self.owners.entry((*generation, *partition));
                     let one = one.or_insert_with(|| owner.clone());
@@ -189,30 +192,33 @@ impl World {
                         "partition {partition} has two owners in generation {generation}"
                     );
                 }
-                if *generation > self.working {
-                    self.working = *generation;
+                if *generation > self.assigned {
+                    self.assigned = *generation;
                     self.reached.generations += 1;
                 }
             }
             (Request::Commit { partition, offset, .. }, Answer::Commit(Ok(judged))) => {
-                assert!(!asked.is_stale, "a commit of an old generation was accepted: {asked:?}");
+                assert!(
+                    !pending.is_stale,
+                    "a commit of an old generation was accepted: {pending:?}"
+                );
                 assert_eq!(judged.as_slice(), &[Ok(())]);
                 self.acked.push((*partition, *offset));
                 self.reached.commits += 1;
             }
-            (Request::Commit { .. }, Answer::Commit(Err(_))) if asked.is_stale => {
+            (Request::Commit { .. }, Answer::Commit(Err(_))) if pending.is_stale => {
                 self.reached.stale_commits_refused += 1;
             }
             (Request::Join { member }, Answer::Join(Ok(joined))) if member.is_empty() => {
-                let is_static = self.clients[asked.sent.client].name.is_some();
-                self.reached.replaced += u64::from(is_static && joined.generation == self.working);
+                let is_static = self.clients[pending.sent.client].instance.is_some();
+                self.reached.replaced += u64::from(is_static && joined.generation == self.assigned);
             }
             (Request::Delete, Answer::DeleteGroup(Ok(()))) => self.reached.deleted += 1,
             _ => {}
         }
     }
 
-    /// A client does what it has to.
+    /// A random client sends its next request.
     fn act(&mut self) {
         let n = self.rng.index(CLIENTS);
         let (now, healing) = (self.now, self.healing);
@@ -222,20 +228,22 @@ impl World {
         }
         let (member, generation) = (client.member.clone(), client.generation);
         let until = now + PATIENCE_MS;
-        let doing = std::mem::replace(&mut client.doing, Doing::Waiting { until });
-        match doing {
-            Doing::Fenced => client.crash(),
-            Doing::Waiting { until } if until > now => client.doing = doing,
-            Doing::Out | Doing::Waiting { .. } => self.send(n, Request::Join { member }),
-            Doing::Joined { members } => {
-                let assignments = self.share(&members);
+        let state = std::mem::replace(&mut client.state, ClientState::Waiting { until });
+        match state {
+            ClientState::Fenced => client.crash(),
+            ClientState::Waiting { until } if until > now => client.state = state,
+            ClientState::Out | ClientState::Waiting { .. } => {
+                self.send(n, Request::Join { member });
+            }
+            ClientState::Joined { members } => {
+                let assignments = self.assign(&members);
                 self.send(n, Request::Sync { member, generation, assignments });
             }
-            Doing::Working { ref partitions } => {
+            ClientState::Stable { ref partitions } => {
                 let partitions = partitions.clone();
-                client.doing = doing;
-                if now >= client.beats_at {
-                    client.beats_at = now + 1_500;
+                client.state = state;
+                if now >= client.heartbeat_at {
+                    client.heartbeat_at = now + 1_500;
                     self.send(n, Request::Beat { member, generation });
                 } else if !partitions.is_empty() {
                     let partition = partitions[self.rng.index(partitions.len())];
@@ -247,8 +255,8 @@ impl World {
         }
     }
 
-    /// The leader's answer to who does what: at random, and another one each time it is asked.
-    fn share(&mut self, members: &[walrus_groups::JoinedMember]) -> Vec<(String, Bytes)> {
+    /// A random assignment by the group's leader, different each time.
+    fn assign(&mut self, members: &[walrus_groups::JoinedMember]) -> Vec<(String, Bytes)> {
         let mut work: BTreeMap<String, Vec<u8>> = BTreeMap::new();
         if members.is_empty() {
             return Vec::new();
@@ -262,7 +270,7 @@ impl World {
 
     fn send(&mut self, client: usize, request: Request) {
         let to_old = self.old.is_some() && self.rng.one_in(3);
-        let sent = Sent { client, life: self.clients[client].life, to_old, request };
+        let sent = Sent { client, restarts: self.clients[client].restarts, to_old, request };
         if !self.healing && self.rng.one_in(40) {
             self.requests.push(sent.clone());
         }
@@ -281,23 +289,23 @@ impl World {
         self.count += 1;
         let waiter = Waiter(self.count);
         let is_stale = match &sent.request {
-            Request::Commit { generation, .. } => *generation < self.working,
+            Request::Commit { generation, .. } => *generation < self.assigned,
             _ => false,
         };
-        let (now, name) = (self.at(), self.clients[sent.client].name.clone());
+        let (now, name) = (self.at(), self.clients[sent.client].instance.clone());
         let mut out = Vec::new();
-        let asked = Asked { sent, is_stale };
-        let direct = self.ask(is_old, (&asked.sent, waiter, name), now, &mut out);
+        let pending = Pending { sent, is_stale };
+        let direct = self.request(is_old, (&pending.sent, waiter, name), now, &mut out);
         match direct {
-            Some(answer) => self.answers.push((asked.sent, answer)),
-            None => drop(self.asked.insert(waiter, asked)),
+            Some(answer) => self.answers.push((pending.sent, answer)),
+            None => drop(self.pending.insert(waiter, pending)),
         }
         self.carry_out(is_old, out);
     }
 
-    /// Hands a request to a coordinator; what it answers at once is told as a Sync's error, for
-    /// the client treats all errors alike.
-    fn ask(
+    /// Sends a request to a coordinator. An immediate error is returned as that of a SyncGroup,
+    /// because the client treats all errors alike.
+    fn request(
         &mut self,
         is_old: bool,
         (sent, waiter, name): (&Sent, Waiter, Option<String>),
@@ -305,7 +313,7 @@ impl World {
         out: &mut Vec<Effect>,
     ) -> Option<Answer> {
         let node = if is_old { self.old.as_mut() } else { Some(&mut self.leader) };
-        let coordinator = &mut node.expect("it was looked at").coordinator;
+        let coordinator = &mut node.expect("`is_old` only if there is one").coordinator;
         match sent.request.clone() {
             Request::Join { member } => {
                 let join = join(member, name, sent.client, waiter);
@@ -369,33 +377,34 @@ impl World {
         let (sent, answer) = self.answers.swap_remove(at);
         let client = &mut self.clients[sent.client];
         let is_lost = !self.healing && self.rng.one_in(40);
-        if client.life != sent.life || is_lost || client.doing == Doing::Fenced {
+        if client.restarts != sent.restarts || is_lost || client.state == ClientState::Fenced {
             return;
         }
         match (sent.request, answer) {
-            (Request::Join { member }, Answer::Join(told)) if member == client.member => match told
-            {
-                Ok(joined) => {
-                    client.member = joined.member;
-                    client.generation = joined.generation;
-                    let skips = joined.skip_assignment;
-                    let members = if skips { Vec::new() } else { joined.members };
-                    client.doing = Doing::Joined { members };
-                }
-                Err(refusal) => {
-                    if refusal.error == GroupError::MemberIdRequired {
-                        client.member = refusal.member;
+            (Request::Join { member }, Answer::Join(result)) if member == client.member => {
+                match result {
+                    Ok(joined) => {
+                        client.member = joined.member;
+                        client.generation = joined.generation;
+                        let skips = joined.skip_assignment;
+                        let members = if skips { Vec::new() } else { joined.members };
+                        client.state = ClientState::Joined { members };
                     }
-                    client.refused(refusal.error);
+                    Err(refusal) => {
+                        if refusal.error == GroupError::MemberIdRequired {
+                            client.member = refusal.member;
+                        }
+                        client.refused(refusal.error);
+                    }
                 }
-            },
-            (Request::Sync { member, generation, .. }, Answer::Sync(told))
+            }
+            (Request::Sync { member, generation, .. }, Answer::Sync(result))
                 if member == client.member && generation == client.generation =>
             {
-                match told {
+                match result {
                     Ok(synced) => {
                         let partitions = synced.assignment.to_vec();
-                        client.doing = Doing::Working { partitions };
+                        client.state = ClientState::Stable { partitions };
                     }
                     Err(why) => client.refused(why),
                 }
@@ -404,7 +413,7 @@ impl World {
                 Request::Beat { member, generation } | Request::Commit { member, generation, .. },
                 Answer::Sync(Err(why)) | Answer::Commit(Err(why)),
             ) if member == client.member && generation == client.generation => {
-                if matches!(client.doing, Doing::Working { .. }) {
+                if matches!(client.state, ClientState::Stable { .. }) {
                     client.refused(why);
                 }
             }
@@ -437,19 +446,19 @@ impl World {
     fn committed(&mut self, records: Vec<Record>) {
         for record in &records {
             if let Record::Group { value: None, .. } = record {
-                // The next group of that name begins again with its generations.
+                // The next group with this name starts with generation 1 again.
                 self.owners.clear();
-                self.working = 0;
+                self.assigned = 0;
             }
         }
         self.log.extend(records.iter().cloned());
         self.history.extend(records);
     }
 
-    /// The partition is led elsewhere: of what was appended a part is in the log, and the node that
-    /// led it does not know yet.
+    /// Another node becomes the coordinator. Some of the pending appends are in the log, and the
+    /// former coordinator does not know yet that it was replaced.
     fn move_leader(&mut self) {
-        self.old_one_learns();
+        self.resign_old();
         self.reached.moves += 1;
         let kept = self.rng.index(self.leader.appends.len() + 1);
         let kept: Vec<_> = self.leader.appends.iter().take(kept).cloned().collect();
@@ -462,14 +471,14 @@ impl World {
         self.carry_out(false, out);
     }
 
-    fn old_one_learns(&mut self) {
+    fn resign_old(&mut self) {
         let Some(old) = self.old.take() else { return };
         let mut out = Vec::new();
         old.coordinator.resign(&mut out);
         self.carry_out(true, out);
     }
 
-    /// A new segment begins with the state, and what was before is pruned.
+    /// Replaces the log with a snapshot.
     fn write_snapshot(&mut self) {
         if self.leader.coordinator.is_settled() {
             self.reached.snapshots += 1;
@@ -477,8 +486,8 @@ impl World {
         }
     }
 
-    /// Something happens to a client.
-    fn trouble(&mut self) {
+    /// A random fault of a client.
+    fn client_fault(&mut self) {
         let n = self.rng.index(CLIENTS);
         match self.rng.index(5) {
             0 => self.clients[n].crash(),
@@ -492,7 +501,7 @@ impl World {
                 self.clients[n].crash();
             }
             3 => self.send(n, Request::Delete),
-            // All of them stop for long, so that the group becomes empty.
+            // All clients pause for so long that the group becomes empty.
             _ if self.rng.one_in(3) => {
                 for client in &mut self.clients {
                     client.paused_until = self.now + 15_000;
@@ -502,8 +511,8 @@ impl World {
         }
     }
 
-    /// What the coordinator says of offsets is what the log says.
-    fn check_view(&self) {
+    /// The coordinator must have the same offsets as the log.
+    fn check_offsets(&self) {
         let mut log: BTreeMap<i32, i64> = BTreeMap::new();
         for record in &self.history {
             if let Record::Offset { key, value } = record {
@@ -513,15 +522,16 @@ impl World {
                 }
             }
         }
-        let told = self.leader.coordinator.offsets(GROUP);
-        let told: BTreeMap<i32, i64> = told.map(|(_, at, value)| (at, value.offset)).collect();
-        assert_eq!(told, log, "the coordinator and its log disagree on what is committed");
+        let offsets = self.leader.coordinator.offsets(GROUP);
+        let offsets: BTreeMap<i32, i64> =
+            offsets.map(|(_, at, value)| (at, value.offset)).collect();
+        assert_eq!(offsets, log, "the coordinator and its log disagree on what is committed");
     }
 
-    /// The faults end. In a bounded time everybody works, and everything is worked on.
+    /// Ends the faults. Within the limit all clients must be stable and each partition owned.
     pub(crate) fn heal_and_check(&mut self) {
         self.healing = true;
-        self.old_one_learns();
+        self.resign_old();
         self.requests.clear();
         let until = self.now + HEALED_MS;
         while self.now < until {
@@ -533,14 +543,14 @@ impl World {
             }
             self.pass();
         }
-        self.check_view();
+        self.check_offsets();
         let generation = self.clients[0].generation;
         let mut work = Vec::new();
         for client in &self.clients {
-            let Doing::Working { partitions } = &client.doing else {
-                panic!("{} does not work after {HEALED_MS} ms: {client:?}", client.owner());
+            let ClientState::Stable { partitions } = &client.state else {
+                panic!("{} is not stable after {HEALED_MS} ms: {client:?}", client.owner());
             };
-            assert_eq!(client.generation, generation, "two generations work");
+            assert_eq!(client.generation, generation, "two generations are stable");
             work.extend(partitions.iter().copied());
         }
         work.sort_unstable();

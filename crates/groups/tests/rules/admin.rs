@@ -1,9 +1,9 @@
-//! What operators see and do.
+//! The requests of operators: list, describe and delete groups.
 
 use crate::play::rule;
 
 #[test]
-fn a_group_is_listed_in_each_of_its_states() {
+fn a_group_is_listed_in_every_state() {
     rule(&[
         ("list", ""),
         ("commit - t/0=5", "-: ok"),
@@ -40,7 +40,7 @@ fn only_a_group_without_members_can_be_deleted() {
 }
 
 #[test]
-fn a_group_that_is_being_deleted_is_dead_and_comes_back_when_that_fails() {
+fn a_group_is_dead_during_its_deletion_and_restored_if_that_fails() {
     rule(&[
         ("commit - t/0=5", "-: ok"),
         ("hold", ""),
@@ -58,7 +58,7 @@ fn a_group_that_is_being_deleted_is_dead_and_comes_back_when_that_fails() {
 }
 
 #[test]
-fn a_deletion_takes_commits_along_that_came_before_it() {
+fn a_group_deletion_includes_earlier_pending_commits() {
     rule(&[
         ("hold", ""),
         ("commit - t/0=5", ""),

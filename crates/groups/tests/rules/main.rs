@@ -1,5 +1,4 @@
-//! The rules of groups, each a table of what happens and what is said to it. How to read a table
-//! stands in `play.rs`.
+//! The rules of groups. Each is a table of events and responses; `play.rs` documents its syntax.
 
 mod admin;
 mod membership;

@@ -1,4 +1,4 @@
-//! Dynamic members: in, out, and what they are told.
+//! Dynamic members: how they join and leave, and the responses that they get.
 
 use walrus_groups::{
     Answer, At, Effect, GROUP_NAME_BYTES_MAX, GroupError, GroupLimits, Identity, Leaver, Loader,
@@ -8,7 +8,7 @@ use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::play::{Play, rule, rule_with};
 
-/// A group of `a`, who leads, and `b`, in generation 1.
+/// A group of the leader `a` and of `b`, in generation 1.
 const TWO: &[(&str, &str)] = &[
     ("join a v3", ""),
     ("join b v3", ""),
@@ -24,12 +24,12 @@ fn two(rest: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_group_forms_when_its_first_wait_is_over_and_works_when_the_leader_has_assigned() {
+fn a_group_is_stable_after_the_initial_delay_and_the_leaders_assignment() {
     two(&[("state", "Stable 1 a b"), ("beat a", "ok"), ("beat b", "ok")]);
 }
 
 #[test]
-fn the_first_wait_goes_on_while_members_come_but_not_past_the_rebalance_timeout() {
+fn the_initial_delay_is_extended_by_joins_up_to_the_rebalance_timeout() {
     rule(&[
         ("join a v3 rebalance=7000", ""),
         ("wait 2000", ""),
@@ -42,7 +42,7 @@ fn the_first_wait_goes_on_while_members_come_but_not_past_the_rebalance_timeout(
 }
 
 #[test]
-fn without_a_first_wait_the_first_member_is_a_group() {
+fn without_an_initial_delay_the_first_member_forms_a_generation() {
     let limits = GroupLimits { initial_delay_ms: 0, ..GroupLimits::default() };
     rule_with(
         limits,
@@ -55,7 +55,7 @@ fn without_a_first_wait_the_first_member_is_a_group() {
 }
 
 #[test]
-fn a_new_member_comes_again_with_the_id_that_it_is_given() {
+fn a_new_member_joins_again_with_its_assigned_id() {
     rule(&[
         ("join a", "a: MemberIdRequired"),
         ("state", "Empty 0"),
@@ -65,7 +65,7 @@ fn a_new_member_comes_again_with_the_id_that_it_is_given() {
 }
 
 #[test]
-fn an_id_that_nobody_uses_is_forgotten_and_with_it_the_group() {
+fn an_unused_member_id_expires_with_its_group() {
     rule(&[
         ("join a", "a: MemberIdRequired"),
         ("wait 9999", ""),
@@ -77,7 +77,7 @@ fn an_id_that_nobody_uses_is_forgotten_and_with_it_the_group() {
 }
 
 #[test]
-fn a_rebalance_waits_for_ids_that_were_given_out() {
+fn a_rebalance_waits_for_assigned_member_ids() {
     two(&[
         ("join c", "c: MemberIdRequired"),
         ("state", "Stable 1 a b"),
@@ -89,18 +89,18 @@ fn a_rebalance_waits_for_ids_that_were_given_out() {
 }
 
 #[test]
-fn ids_that_are_given_out_are_bounded_and_the_oldest_goes_first() {
+fn pending_member_ids_are_limited_and_the_oldest_expires_first() {
     let mut play = Play::new(GroupLimits::default());
-    assert_eq!(play.happens("join a"), "a: MemberIdRequired");
+    assert_eq!(play.run("join a"), "a: MemberIdRequired");
     for _ in 0..PENDING_MEMBERS_MAX {
-        assert_eq!(play.happens("join b id="), "b: MemberIdRequired");
+        assert_eq!(play.run("join b id="), "b: MemberIdRequired");
     }
-    assert_eq!(play.happens("join a"), "a: UnknownMember");
-    assert_eq!(play.happens("join b"), "");
+    assert_eq!(play.run("join a"), "a: UnknownMember");
+    assert_eq!(play.run("join b"), "");
 }
 
 #[test]
-fn who_is_unknown_is_told_so() {
+fn an_unknown_member_is_refused() {
     rule(&[("join a id=nobody", "a: UnknownMember"), ("state", "none")]);
     two(&[("join c id=nobody", "c: UnknownMember"), ("state", "Stable 1 a b")]);
     two(&[("leave a", "ok"), ("beat a", "UnknownMember"), ("leave a", "UnknownMember")]);
@@ -118,7 +118,7 @@ fn another_generation_is_refused() {
 }
 
 #[test]
-fn a_third_member_makes_a_generation_once_all_have_come() {
+fn a_new_member_starts_a_generation_when_all_have_joined() {
     two(&[
         ("join c v3", ""),
         ("beat a", "Rebalancing"),
@@ -132,11 +132,11 @@ fn a_third_member_makes_a_generation_once_all_have_come() {
 }
 
 #[test]
-fn who_does_not_come_in_time_is_out() {
+fn a_member_that_misses_the_rebalance_timeout_is_removed() {
     two(&[
         ("join c v3", ""),
         ("join a rebalance=5000", ""),
-        // b is heard of and its session lives on, but it does not join.
+        // b keeps its session with heartbeats, but does not join.
         ("wait 9000", ""),
         ("beat b", "Rebalancing"),
         ("wait 9000", ""),
@@ -155,7 +155,7 @@ fn who_does_not_come_in_time_is_out() {
 }
 
 #[test]
-fn a_member_without_heartbeats_is_out_when_its_session_ends() {
+fn a_member_without_heartbeats_is_removed_after_its_session_timeout() {
     two(&[
         ("wait 9000", ""),
         ("beat a", "ok"),
@@ -167,7 +167,7 @@ fn a_member_without_heartbeats_is_out_when_its_session_ends() {
 }
 
 #[test]
-fn the_last_member_leaves_an_empty_group_of_the_next_generation() {
+fn the_group_is_empty_in_the_next_generation_after_the_last_member_leaves() {
     two(&[
         ("leave b", "ok"),
         ("state", "PreparingRebalance 1 a"),
@@ -178,7 +178,7 @@ fn the_last_member_leaves_an_empty_group_of_the_next_generation() {
 }
 
 #[test]
-fn each_leaver_is_judged_alone() {
+fn each_leaving_member_is_checked_alone() {
     two(&[
         ("join c", "c: MemberIdRequired"),
         ("leave a name=nobody c b", "ok UnknownMember ok ok"),
@@ -187,14 +187,13 @@ fn each_leaver_is_judged_alone() {
 }
 
 #[test]
-fn a_member_that_joins_again_with_nothing_new_is_told_the_generation_and_the_leader_asks_for_a_next()
- {
+fn an_unchanged_rejoin_returns_the_generation_and_only_the_leaders_starts_a_rebalance() {
     two(&[
         ("join b", "b: 1 range"),
         ("join a", ""),
         ("beat b", "Rebalancing"),
         ("join b", "a: 2 range leads 2; b: 2 range"),
-        // The answer was lost, before the assignments.
+        // The response was lost, before the assignments.
         ("join b", "b: 2 range"),
         ("join a", "a: 2 range leads 2"),
         ("join b can=range:z", ""),
@@ -203,7 +202,7 @@ fn a_member_that_joins_again_with_nothing_new_is_told_the_generation_and_the_lea
 }
 
 #[test]
-fn a_member_that_joins_and_never_syncs_is_out_after_the_rebalance_timeout() {
+fn a_member_that_never_syncs_is_removed_after_the_rebalance_timeout() {
     rule(&[
         ("join a v3 rebalance=4000", ""),
         ("join b v3 rebalance=4000", ""),
@@ -218,7 +217,7 @@ fn a_member_that_joins_and_never_syncs_is_out_after_the_rebalance_timeout() {
 }
 
 #[test]
-fn a_leader_that_never_assigns_is_out_and_those_that_wait_are_told() {
+fn a_leader_that_never_assigns_is_removed_and_waiting_members_rejoin() {
     rule(&[
         ("join a v3 rebalance=4000", ""),
         ("join b v3 rebalance=4000", ""),
@@ -232,7 +231,7 @@ fn a_leader_that_never_assigns_is_out_and_those_that_wait_are_told() {
 }
 
 #[test]
-fn the_first_assignment_of_a_generation_counts() {
+fn only_the_first_assignment_of_a_generation_is_used() {
     two(&[("sync a a=y b=x", "a: does x"), ("sync b", "b: does y")]);
     rule(&[
         ("join a v3", ""),
@@ -245,7 +244,7 @@ fn the_first_assignment_of_a_generation_counts() {
 }
 
 #[test]
-fn assignments_show_when_their_record_is_committed() {
+fn assignments_are_visible_when_their_record_is_committed() {
     rule(&[
         ("join a v3", ""),
         ("wait 3000", "a: 1 range leads 1"),
@@ -258,14 +257,14 @@ fn assignments_show_when_their_record_is_committed() {
 }
 
 #[test]
-fn assignments_whose_record_is_refused_are_asked_for_again() {
-    for (outcome, told) in [("refuse", "a: NotAvailable"), ("too-large", "a: TooLarge")] {
+fn assignments_whose_record_is_refused_are_requested_again() {
+    for (outcome, response) in [("refuse", "a: NotAvailable"), ("too-large", "a: TooLarge")] {
         rule(&[
             ("join a v3", ""),
             ("wait 3000", "a: 1 range leads 1"),
             ("hold", ""),
             ("sync a a=x", ""),
-            (outcome, told),
+            (outcome, response),
             ("state", "PreparingRebalance 1 a"),
             ("join a", "a: 2 range leads 1"),
             ("sync a a=x", "a: does x"),
@@ -274,7 +273,7 @@ fn assignments_whose_record_is_refused_are_asked_for_again() {
 }
 
 #[test]
-fn assignments_that_come_too_late_for_their_generation_change_nothing() {
+fn late_assignments_of_an_old_generation_are_ignored() {
     rule(&[
         ("join a v3", ""),
         ("wait 3000", "a: 1 range leads 1"),
@@ -288,7 +287,7 @@ fn assignments_that_come_too_late_for_their_generation_change_nothing() {
 }
 
 #[test]
-fn the_protocol_is_what_most_members_like_best_of_what_all_can_do() {
+fn the_protocol_is_the_common_one_with_the_most_votes() {
     rule(&[
         ("join a v3 can=range:x+sticky:x+own:x", ""),
         ("join b v3 can=sticky:x+range:x", ""),
@@ -303,7 +302,7 @@ fn the_protocol_is_what_most_members_like_best_of_what_all_can_do() {
 }
 
 #[test]
-fn from_eager_to_cooperative_goes_over_a_time_with_both() {
+fn a_change_from_eager_to_cooperative_needs_members_with_both() {
     two(&[
         ("join a can=sticky:x+range:x", ""),
         ("join b", "a: 2 range leads 2; b: 2 range"),
@@ -314,7 +313,7 @@ fn from_eager_to_cooperative_goes_over_a_time_with_both() {
 }
 
 #[test]
-fn a_member_with_nothing_in_common_is_refused() {
+fn a_member_without_a_common_protocol_is_refused() {
     two(&[
         ("join c v3 can=sticky:x", "c: InconsistentProtocol"),
         ("join c v3 type=connect", "c: InconsistentProtocol"),
@@ -326,7 +325,7 @@ fn a_member_with_nothing_in_common_is_refused() {
 }
 
 #[test]
-fn any_type_of_group_may_be() {
+fn any_protocol_type_is_accepted() {
     rule(&[
         ("join a v3 type=connect can=sessioned:u", ""),
         ("wait 3000", "a: 1 sessioned leads 1"),
@@ -336,26 +335,26 @@ fn any_type_of_group_may_be() {
 }
 
 #[test]
-fn session_timeouts_are_bounded() {
-    for (session, told) in [
+fn session_timeouts_are_limited() {
+    for (join, response) in [
         ("join a v3 session=5999", "a: InvalidSessionTimeout"),
         ("join a v3 session=1800001", "a: InvalidSessionTimeout"),
         ("join a v3 session=-1", "a: InvalidSessionTimeout"),
         ("join a v3 session=6000", ""),
         ("join a v3 session=1800000", ""),
     ] {
-        rule(&[(session, told)]);
+        rule(&[(join, response)]);
     }
 }
 
 #[test]
-fn a_full_group_takes_nobody_in() {
+fn a_full_group_refuses_new_members() {
     let limits = GroupLimits { members_max: 2, ..GroupLimits::default() };
     let full: &[(&str, &str)] = &[
         ("join c v3", "c: GroupFull"),
         ("state", "Stable 1 a b"),
         ("join a", ""),
-        // Who comes first to a rebalance has a place.
+        // The first members that join a rebalance are accepted.
         ("join c v3", ""),
         ("join b", "a: 2 range leads 2; b: GroupFull; c: 2 range"),
     ];
@@ -363,7 +362,7 @@ fn a_full_group_takes_nobody_in() {
 }
 
 #[test]
-fn what_a_member_brings_is_bounded() {
+fn the_metadata_of_a_member_is_limited() {
     let long = "x".repeat(GROUP_NAME_BYTES_MAX + 1);
     rule(&[(&format!("join a v3 can={long}:x"), "a: TooLarge"), ("state", "none")]);
     rule(&[(&format!("join a v3 name={long}"), "a: TooLarge")]);
@@ -372,17 +371,21 @@ fn what_a_member_brings_is_bounded() {
 }
 
 #[test]
-fn a_new_member_that_waits_is_out_when_its_patience_ends() {
-    two(&[
-        ("join c v3", ""),
-        ("join a session=1800000 rebalance=600000", ""),
-        ("join b id= v3 session=1800000", ""),
-        ("state", "PreparingRebalance 1 a b b c"),
+fn a_new_member_is_removed_after_five_minutes_of_waiting() {
+    rule(&[
+        ("join a v3 session=1800000 rebalance=600000", ""),
+        ("wait 3000", "a: 1 range leads 1"),
+        ("sync a a=x", "a: does x"),
+        ("join b v3 session=1800000", ""),
+        ("wait 299999", ""),
+        ("state", "PreparingRebalance 1 a b"),
+        ("wait 1", "b: UnknownMember"),
+        ("state", "PreparingRebalance 1 a"),
     ]);
 }
 
 #[test]
-fn a_group_without_a_name_is_refused_by_that_and_not_for_its_members() {
+fn an_empty_group_name_is_refused_before_members_are_checked() {
     let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
     let mut out = Vec::new();
     let mut coordinator = Loader::default().finish(GroupLimits::default(), at, &mut out);

@@ -1,5 +1,5 @@
-//! A coordinator that moves to another node: nothing committed is lost, and who stays is not
-//! disturbed.
+//! The coordinator moves to another node: no committed offset is lost, and members keep their
+//! generation.
 
 use crate::play::rule;
 
@@ -17,7 +17,7 @@ fn two(rest: &[(&str, &str)]) {
 }
 
 #[test]
-fn members_that_stay_notice_nothing() {
+fn members_keep_their_generation_when_the_coordinator_moves() {
     two(&[
         ("commit a x/0=5:words", "a: ok"),
         ("wait 9999", ""),
@@ -33,12 +33,12 @@ fn members_that_stay_notice_nothing() {
 }
 
 #[test]
-fn sessions_begin_anew_and_end() {
+fn sessions_restart_when_the_coordinator_moves_and_expire() {
     two(&[("move", ""), ("wait 10000", ""), ("state", "Empty 2")]);
 }
 
 #[test]
-fn static_members_keep_their_names() {
+fn static_members_keep_their_instance_ids() {
     rule(&[
         ("join a name=i", ""),
         ("wait 3000", "a: 1 range leads 1"),
@@ -53,7 +53,7 @@ fn static_members_keep_their_names() {
 }
 
 #[test]
-fn a_rebalance_that_the_move_broke_off_begins_again_where_the_last_generation_was() {
+fn an_interrupted_rebalance_restarts_from_the_last_generation() {
     two(&[
         ("join c v3", ""),
         ("join a", ""),
@@ -67,7 +67,7 @@ fn a_rebalance_that_the_move_broke_off_begins_again_where_the_last_generation_wa
 }
 
 #[test]
-fn a_generation_without_assignments_never_was() {
+fn a_generation_without_assignments_is_not_loaded() {
     two(&[
         ("join a", ""),
         ("join b", "a: 2 range leads 2; b: 2 range"),
@@ -81,7 +81,7 @@ fn a_generation_without_assignments_never_was() {
 }
 
 #[test]
-fn a_commit_that_was_under_way_is_answered_as_not_known() {
+fn a_commit_in_flight_during_a_move_gets_a_retriable_error() {
     two(&[
         ("commit a x/0=5", "a: ok"),
         ("hold", ""),
@@ -92,7 +92,7 @@ fn a_commit_that_was_under_way_is_answered_as_not_known() {
 }
 
 #[test]
-fn a_log_that_begins_with_the_state_is_as_good_as_all_of_it() {
+fn a_log_that_starts_with_a_snapshot_equals_the_full_log() {
     two(&[
         ("commit a x/0=5:words", "a: ok"),
         ("commit b x/1=6", "b: ok"),
@@ -102,7 +102,7 @@ fn a_log_that_begins_with_the_state_is_as_good_as_all_of_it() {
         ("fetch", "x/0=5:words; x/1=7"),
         ("beat a", "ok"),
         ("sync b", "b: does y"),
-        // In the middle of a rebalance the state is that of the last generation with work.
+        // During a rebalance the snapshot has the last generation with assignments.
         ("join a", ""),
         ("snapshot", ""),
         ("move", "a: NotCoordinator"),
@@ -111,7 +111,7 @@ fn a_log_that_begins_with_the_state_is_as_good_as_all_of_it() {
 }
 
 #[test]
-fn an_empty_group_is_remembered_with_its_generation() {
+fn an_empty_group_keeps_its_generation() {
     two(&[
         ("leave a b", "ok ok"),
         ("move", ""),

@@ -1,14 +1,14 @@
 //! Committed offsets.
 
 use walrus_groups::{
-    At, CommittedOffset, Effect, GroupLimits, Loader, UNDER_WAY_MAX,
+    At, CommittedOffset, Effect, GroupLimits, IN_FLIGHT_MAX, Loader,
     records::{OffsetKey, Record},
 };
 use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::play::{Play, rule, rule_with};
 
-/// `a` alone, in generation 1, reads topic x.
+/// `a` is the only member, in generation 1, and subscribes to topic x.
 const ONE: &[(&str, &str)] =
     &[("join a v3", ""), ("wait 3000", "a: 1 range leads 1"), ("sync a a=w", "a: does w")];
 
@@ -20,7 +20,7 @@ fn one(rest: &[(&str, &str)]) {
 const WEEK: &str = "wait 604800000";
 
 #[test]
-fn a_commit_shows_when_it_is_committed_and_its_words_come_back() {
+fn an_offset_is_visible_with_its_metadata_when_its_record_is_committed() {
     one(&[
         ("hold", ""),
         ("commit a x/0=5:words", ""),
@@ -33,20 +33,20 @@ fn a_commit_shows_when_it_is_committed_and_its_words_come_back() {
 }
 
 #[test]
-fn a_commit_that_is_refused_leaves_what_was() {
-    for (outcome, told) in [("refuse", "a: NotAvailable"), ("too-large", "a: CommitTooLarge")] {
+fn a_refused_commit_keeps_the_old_offset() {
+    for (outcome, response) in [("refuse", "a: NotAvailable"), ("too-large", "a: CommitTooLarge")] {
         one(&[
             ("commit a x/0=5", "a: ok"),
             ("hold", ""),
             ("commit a x/0=6", ""),
-            (outcome, told),
+            (outcome, response),
             ("fetch", "x/0=5"),
         ]);
     }
 }
 
 #[test]
-fn a_commit_that_takes_too_long_is_told_so_and_counts_when_it_comes_through() {
+fn a_commit_that_times_out_still_counts_if_its_record_is_committed() {
     one(&[
         ("hold", ""),
         ("commit a x/0=5", ""),
@@ -59,7 +59,7 @@ fn a_commit_that_takes_too_long_is_told_so_and_counts_when_it_comes_through() {
 }
 
 #[test]
-fn anybody_commits_for_a_group_without_members_and_nobody_else_for_one_with() {
+fn only_members_commit_for_a_group_that_has_members() {
     rule(&[
         ("commit - t/0=5", "-: ok"),
         ("fetch", "t/0=5"),
@@ -78,7 +78,7 @@ fn anybody_commits_for_a_group_without_members_and_nobody_else_for_one_with() {
 }
 
 #[test]
-fn a_member_commits_while_others_gather_and_not_while_its_leader_assigns() {
+fn a_member_can_commit_while_others_join_but_not_before_the_assignment() {
     one(&[
         ("join b v3", ""),
         ("commit a x/0=5", "a: ok"),
@@ -96,7 +96,7 @@ fn a_commit_keeps_its_members_session() {
 }
 
 #[test]
-fn words_that_are_too_long_are_refused_alone() {
+fn only_offsets_with_too_long_metadata_are_refused() {
     let (fits, long) = ("y".repeat(4096), "y".repeat(4097));
     let wide = "\u{e9}".repeat(4096);
     rule(&[
@@ -110,31 +110,31 @@ fn words_that_are_too_long_are_refused_alone() {
 }
 
 #[test]
-fn a_commit_that_fails_leaves_no_group_behind() {
+fn a_failed_commit_creates_no_group() {
     rule(&[("hold", ""), ("commit - t/0=1", ""), ("refuse", "-: NotAvailable"), ("list", "")]);
 }
 
 #[test]
-fn commits_under_way_are_bounded() {
+fn commits_in_flight_are_limited() {
     let mut play = Play::new(GroupLimits::default());
-    play.happens("hold");
-    for n in 0..UNDER_WAY_MAX {
-        assert_eq!(play.happens("commit - t/0=1"), "", "{n}");
+    play.run("hold");
+    for n in 0..IN_FLIGHT_MAX {
+        assert_eq!(play.run("commit - t/0=1"), "", "{n}");
     }
-    assert_eq!(play.happens("commit - t/0=2"), "-: Busy");
-    play.happens("go");
-    assert_eq!(play.happens("commit - t/0=2"), "-: ok");
+    assert_eq!(play.run("commit - t/0=2"), "-: Busy");
+    play.run("go");
+    assert_eq!(play.run("commit - t/0=2"), "-: ok");
 }
 
 #[test]
-fn a_commit_of_more_than_a_batch_is_refused() {
+fn a_commit_larger_than_a_batch_is_refused() {
     let words = "y".repeat(4096);
     let many = (0..2100).map(|n| format!("t/{n}=1:{words}")).collect::<Vec<_>>().join(" ");
     rule(&[(&format!("commit - {many}"), "-: CommitTooLarge"), ("fetch", "")]);
 }
 
 #[test]
-fn offsets_of_topics_that_nobody_reads_can_be_deleted() {
+fn offsets_of_unsubscribed_topics_can_be_deleted() {
     one(&[
         ("commit a x/0=5 t/0=6", "a: ok ok"),
         ("forget x/0 t/0 t/9", "-: Subscribed ok ok"),
@@ -152,7 +152,7 @@ fn offsets_of_topics_that_nobody_reads_can_be_deleted() {
 }
 
 #[test]
-fn what_is_deleted_shows_until_that_is_committed() {
+fn a_deleted_offset_is_visible_until_its_tombstone_is_committed() {
     rule(&[
         ("commit - t/0=5 t/1=6", "-: ok ok"),
         ("hold", ""),
@@ -166,7 +166,7 @@ fn what_is_deleted_shows_until_that_is_committed() {
 }
 
 #[test]
-fn a_deletion_takes_a_commit_along_that_came_before_it() {
+fn an_offset_deletion_includes_an_earlier_pending_commit() {
     rule(&[
         ("hold", ""),
         ("commit - t/0=5", ""),
@@ -178,7 +178,7 @@ fn a_deletion_takes_a_commit_along_that_came_before_it() {
 }
 
 #[test]
-fn offsets_of_a_client_that_was_no_member_are_kept_for_a_week_from_the_commit() {
+fn offsets_of_a_simple_consumer_expire_a_week_after_the_commit() {
     rule(&[
         ("commit - t/0=5", "-: ok"),
         ("wait 604799999", ""),
@@ -195,7 +195,7 @@ fn offsets_of_a_client_that_was_no_member_are_kept_for_a_week_from_the_commit() 
 }
 
 #[test]
-fn offsets_of_a_group_are_kept_for_a_week_from_when_its_last_member_went() {
+fn offsets_of_a_group_expire_a_week_after_its_last_member_left() {
     one(&[
         ("commit a x/0=5", "a: ok"),
         ("wait 9000", ""),
@@ -211,7 +211,7 @@ fn offsets_of_a_group_are_kept_for_a_week_from_when_its_last_member_went() {
 }
 
 #[test]
-fn offsets_of_members_stay_for_the_topics_that_they_read() {
+fn offsets_of_subscribed_topics_never_expire() {
     let alive: Vec<(&str, &str)> =
         std::iter::repeat_n([("wait 1700000", ""), ("beat a", "ok")], 400).flatten().collect();
     let before: &[(&str, &str)] = &[
@@ -224,7 +224,7 @@ fn offsets_of_members_stay_for_the_topics_that_they_read() {
 }
 
 #[test]
-fn a_client_may_say_how_long_its_offsets_are_kept() {
+fn a_client_can_set_the_retention_of_its_offsets() {
     rule(&[
         ("commit - t/0=5 keep=1000", "-: ok"),
         ("wait 999", ""),
@@ -238,7 +238,7 @@ fn a_client_may_say_how_long_its_offsets_are_kept() {
 }
 
 #[test]
-fn the_cursor_of_a_queue_is_kept_however_long_nobody_asks() {
+fn the_offset_of_a_queue_never_expires() {
     let mut loader = Loader::default();
     let offset = CommittedOffset {
         offset: 5,
@@ -268,7 +268,7 @@ fn the_cursor_of_a_queue_is_kept_however_long_nobody_asks() {
 }
 
 #[test]
-fn nothing_expires_while_a_change_is_under_way() {
+fn no_offset_expires_while_a_change_is_in_flight() {
     rule(&[
         ("commit - t/0=5", "-: ok"),
         (WEEK, ""),
@@ -281,7 +281,7 @@ fn nothing_expires_while_a_change_is_under_way() {
 }
 
 #[test]
-fn offsets_of_topics_that_are_no_more_are_forgotten() {
+fn offsets_of_deleted_topics_are_deleted() {
     one(&[
         ("commit a x/0=5 t/0=6", "a: ok ok"),
         ("hold", ""),
@@ -293,7 +293,7 @@ fn offsets_of_topics_that_are_no_more_are_forgotten() {
 }
 
 #[test]
-fn offsets_of_an_earlier_topic_of_the_same_name_are_forgotten() {
+fn offsets_of_a_deleted_topic_with_the_same_name_are_deleted() {
     // All are committed with leader epoch 7.
     one(&[
         ("commit a x/0=5 t/0=6", "a: ok ok"),
@@ -305,7 +305,7 @@ fn offsets_of_an_earlier_topic_of_the_same_name_are_forgotten() {
 }
 
 #[test]
-fn other_limits_hold() {
+fn custom_limits_are_applied() {
     let limits = GroupLimits { offset_metadata_max: 2, ..GroupLimits::default() };
     rule_with(limits, &[("commit - t/0=1:ab t/1=1:abc", "-: ok MetadataTooLarge")]);
 }

@@ -1,7 +1,7 @@
-//! One coordinator with one group `g`, and clients that are known by a letter.
+//! One coordinator with one group `g`, and clients with one letter each as their name.
 //!
-//! A table has what happens on the left and everything that is answered on the right, sorted and
-//! separated by `; `. What can happen:
+//! A table has the events on the left and all their responses on the right, sorted and separated by
+//! `; `. The events:
 //!
 //! ```text
 //! join a [name=i] [can=range:x+sticky:y] [type=t] [session=ms] [rebalance=ms] [v3] [skip] [id=]
@@ -10,10 +10,10 @@
 //! commit a t/0=5[:words] ... [gen=n] [keep=ms]        commit - t/0=5     (no member)
 //! fetch                                               forget t/0 ...     delete
 //! state                                               list
-//! hold   go   refuse   too-large       appends wait; are committed; are not in the log
-//! move                                 another node loads what is committed
-//! snapshot                             the log is only the state from here on
-//! expire                               gone t x<8    (topics that are no more, or only since an epoch)
+//! hold   go   refuse   too-large       appends stay pending; are committed; are refused
+//! move                                 another node loads the log and coordinates
+//! snapshot                             the log starts with a snapshot
+//! expire                               gone t x<8    (a topic is deleted, or exists since a leader epoch)
 //! ```
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,7 +25,7 @@ use walrus_groups::{
 };
 use walrus_types::{TimestampMs, UptimeMs};
 
-/// Where the wall clock begins: a day after its zero.
+/// The first wall clock time: a day after the epoch.
 const WALL: i64 = 86_400_000;
 
 #[derive(Debug, Default, Clone)]
@@ -39,7 +39,7 @@ pub(crate) struct Play {
     coordinator: Coordinator,
     limits: GroupLimits,
     clients: BTreeMap<String, Client>,
-    /// Who was given which id.
+    /// The letter of each member id.
     letters: BTreeMap<String, String>,
     waiting: BTreeMap<Waiter, String>,
     appends: VecDeque<(AppendId, Vec<Record>)>,
@@ -47,22 +47,22 @@ pub(crate) struct Play {
     held: bool,
     now: u64,
     count: u64,
-    said: Vec<String>,
+    responses: Vec<String>,
 }
 
-/// Plays a table.
+/// Runs the events of a table and compares the responses.
 #[track_caller]
 pub(crate) fn rule(table: &[(&str, &str)]) {
     rule_with(GroupLimits::default(), table);
 }
 
-/// Plays a table under other limits.
+/// Like [`rule`], with other limits.
 #[track_caller]
 pub(crate) fn rule_with(limits: GroupLimits, table: &[(&str, &str)]) {
     let mut play = Play::new(limits);
-    for (at, (happens, expected)) in table.iter().enumerate() {
-        let said = play.happens(happens);
-        assert_eq!(said, *expected, "line {at}: {happens}");
+    for (at, (event, expected)) in table.iter().enumerate() {
+        let response = play.run(event);
+        assert_eq!(response, *expected, "line {at}: {event}");
     }
 }
 
@@ -96,7 +96,7 @@ impl Play {
             held: false,
             now: 0,
             count: 0,
-            said: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -111,8 +111,8 @@ impl Play {
         Waiter(self.count)
     }
 
-    pub(crate) fn happens(&mut self, happens: &str) -> String {
-        let words: Vec<&str> = happens.split_whitespace().collect();
+    pub(crate) fn run(&mut self, event: &str) -> String {
+        let words: Vec<&str> = event.split_whitespace().collect();
         let (verb, words) = words.split_first().expect("a verb");
         let mut out = Vec::new();
         match *verb {
@@ -153,7 +153,7 @@ impl Play {
             "state" => self.state(),
             "list" => {
                 for one in self.coordinator.list() {
-                    self.said.push(format!(
+                    self.responses.push(format!(
                         "{} {:?} {}",
                         one.group,
                         one.protocol_type,
@@ -164,8 +164,8 @@ impl Play {
             other => panic!("what is {other:?}?"),
         }
         self.carry_out(out);
-        self.said.sort();
-        std::mem::take(&mut self.said).join("; ")
+        self.responses.sort();
+        std::mem::take(&mut self.responses).join("; ")
     }
 
     fn carry_out(&mut self, out: Vec<Effect>) {
@@ -279,11 +279,11 @@ impl Play {
             instance: option(words, "name").or(client.name.as_deref()),
             generation: number(words, "gen", client.generation),
         };
-        let said = match self.coordinator.heartbeat("g", who, UptimeMs(self.now)) {
+        let response = match self.coordinator.heartbeat("g", who, UptimeMs(self.now)) {
             Ok(()) => "ok".to_owned(),
             Err(why) => format!("{why:?}"),
         };
-        self.said.push(said);
+        self.responses.push(response);
     }
 
     fn leave(&mut self, words: &[&str], out: &mut Vec<Effect>) {
@@ -292,11 +292,11 @@ impl Play {
             None => Leaver { member: self.clients[*word].id.clone(), instance: None },
         };
         let leavers: Vec<Leaver> = words.iter().map(leaver).collect();
-        let said = match self.coordinator.leave("g", &leavers, self.at(), out) {
-            Ok(each) => each.iter().map(said).collect::<Vec<_>>().join(" "),
+        let response = match self.coordinator.leave("g", &leavers, self.at(), out) {
+            Ok(each) => each.iter().map(outcome).collect::<Vec<_>>().join(" "),
             Err(why) => format!("{why:?}"),
         };
-        self.said.push(said);
+        self.responses.push(response);
     }
 
     fn commit(&mut self, words: &[&str], out: &mut Vec<Effect>) {
@@ -327,12 +327,12 @@ impl Play {
         for (topic, partition, offset) in self.coordinator.offsets("g") {
             let words = &offset.metadata;
             let colon = if words.is_empty() { "" } else { ":" };
-            self.said.push(format!("{topic}/{partition}={}{colon}{words}", offset.offset));
+            self.responses.push(format!("{topic}/{partition}={}{colon}{words}", offset.offset));
         }
     }
 
     fn state(&mut self) {
-        let said = match self.coordinator.describe("g") {
+        let response = match self.coordinator.describe("g") {
             Some(group) => {
                 let state = group.state.name();
                 let members = group.members.iter().map(|one| self.letter(&one.member));
@@ -341,11 +341,11 @@ impl Play {
             }
             None => "none".to_owned(),
         };
-        self.said.push(said);
+        self.responses.push(response);
     }
 
     fn letter(&self, id: &str) -> String {
-        // Of one that has its answer yet to come the letter is the beginning of its id.
+        // Without a response so far, the letter is the start of the member id.
         let begins = || id.split('-').next().unwrap_or_default().to_owned();
         self.letters.get(id).cloned().unwrap_or_else(begins)
     }
@@ -357,7 +357,7 @@ impl Play {
             Answer::Join(Err(refusal)) => {
                 if refusal.error == walrus_groups::GroupError::MemberIdRequired {
                     self.letters.insert(refusal.member.clone(), letter.clone());
-                    self.clients.get_mut(&letter).expect("it asked").id = refusal.member;
+                    self.clients.get_mut(&letter).expect("it sent a request").id = refusal.member;
                 }
                 format!("{:?}", refusal.error)
             }
@@ -368,16 +368,16 @@ impl Play {
             Answer::Sync(Err(why)) | Answer::Commit(Err(why)) => format!("{why:?}"),
             Answer::DeleteOffsets(Err(why)) | Answer::DeleteGroup(Err(why)) => format!("{why:?}"),
             Answer::Commit(Ok(each)) | Answer::DeleteOffsets(Ok(each)) => {
-                each.iter().map(said).collect::<Vec<_>>().join(" ")
+                each.iter().map(outcome).collect::<Vec<_>>().join(" ")
             }
             Answer::DeleteGroup(Ok(())) => "ok".to_owned(),
         };
-        self.said.push(format!("{letter}: {text}"));
+        self.responses.push(format!("{letter}: {text}"));
     }
 
     fn joined(&mut self, letter: &str, joined: &Joined) -> String {
         self.letters.insert(joined.member.clone(), letter.to_owned());
-        let client = self.clients.get_mut(letter).expect("it asked");
+        let client = self.clients.get_mut(letter).expect("it sent a request");
         client.id.clone_from(&joined.member);
         client.generation = joined.generation;
         let Joined { generation, protocol, leader, skip_assignment, members, .. } = joined;
@@ -385,13 +385,13 @@ impl Play {
         if *leader == joined.member {
             format!("{generation} {protocol} leads {}{skips}", members.len())
         } else {
-            assert!(members.is_empty(), "only the leader is told the members");
+            assert!(members.is_empty(), "only the leader gets the list of members");
             format!("{generation} {protocol}{skips}")
         }
     }
 }
 
-fn said<E: std::fmt::Debug>(one: &Result<(), E>) -> String {
+fn outcome<E: std::fmt::Debug>(one: &Result<(), E>) -> String {
     match one {
         Ok(()) => "ok".to_owned(),
         Err(why) => format!("{why:?}"),

@@ -1,8 +1,8 @@
-//! Static members (KIP-345): their place waits for them.
+//! Static members (KIP-345) keep their assignment across a restart.
 
 use crate::play::rule;
 
-/// A group of `a`, who leads, and `b`, named i and j, in generation 1.
+/// A group of the leader `a` and of `b` with the instance ids i and j, in generation 1.
 const NAMED: &[(&str, &str)] = &[
     ("join a name=i", ""),
     ("join b name=j", ""),
@@ -17,7 +17,7 @@ fn named(rest: &[(&str, &str)]) {
 }
 
 #[test]
-fn a_follower_that_comes_back_has_its_work_and_nobody_is_disturbed() {
+fn a_restarted_static_member_keeps_its_assignment_without_a_rebalance() {
     named(&[
         ("join c name=j", "c: 1 range"),
         ("sync c", "c: does y"),
@@ -28,7 +28,7 @@ fn a_follower_that_comes_back_has_its_work_and_nobody_is_disturbed() {
 }
 
 #[test]
-fn the_old_one_is_fenced() {
+fn the_replaced_member_is_fenced() {
     named(&[
         ("join c name=j", "c: 1 range"),
         ("beat b", "FencedInstance"),
@@ -40,23 +40,23 @@ fn the_old_one_is_fenced() {
 }
 
 #[test]
-fn a_leader_that_comes_back_is_kept_from_assigning_again() {
+fn a_restarted_static_leader_skips_the_assignment() {
     named(&[
         ("join c name=i skip", "c: 1 range leads 2 and assigned before"),
         ("sync c", "c: does x"),
     ]);
-    // One that does not know how to skip takes itself for a follower.
+    // An older client, which cannot skip the assignment, gets the response of a follower.
     named(&[("join c name=i", "c: 1 range"), ("sync c", "c: does x"), ("beat b", "ok")]);
 }
 
 #[test]
-fn one_that_comes_back_with_other_topics_or_protocols_makes_a_generation() {
+fn a_restart_with_other_topics_or_protocols_starts_a_rebalance() {
     named(&[("join c name=j can=range:z", ""), ("join a", "a: 2 range leads 2; c: 2 range")]);
     named(&[("join c name=j can=range:x+sticky:x", "c: 1 range")]);
 }
 
 #[test]
-fn one_that_comes_back_while_the_leader_assigns_makes_a_generation() {
+fn a_restart_before_the_assignment_starts_a_rebalance() {
     rule(&[
         ("join a name=i", ""),
         ("join b name=j", ""),
@@ -68,7 +68,7 @@ fn one_that_comes_back_while_the_leader_assigns_makes_a_generation() {
 }
 
 #[test]
-fn its_new_id_shows_when_the_record_is_committed() {
+fn the_new_member_id_is_visible_when_its_record_is_committed() {
     named(&[
         ("hold", ""),
         ("join c name=j", ""),
@@ -86,13 +86,13 @@ fn its_new_id_shows_when_the_record_is_committed() {
 }
 
 #[test]
-fn one_that_comes_back_into_a_rebalance_is_in_the_next_generation() {
+fn a_restart_during_a_rebalance_joins_the_next_generation() {
     named(&[
         ("join c v3", ""),
         ("join d name=j", ""),
         ("join a", "a: 2 range leads 3; c: 2 range; d: 2 range"),
     ]);
-    // The replacement is written while somebody else asks for a rebalance.
+    // Another member starts a rebalance while the record of the replacement is in flight.
     named(&[
         ("hold", ""),
         ("join d name=j", ""),
@@ -103,18 +103,18 @@ fn one_that_comes_back_into_a_rebalance_is_in_the_next_generation() {
 }
 
 #[test]
-fn a_silent_static_member_keeps_its_place_until_its_session_ends() {
+fn a_silent_static_member_stays_until_its_session_timeout() {
     named(&[
         ("join c v3 rebalance=4000", ""),
         ("join a session=1800000 rebalance=4000", ""),
-        // b does not come, and its session is over before the others have waited long enough.
+        // b does not join, and its session ends before the rebalance timeout of the others.
         ("wait 10000", "a: 2 range leads 2; c: 2 range"),
         ("beat b", "UnknownMember"),
     ]);
 }
 
 #[test]
-fn an_operator_takes_one_out_by_its_name() {
+fn an_operator_removes_a_static_member_by_its_instance_id() {
     named(&[
         ("leave name=j", "ok"),
         ("state", "PreparingRebalance 1 a"),
@@ -123,6 +123,6 @@ fn an_operator_takes_one_out_by_its_name() {
 }
 
 #[test]
-fn a_name_that_nobody_has_is_no_member() {
+fn an_unknown_instance_id_is_refused() {
     named(&[("beat a name=z", "UnknownMember"), ("beat a name=j", "FencedInstance")]);
 }

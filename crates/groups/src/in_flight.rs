@@ -1,0 +1,193 @@
+//! Appends whose outcome is not known yet, oldest first, and the context of an event, which can add
+//! to them.
+//!
+//! The log keeps the order of appends, so outcomes arrive in the order of the queue. A client that
+//! waits too long gets a timeout error, but its change stays in the queue.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use walrus_types::UptimeMs;
+
+use crate::{
+    effects::{Answer, AppendId, Effect, JoinRefusal, Waiter},
+    errors::{GroupError, OffsetError},
+    limits::{GroupLimits, IN_FLIGHT_MAX},
+    member::Member,
+    offsets::{CommittedOffset, NamedPartition},
+    records::{GroupValue, Record},
+    requests::At,
+};
+
+/// What to change when the records of an append are committed.
+#[derive(Debug)]
+pub(crate) enum Change {
+    /// The assignments of a generation take effect.
+    Assigned { value: GroupValue, assignments: BTreeMap<String, Bytes> },
+    /// A static member gets a new member id within the same generation.
+    Replaced(Box<Replacement>),
+    /// The group has lost its last member. No client waits for this.
+    Emptied { value: GroupValue },
+    /// Offsets are committed.
+    Committed {
+        waiter: Option<Waiter>,
+        offsets: Vec<(NamedPartition, CommittedOffset)>,
+        results: Vec<Result<(), OffsetError>>,
+    },
+    /// Offsets are deleted.
+    Forgotten {
+        waiter: Option<Waiter>,
+        partitions: Vec<NamedPartition>,
+        results: Vec<Result<(), OffsetError>>,
+    },
+    /// The group is deleted.
+    Deleted { waiter: Option<Waiter> },
+}
+
+/// A static member that returned with a new member id.
+#[derive(Debug)]
+pub(crate) struct Replacement {
+    pub(crate) value: GroupValue,
+    /// The new member id.
+    pub(crate) id: String,
+    /// The member before the replacement.
+    pub(crate) old: Member,
+    pub(crate) can_skip_assignment: bool,
+}
+
+impl Change {
+    /// The client that waits for this append, with the response that refuses it.
+    pub(crate) fn refusal(&mut self, error: GroupError) -> Option<(Waiter, Answer)> {
+        match self {
+            Self::Committed { waiter, .. } => Some((waiter.take()?, Answer::Commit(Err(error)))),
+            Self::Forgotten { waiter, .. } => {
+                Some((waiter.take()?, Answer::DeleteOffsets(Err(error))))
+            }
+            Self::Deleted { waiter } => Some((waiter.take()?, Answer::DeleteGroup(Err(error)))),
+            Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } => None,
+        }
+    }
+}
+
+/// An append whose outcome is not known.
+#[derive(Debug)]
+pub(crate) struct PendingAppend {
+    pub(crate) id: AppendId,
+    pub(crate) group: String,
+    since: UptimeMs,
+    pub(crate) change: Change,
+}
+
+/// The queue.
+///
+/// Invariant: ids and times ascend. The clients of the first `timed_out` appends got a timeout
+/// error.
+#[derive(Debug, Default)]
+pub(crate) struct InFlight {
+    next: u64,
+    queue: VecDeque<PendingAppend>,
+    timed_out: usize,
+}
+
+impl InFlight {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.queue.len() >= IN_FLIGHT_MAX
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.queue.len()
+    }
+
+    fn push(&mut self, group: &str, change: Change, now: UptimeMs) -> AppendId {
+        let id = AppendId(self.next);
+        self.next += 1;
+        self.queue.push_back(PendingAppend { id, group: group.to_owned(), since: now, change });
+        id
+    }
+
+    /// Removes the oldest append, whose outcome is known now.
+    pub(crate) fn settle(&mut self, id: AppendId) -> PendingAppend {
+        let append = self.queue.pop_front().expect("an outcome has its append");
+        assert_eq!(append.id, id, "outcomes come in the order of the appends");
+        self.timed_out = self.timed_out.saturating_sub(1);
+        append
+    }
+
+    /// When the next client has waited too long.
+    pub(crate) fn deadline(&self, limits: &GroupLimits) -> Option<UptimeMs> {
+        let first = self.queue.get(self.timed_out)?;
+        Some(UptimeMs(first.since.0.saturating_add(u64::from(limits.commit_timeout_ms))))
+    }
+
+    /// Sends a timeout error to the clients that have waited too long.
+    pub(crate) fn time_out_late(
+        &mut self,
+        limits: &GroupLimits,
+        now: UptimeMs,
+        out: &mut Vec<Effect>,
+    ) {
+        while self.deadline(limits).is_some_and(|deadline| deadline <= now) {
+            if let Some((waiter, answer)) =
+                self.queue[self.timed_out].change.refusal(GroupError::TimedOut)
+            {
+                out.push(Effect::Answer { waiter, answer });
+            }
+            self.timed_out += 1;
+        }
+    }
+
+    /// Removes all appends, because this node is not the coordinator any more.
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = PendingAppend> {
+        self.timed_out = 0;
+        self.queue.drain(..)
+    }
+
+    /// The partitions whose offsets the group's appends commit.
+    pub(crate) fn partitions_of(&self, group: &str) -> impl Iterator<Item = &NamedPartition> {
+        let own = self.queue.iter().filter(move |append| append.group == group);
+        own.flat_map(|append| match &append.change {
+            Change::Committed { offsets, .. } => offsets.as_slice(),
+            Change::Assigned { .. }
+            | Change::Replaced(_)
+            | Change::Emptied { .. }
+            | Change::Forgotten { .. }
+            | Change::Deleted { .. } => &[],
+        })
+        .map(|(named, _)| named)
+    }
+}
+
+/// The context of an event: its time, the limits, and where the effects go.
+pub(crate) struct Context<'a> {
+    pub(crate) at: At,
+    pub(crate) limits: &'a GroupLimits,
+    pub(crate) in_flight: &'a mut InFlight,
+    pub(crate) out: &'a mut Vec<Effect>,
+}
+
+impl Context<'_> {
+    pub(crate) fn answer(&mut self, waiter: Waiter, answer: Answer) {
+        self.out.push(Effect::Answer { waiter, answer });
+    }
+
+    pub(crate) fn refuse_join(&mut self, waiter: Waiter, error: GroupError, member: &str) {
+        let refusal = JoinRefusal { error, member: member.to_owned() };
+        self.answer(waiter, Answer::Join(Err(refusal)));
+    }
+
+    /// The time in `ms` milliseconds.
+    pub(crate) fn after(&self, ms: u64) -> UptimeMs {
+        UptimeMs(self.at.now.0.saturating_add(ms))
+    }
+
+    /// Appends `records`. `change` is applied when they are committed.
+    pub(crate) fn append(&mut self, group: &str, change: Change, records: Vec<Record>) {
+        assert!(!records.is_empty(), "an append has records");
+        let id = self.in_flight.push(group, change, self.at.now);
+        self.out.push(Effect::Append { id, records });
+    }
+}
