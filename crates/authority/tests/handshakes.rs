@@ -1,0 +1,167 @@
+//! Handshakes between an [`Acceptor`] and a [`Connector`] on loopback, with certificates in real
+//! files.
+
+use std::{fs, io, net::Ipv4Addr, path::Path};
+
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+};
+use walrus_authority::{Authority, Purpose, Wanted, client_files, hosts_of, make_authorities};
+use walrus_tls::{Acceptor, Certificate, Clients, Connector, Files, Stream, folder};
+
+fn issue(authority: &Authority, files: &Files, name: &str, purpose: Purpose, days: u64) {
+    let hosts = hosts_of(&[name.to_owned()]);
+    let hosts = if purpose == Purpose::Client { &[][..] } else { &hosts };
+    let wanted = Wanted { purpose, name, organisation: None, hosts, days };
+    authority.issue(&wanted, files).expect("a certificate");
+}
+
+/// A folder with authorities, and certificates for `node1`, nodes and the client `alice`.
+fn new_folder() -> tempfile::TempDir {
+    let dir = tempfile::tempdir().expect("a folder");
+    let (clients, nodes) = make_authorities(dir.path()).expect("authorities");
+    issue(&clients, &folder::server(dir.path()), "node1", Purpose::Server, 1);
+    issue(&nodes, &folder::peer(dir.path()), "node1", Purpose::Peer, 1);
+    issue(&clients, &client_files(dir.path(), "alice"), "alice", Purpose::Client, 1);
+    dir
+}
+
+/// What the client shows and the server then knows, or the error of each side.
+type Outcome = (io::Result<()>, io::Result<Option<Certificate>>);
+
+async fn shake(acceptor: &Acceptor, connector: &Connector, host: &str) -> Outcome {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
+    let at = listener.local_addr().expect("its address");
+    let server = async {
+        let (stream, _) = listener.accept().await?;
+        let (mut stream, shown) = acceptor.accept(stream).await?;
+        stream.write_all(b"x").await?;
+        stream.flush().await?;
+        io::Result::Ok(shown)
+    };
+    let client = async {
+        let mut stream: Stream = connector.connect(host, TcpStream::connect(at).await?).await?;
+        // With TLS 1.3 the refusal of a client certificate arrives with the first data.
+        stream.read_exact(&mut [0]).await.map(drop)
+    };
+    tokio::join!(client, server)
+}
+
+#[tokio::test]
+async fn each_side_refuses_what_it_cannot_trust_and_says_why() {
+    let (own, other) = (new_folder(), new_folder());
+    let (own, other) = (own.path(), other.path());
+    let acceptor = |clients| Acceptor::load(folder::server(own), clients).unwrap();
+    let (may, must) = (acceptor(Clients::MayShow), acceptor(Clients::MustShow));
+    let trusting = |dir: &Path| Connector::trusting(&dir.join(folder::CA)).unwrap();
+    let alice = Connector::load(client_files(own, "alice")).unwrap();
+    let stranger = Files { authority: own.join(folder::CA), ..client_files(other, "alice") };
+    let stranger = Connector::load(stranger).unwrap();
+
+    for (what, acceptor, connector, host, expected) in [
+        ("a name of the certificate", &may, &trusting(own), "node1", None),
+        ("an address of the certificate", &may, &trusting(own), "127.0.0.1", None),
+        ("a client that shows its certificate", &must, &alice, "localhost", None),
+        ("another name", &may, &trusting(own), "node2", Some("not valid for name")),
+        ("another authority", &may, &trusting(other), "node1", Some("UnknownIssuer")),
+        (
+            "no certificate of the client",
+            &must,
+            &trusting(own),
+            "node1",
+            Some("CertificateRequired"),
+        ),
+        ("a client of another cluster", &may, &stranger, "node1", Some("UnknownCA")),
+    ] {
+        let (client, server) = shake(acceptor, connector, host).await;
+        match expected {
+            None => assert!(client.is_ok() && server.is_ok(), "{what}: {client:?}, {server:?}"),
+            Some(why) => {
+                let said = client.unwrap_err().to_string();
+                assert!(said.contains(why), "{what}: {said}");
+                assert!(server.is_err(), "{what}");
+            }
+        }
+    }
+    let (_, server) = shake(&must, &alice, "node1").await;
+    assert_eq!(server.unwrap().unwrap().subject, "CN=alice");
+}
+
+#[tokio::test]
+async fn an_expired_certificate_is_refused() {
+    let dir = new_folder();
+    let clients = Authority::of_clients(dir.path()).unwrap();
+    issue(&clients, &folder::server(dir.path()), "node1", Purpose::Server, 0);
+    let acceptor = Acceptor::load(folder::server(dir.path()), Clients::MayShow).unwrap();
+    let connector = Connector::trusting(&dir.path().join(folder::CA)).unwrap();
+    // It ends at the second in which it was made.
+    tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
+    let (client, _) = shake(&acceptor, &connector, "node1").await;
+    let why = client.unwrap_err().to_string();
+    assert!(why.contains("expired"), "{why}");
+}
+
+#[tokio::test]
+async fn new_files_are_used_at_once_and_broken_ones_never() {
+    let dir = new_folder();
+    let files = folder::server(dir.path());
+    let acceptor = Acceptor::load(files.clone(), Clients::MayShow).unwrap();
+    let connector = Connector::trusting(&files.authority).unwrap();
+    assert!(!acceptor.reload().unwrap(), "nothing has changed");
+
+    let clients = Authority::of_clients(dir.path()).unwrap();
+    issue(&clients, &files, "node9", Purpose::Server, 30);
+    assert!(shake(&acceptor, &connector, "node1").await.0.is_ok(), "not read yet");
+    assert!(acceptor.reload().unwrap());
+    assert!(shake(&acceptor, &connector, "node9").await.0.is_ok());
+    assert!(shake(&acceptor, &connector, "node1").await.0.is_err());
+
+    for (what, file, text) in [
+        ("no certificate", &files.certificate, "nothing"),
+        ("the key of another certificate", &files.key, ""),
+    ] {
+        let before = fs::read(file).unwrap();
+        let text = match text {
+            "" => fs::read(client_files(dir.path(), "alice").key).unwrap(),
+            text => text.into(),
+        };
+        fs::write(file, text).unwrap();
+        assert!(acceptor.reload().is_err(), "{what}");
+        assert!(shake(&acceptor, &connector, "node9").await.0.is_ok(), "{what}");
+        fs::write(file, before).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn nodes_know_each_other_by_one_name_whatever_their_addresses_are() {
+    let dir = new_folder();
+    let files = folder::peer(dir.path());
+    let acceptor = Acceptor::load(files.clone(), Clients::MustShow).unwrap();
+    let connector = Connector::load(files).unwrap();
+    let (client, server) = shake(&acceptor, &connector, folder::PEER_NAME).await;
+    client.unwrap();
+    assert!(server.unwrap().unwrap().is_for(folder::PEER_NAME));
+}
+
+#[test]
+fn files_are_read_as_editors_save_them() {
+    let dir = new_folder();
+    let files = folder::server(dir.path());
+    for (what, change) in [
+        (
+            "byte-order mark",
+            &(|text: String| format!("\u{feff}{text}")) as &dyn Fn(String) -> String,
+        ),
+        ("CRLF", &|text| text.replace('\n', "\r\n")),
+        ("text before it", &|text| format!("subject=CN = node1\n{text}")),
+        ("no end of the last line", &|text| text.trim_end().to_owned()),
+    ] {
+        let whole = fs::read_to_string(&files.certificate).unwrap();
+        fs::write(&files.certificate, change(whole.clone())).unwrap();
+        let read = Certificate::read_file(&files.certificate);
+        assert_eq!(read.unwrap().subject, "CN=node1", "{what}");
+        assert!(Acceptor::load(files.clone(), Clients::MayShow).is_ok(), "{what}");
+        fs::write(&files.certificate, whole).unwrap();
+    }
+}

@@ -1,0 +1,115 @@
+//! OAUTHBEARER (RFC 7628): the client sends a JSON Web Token that an identity provider has signed.
+//!
+//! No check is optional: a signature by a key of the [`KeySet`], issuer, audience, expiry and the name
+//! of the user. The claims are read only after the signature was verified.
+
+mod error;
+mod keys;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use serde_json::Value;
+use walrus_security::limits::NAME_BYTES_MAX;
+
+use self::keys::decoded;
+pub use self::{
+    error::TokenError,
+    keys::{KeySet, KeySetError},
+};
+
+/// The longest header of a token. It is parsed before anything is known about the client.
+const HEADER_BYTES_MAX: usize = 8 << 10;
+
+/// What a token must say.
+#[derive(Debug, Clone, Copy)]
+pub struct Expected<'a> {
+    pub issuer: &'a str,
+    /// The token must name one of them.
+    pub audiences: &'a [String],
+    /// The claim with the name of the user.
+    pub user_claim: &'a str,
+    /// How much the clocks of node and identity provider may differ.
+    pub clock_skew: Duration,
+}
+
+/// What a token has proved.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Bearer {
+    pub user: String,
+    /// The time until it expires; never zero.
+    pub valid: Duration,
+}
+
+/// Checks the message of a client at the time `now` since 1970.
+///
+/// # Errors
+/// [`TokenError`].
+pub fn check(
+    message: &[u8],
+    keys: &KeySet,
+    expected: Expected<'_>,
+    now: Duration,
+) -> Result<Bearer, TokenError> {
+    let (acts_as, token) = read(message).ok_or(TokenError::Malformed)?;
+    let bearer = judge(&verified_claims(token, keys)?, expected, now)?;
+    if acts_as.is_empty() || acts_as == bearer.user {
+        Ok(bearer)
+    } else {
+        Err(TokenError::OtherUser)
+    }
+}
+
+/// User and token of `n,[a=USER],^Aauth=Bearer TOKEN^A[KEY=VALUE^A]…^A`. Other keys are ignored.
+fn read(message: &[u8]) -> Option<(String, &str)> {
+    let mut parts = str::from_utf8(message).ok()?.split('\u{1}');
+    let acts_as = match parts.next()?.strip_prefix("n,")?.strip_suffix(',')? {
+        "" => "",
+        named => named.strip_prefix("a=")?,
+    };
+    let (scheme, token) = parts.find_map(|pair| pair.strip_prefix("auth="))?.split_once(' ')?;
+    let acts_as = acts_as.replace("=2C", ",").replace("=3D", "=");
+    scheme.eq_ignore_ascii_case("bearer").then(|| (acts_as, token.trim()))
+}
+
+fn verified_claims(token: &str, keys: &KeySet) -> Result<Value, TokenError> {
+    let json = |part: &str| serde_json::from_slice::<Value>(&decoded(part)?).ok();
+    let parts = || {
+        let (signed, signature) = token.rsplit_once('.')?;
+        let (header, claims) = signed.split_once('.')?;
+        let header =
+            Some(header).filter(|header| header.len() <= HEADER_BYTES_MAX).and_then(json)?;
+        // `crit` lists extensions that a reader must understand, and this one knows none.
+        header["crit"].is_null().then_some((header, claims, signed, decoded(signature)?))
+    };
+    let (header, claims, signed, signature) = parts().ok_or(TokenError::Malformed)?;
+    let algorithm = header["alg"].as_str().ok_or(TokenError::Algorithm)?;
+    keys.verify(algorithm, header["kid"].as_str(), signed.as_bytes(), &signature)?;
+    json(claims).ok_or(TokenError::Malformed)
+}
+
+fn judge(claims: &Value, expected: Expected<'_>, now: Duration) -> Result<Bearer, TokenError> {
+    if claims["iss"] != expected.issuer {
+        return Err(TokenError::Issuer);
+    }
+    let audience = &claims["aud"];
+    let audiences = audience.as_array().map_or(std::slice::from_ref(audience), Vec::as_slice);
+    if !audiences.iter().any(|one| expected.audiences.iter().any(|known| one == known)) {
+        return Err(TokenError::Audience);
+    }
+    let time = |claim: &Value| Duration::try_from_secs_f64(claim.as_f64()?).ok();
+    let expires = time(&claims["exp"]).ok_or(TokenError::NoExpiry)?;
+    let valid = expires.saturating_add(expected.clock_skew).saturating_sub(now);
+    if valid.is_zero() {
+        return Err(TokenError::Expired);
+    }
+    if let Some(begins) = claims.get("nbf")
+        && time(begins).ok_or(TokenError::Malformed)? > now + expected.clock_skew
+    {
+        return Err(TokenError::NotYetValid);
+    }
+    let user = claims[expected.user_claim].as_str();
+    let user = user.filter(|user| (1..=NAME_BYTES_MAX).contains(&user.len()));
+    Ok(Bearer { user: user.ok_or(TokenError::NoUser)?.to_owned(), valid })
+}

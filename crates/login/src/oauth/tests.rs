@@ -1,0 +1,133 @@
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use serde_json::json;
+
+use super::{TokenError::*, *};
+
+/// Public keys, and a token for each algorithm with the claims of [`claims`]. PyJWT signed them.
+const SIGNED: &str = include_str!("signed.json");
+
+fn claims() -> Value {
+    json!({"iss": "provider", "aud": "walrus", "sub": "alice", "exp": 1060})
+}
+
+fn key(seed: u8) -> Ed25519KeyPair {
+    Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
+}
+
+fn keys() -> KeySet {
+    let x = BASE64.encode(key(1).public_key());
+    let set = json!({"keys": [
+        {"kty": "OKP", "crv": "Ed25519", "x": x, "kid": "one"},
+        {"kty": "OKP", "crv": "Ed25519", "x": x, "kid": "encrypts", "use": "enc"},
+        {"kty": "OKP", "crv": "Ed25519", "x": x, "kid": "narrow", "alg": "ES256"},
+    ]});
+    KeySet::read(&set.to_string()).unwrap()
+}
+
+fn token(header: &Value, claims: &Value, seed: u8) -> String {
+    let signed = [header, claims].map(|part| BASE64.encode(part.to_string())).join(".");
+    format!("{signed}.{}", BASE64.encode(key(seed).sign(signed.as_bytes())))
+}
+
+fn message(token: &str) -> String {
+    format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}")
+}
+
+/// The seconds for which alice is logged in at second 1000.
+fn checked(message: &str, keys: &KeySet) -> Result<u64, TokenError> {
+    let (audiences, clock_skew) = (&["walrus".to_owned()], Duration::from_secs(30));
+    let expected = Expected { issuer: "provider", audiences, user_claim: "sub", clock_skew };
+    let bearer = check(message.as_bytes(), keys, expected, Duration::from_secs(1000))?;
+    assert_eq!(bearer.user, "alice");
+    Ok(bearer.valid.as_secs())
+}
+
+#[test]
+fn each_algorithm_accepts_the_token_of_another_library_and_no_changed_one() {
+    let (keys, signed) = (KeySet::read(SIGNED).unwrap(), SIGNED.parse::<Value>().unwrap());
+    let tokens = signed["tokens"].as_object().unwrap();
+    assert_eq!(tokens.len(), 9);
+    for (algorithm, token) in tokens {
+        let token = token.as_str().unwrap();
+        assert_eq!(checked(&message(token), &keys), Ok(90), "{algorithm}");
+        let longer = BASE64.encode(claims().to_string().replace("1060", "9999"));
+        let changed = token.replace(token.split('.').nth(1).unwrap(), &longer);
+        assert_eq!(checked(&message(&changed), &keys), Err(Signature), "{algorithm}");
+    }
+}
+
+#[test]
+fn no_check_of_a_claim_is_optional() {
+    for (claim, value, expected) in [
+        ("iss", json!("provider/"), Err(Issuer)),
+        ("iss", json!(null), Err(Issuer)),
+        ("aud", json!(["other", "walrus"]), Ok(90)),
+        ("aud", json!(["other"]), Err(Audience)),
+        ("aud", json!(null), Err(Audience)),
+        ("exp", json!(971.5), Ok(1)),
+        ("exp", json!(970), Err(Expired)),
+        ("exp", json!(null), Err(NoExpiry)),
+        ("exp", json!(-1), Err(NoExpiry)),
+        ("exp", json!(1e300), Err(NoExpiry)),
+        ("nbf", json!(1030), Ok(90)),
+        ("nbf", json!(1031), Err(NotYetValid)),
+        ("nbf", json!("soon"), Err(Malformed)),
+        ("sub", json!(""), Err(NoUser)),
+        ("sub", json!(7), Err(NoUser)),
+        ("sub", json!("a".repeat(NAME_BYTES_MAX + 1)), Err(NoUser)),
+    ] {
+        let mut claims = claims();
+        claims[claim] = value;
+        let token = token(&json!({"alg": "EdDSA"}), &claims, 1);
+        assert_eq!(checked(&message(&token), &keys()), expected, "{claims}");
+    }
+}
+
+#[test]
+fn only_a_known_key_with_its_own_algorithm_signs() {
+    for (header, seed, expected) in [
+        (json!({"alg": "EdDSA", "kid": "one"}), 1, Ok(90)),
+        (json!({"alg": "EdDSA", "kid": "one"}), 2, Err(Signature)),
+        (json!({"alg": "EdDSA"}), 2, Err(UnknownKey)),
+        (json!({"alg": "EdDSA", "kid": "two"}), 1, Err(UnknownKey)),
+        (json!({"alg": "EdDSA", "kid": "encrypts"}), 1, Err(UnknownKey)),
+        (json!({"alg": "EdDSA", "kid": "narrow"}), 1, Err(Signature)),
+        (json!({"alg": "RS256", "kid": "one"}), 1, Err(Signature)),
+        (json!({"alg": "none", "kid": "one"}), 1, Err(Algorithm)),
+        (json!({"alg": "HS256", "kid": "one"}), 1, Err(Algorithm)),
+        (json!([]), 1, Err(Algorithm)),
+        (json!({"alg": "EdDSA", "crit": ["b64"]}), 1, Err(Malformed)),
+        (json!({"alg": "EdDSA", "x": "a".repeat(HEADER_BYTES_MAX)}), 1, Err(Malformed)),
+    ] {
+        let token = token(&header, &claims(), seed);
+        assert_eq!(checked(&message(&token), &keys()), expected, "{header}");
+    }
+}
+
+#[test]
+fn a_message_names_its_own_user_only() {
+    let token = token(&json!({"alg": "EdDSA"}), &claims(), 1);
+    for (given, expected) in [
+        ("n,a=alice,^host=h^auth=bearer TOKEN^trace=1^^", Ok(90)),
+        ("n,a=root,^auth=Bearer TOKEN^^", Err(OtherUser)),
+        ("n,,^auth=Basic TOKEN^^", Err(Malformed)),
+        ("n,,^auth=Bearer opaque^^", Err(Malformed)),
+        ("TOKEN", Err(Malformed)),
+        ("", Err(Malformed)),
+    ] {
+        let message = given.replace('^', "\u{1}").replace("TOKEN", &token);
+        assert_eq!(checked(&message, &keys()), expected, "{given}");
+    }
+}
+
+#[test]
+fn a_text_that_is_not_a_key_set_is_refused_with_the_cause() {
+    for (text, expected) in [
+        ("<html>", "not JSON"),
+        (r#"{"jwks_uri": "x"}"#, "no list"),
+        (r#"{"keys": [{"kty": "oct", "k": "AA"}]}"#, "no key for signatures"),
+    ] {
+        assert!(KeySet::read(text).unwrap_err().to_string().contains(expected), "{text}");
+    }
+}

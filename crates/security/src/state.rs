@@ -1,0 +1,378 @@
+//! The users, rules and tokens of a cluster: a part of the metadata.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+};
+
+use serde::{Deserialize, Serialize};
+use walrus_types::TimestampMs;
+
+use crate::{
+    limits::{NAME_BYTES_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
+    rule::{CLUSTER, ResourceType, Rule, WILDCARD},
+};
+
+/// How a client proves that it knows its password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Mechanism {
+    ScramSha256,
+    ScramSha512,
+}
+
+impl Mechanism {
+    pub const ALL: [Self; 2] = [Self::ScramSha256, Self::ScramSha512];
+
+    /// Kafka's name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::ScramSha256 => "SCRAM-SHA-256",
+            Self::ScramSha512 => "SCRAM-SHA-512",
+        }
+    }
+
+    /// Kafka's code (KIP-554).
+    pub const fn code(self) -> i8 {
+        match self {
+            Self::ScramSha256 => 1,
+            Self::ScramSha512 => 2,
+        }
+    }
+
+    pub fn from_code(code: i8) -> Option<Self> {
+        Self::ALL.into_iter().find(|one| one.code() == code)
+    }
+}
+
+impl fmt::Display for Mechanism {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+/// What the cluster stores instead of a password (RFC 5802). It is shown nowhere.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Credential {
+    pub salt: Vec<u8>,
+    pub iterations: u32,
+    pub stored_key: Vec<u8>,
+    pub server_key: Vec<u8>,
+}
+
+impl fmt::Debug for Credential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credential").field("iterations", &self.iterations).finish_non_exhaustive()
+    }
+}
+
+/// What somebody may do through the admin API. A greater role includes the smaller ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Role {
+    /// Sees everything but secrets.
+    Viewer,
+    /// Starts operations that lose nothing: drains, rollovers, transfers.
+    Operator,
+    /// Also removes nodes, gives up records, and manages users and rules.
+    Admin,
+}
+
+impl Role {
+    pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
+
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Operator => "operator",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.word())
+    }
+}
+
+impl std::str::FromStr for Role {
+    type Err = UnknownRole;
+
+    fn from_str(given: &str) -> Result<Self, UnknownRole> {
+        let found = Self::ALL.into_iter().find(|role| role.word().eq_ignore_ascii_case(given));
+        found.ok_or(UnknownRole)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("a role is viewer, operator or admin")]
+pub struct UnknownRole;
+
+/// A user with a password, a role, or both. Rules may name users that are not here: those who log in
+/// with a certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct User {
+    pub credentials: BTreeMap<Mechanism, Credential>,
+    pub role: Option<Role>,
+}
+
+/// Lets a program use the admin API. Only the digest of the secret is stored.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Token {
+    /// SHA-256 of the secret.
+    pub digest: [u8; 32],
+    pub role: Role,
+    pub expires_at: TimestampMs,
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Token").field("role", &self.role).finish_non_exhaustive()
+    }
+}
+
+/// One change of users, rules or tokens. Postcard numbers the variants in their order: add new ones
+/// at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    /// Sets the password of a user, who may be new.
+    SetCredential {
+        user: String,
+        mechanism: Mechanism,
+        credential: Credential,
+    },
+    DeleteCredential {
+        user: String,
+        mechanism: Mechanism,
+    },
+    /// Sets or removes the role of a user, who may be new.
+    SetRole {
+        user: String,
+        role: Option<Role>,
+    },
+    /// Deletes a user with password and role. Rules that name the user stay.
+    DeleteUser {
+        user: String,
+    },
+    AddRule(Rule),
+    RemoveRule(Rule),
+    /// Adds a token, or replaces the one with this name.
+    SetToken {
+        name: String,
+        token: Token,
+    },
+    DeleteToken {
+        name: String,
+    },
+}
+
+/// Why a change is refused.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Refusal {
+    #[error("there is no such user")]
+    UnknownUser,
+    #[error("there is no such token")]
+    UnknownToken,
+    #[error("the cluster has {limit} of them, the maximum")]
+    TooMany { limit: u64 },
+    #[error("a name or key is empty or too long")]
+    Length,
+    #[error("a principal must be User: and a name, or User:*")]
+    Principal,
+    #[error("a host must be an IP address or *")]
+    Host,
+    #[error("the only cluster resource is kafka-cluster")]
+    ClusterName,
+}
+
+/// All users, rules and tokens.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Security {
+    users: BTreeMap<String, User>,
+    rules: BTreeSet<Rule>,
+    tokens: BTreeMap<String, Token>,
+}
+
+impl Security {
+    pub fn users(&self) -> &BTreeMap<String, User> {
+        &self.users
+    }
+
+    pub fn rules(&self) -> &BTreeSet<Rule> {
+        &self.rules
+    }
+
+    pub fn tokens(&self) -> &BTreeMap<String, Token> {
+        &self.tokens
+    }
+
+    pub fn credential(&self, user: &str, mechanism: Mechanism) -> Option<&Credential> {
+        self.users.get(user)?.credentials.get(&mechanism)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.users.is_empty() && self.rules.is_empty() && self.tokens.is_empty()
+    }
+
+    /// Applies a change. Returns whether it had an effect.
+    ///
+    /// # Errors
+    /// [`Refusal`]; then nothing has changed.
+    pub fn apply(&mut self, change: &Change) -> Result<bool, Refusal> {
+        match change {
+            Change::SetCredential { user, mechanism, credential } => {
+                let Credential { salt, stored_key, server_key, iterations: _ } = credential;
+                for part in [salt, stored_key, server_key] {
+                    check_length(part.len(), SECRET_BYTES_MAX)?;
+                }
+                let credentials = &mut self.user_entry(user)?.credentials;
+                Ok(credentials.insert(*mechanism, credential.clone()).as_ref() != Some(credential))
+            }
+            Change::DeleteCredential { user, mechanism } => {
+                let known = self.users.get_mut(user).ok_or(Refusal::UnknownUser)?;
+                known.credentials.remove(mechanism).ok_or(Refusal::UnknownUser)?;
+                self.drop_if_empty(user);
+                Ok(true)
+            }
+            Change::SetRole { user, role: Some(role) } => {
+                Ok(self.user_entry(user)?.role.replace(*role) != Some(*role))
+            }
+            Change::SetRole { user, role: None } => {
+                let known = self.users.get_mut(user).ok_or(Refusal::UnknownUser)?;
+                let had = known.role.take().is_some();
+                self.drop_if_empty(user);
+                Ok(had)
+            }
+            Change::DeleteUser { user } => {
+                self.users.remove(user).map(|_| true).ok_or(Refusal::UnknownUser)
+            }
+            Change::AddRule(rule) => {
+                check_rule(rule)?;
+                if self.rules.contains(rule) {
+                    return Ok(false);
+                }
+                check_room(self.rules.len(), RULES_MAX)?;
+                Ok(self.rules.insert(rule.clone()))
+            }
+            Change::RemoveRule(rule) => Ok(self.rules.remove(rule)),
+            Change::SetToken { name, token } => {
+                check_length(name.len(), NAME_BYTES_MAX)?;
+                if !self.tokens.contains_key(name) {
+                    check_room(self.tokens.len(), TOKENS_MAX)?;
+                }
+                Ok(self.tokens.insert(name.clone(), token.clone()).as_ref() != Some(token))
+            }
+            Change::DeleteToken { name } => {
+                self.tokens.remove(name).map(|_| true).ok_or(Refusal::UnknownToken)
+            }
+        }
+    }
+
+    fn user_entry(&mut self, user: &str) -> Result<&mut User, Refusal> {
+        check_length(user.len(), NAME_BYTES_MAX)?;
+        if !self.users.contains_key(user) {
+            check_room(self.users.len(), USERS_MAX)?;
+        }
+        Ok(self.users.entry(user.to_owned()).or_default())
+    }
+
+    fn drop_if_empty(&mut self, user: &str) {
+        if self.users.get(user).is_some_and(|user| *user == User::default()) {
+            self.users.remove(user);
+        }
+    }
+}
+
+fn check_length(length: usize, limit: usize) -> Result<(), Refusal> {
+    if (1..=limit).contains(&length) { Ok(()) } else { Err(Refusal::Length) }
+}
+
+fn check_room(count: usize, limit: usize) -> Result<(), Refusal> {
+    if count < limit { Ok(()) } else { Err(Refusal::TooMany { limit: limit as u64 }) }
+}
+
+fn check_rule(rule: &Rule) -> Result<(), Refusal> {
+    for text in [&rule.name, &rule.principal, &rule.host] {
+        check_length(text.len(), NAME_BYTES_MAX)?;
+    }
+    if rule.principal.strip_prefix("User:").is_none_or(str::is_empty) {
+        return Err(Refusal::Principal);
+    }
+    if rule.host != WILDCARD && rule.host.parse::<IpAddr>().is_err() {
+        return Err(Refusal::Host);
+    }
+    let is_cluster = rule.resource == ResourceType::Cluster;
+    if is_cluster && ![CLUSTER, WILDCARD].contains(&rule.name.as_str()) {
+        return Err(Refusal::ClusterName);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rule::{Operation, PatternType, Permission, user};
+
+    fn rule(principal: &str, host: &str) -> Rule {
+        Rule {
+            resource: ResourceType::Topic,
+            name: "orders".into(),
+            pattern: PatternType::Literal,
+            principal: principal.into(),
+            host: host.into(),
+            operation: Operation::Read,
+            permission: Permission::Allow,
+        }
+    }
+
+    fn credential() -> Credential {
+        Credential { salt: vec![1], iterations: 4096, stored_key: vec![2], server_key: vec![3] }
+    }
+
+    #[test]
+    fn a_user_exists_as_long_as_it_has_a_password_or_a_role() {
+        let mut state = Security::default();
+        let user = || "alice".to_owned();
+        let mechanism = Mechanism::ScramSha256;
+        let set = Change::SetCredential { user: user(), mechanism, credential: credential() };
+        assert_eq!(state.apply(&set), Ok(true));
+        assert_eq!(state.apply(&set), Ok(false), "it is the same password");
+        let role = |role| Change::SetRole { user: user(), role };
+        assert_eq!(state.apply(&role(Some(Role::Viewer))), Ok(true));
+        let delete = Change::DeleteCredential { user: user(), mechanism };
+        assert_eq!(state.apply(&delete), Ok(true));
+        assert_eq!(state.users()["alice"].role, Some(Role::Viewer));
+        assert_eq!(state.apply(&role(None)), Ok(true));
+        assert!(state.is_empty());
+        assert_eq!(state.apply(&delete), Err(Refusal::UnknownUser));
+    }
+
+    #[test]
+    fn invalid_rules_are_refused_and_repeated_ones_have_no_effect() {
+        let mut state = Security::default();
+        let alice = &*user("alice");
+        for (principal, host, expected) in [
+            (alice, "*", Ok(true)),
+            (alice, "*", Ok(false)),
+            (alice, "::1", Ok(true)),
+            ("User:*", "*", Ok(true)),
+            ("alice", "*", Err(Refusal::Principal)),
+            ("User:", "*", Err(Refusal::Principal)),
+            ("Group:a", "*", Err(Refusal::Principal)),
+            (alice, "localhost", Err(Refusal::Host)),
+            (alice, "", Err(Refusal::Length)),
+        ] {
+            let added = state.apply(&Change::AddRule(rule(principal, host)));
+            assert_eq!(added, expected, "{principal} {host}");
+        }
+        // Removing one rule leaves the others in force.
+        assert_eq!(state.apply(&Change::RemoveRule(rule(alice, "*"))), Ok(true));
+        assert_eq!(state.rules().len(), 2);
+    }
+
+    #[test]
+    fn no_text_for_people_contains_a_secret() {
+        let shown = format!("{:?}", credential());
+        assert_eq!(shown, "Credential { iterations: 4096, .. }");
+    }
+}

@@ -1,0 +1,119 @@
+//! What a certificate says about its owner.
+
+use std::{net::IpAddr, path::Path, time::Duration};
+
+use x509_cert::{
+    attr::AttributeTypeAndValue,
+    der::{Decode as _, Encode as _, oid::ObjectIdentifier},
+    ext::pkix::{SubjectAltName, name::GeneralName},
+};
+
+use crate::{TlsError, files};
+
+/// `O`, the organisation.
+const ORGANISATION: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.10");
+/// The attributes that RFC 2253 writes with a keyword: CN, L, ST, O, OU, C, STREET, DC, UID.
+const WITH_KEYWORD: [ObjectIdentifier; 9] = [
+    ObjectIdentifier::new_unwrap("2.5.4.3"),
+    ObjectIdentifier::new_unwrap("2.5.4.7"),
+    ObjectIdentifier::new_unwrap("2.5.4.8"),
+    ORGANISATION,
+    ObjectIdentifier::new_unwrap("2.5.4.11"),
+    ObjectIdentifier::new_unwrap("2.5.4.6"),
+    ObjectIdentifier::new_unwrap("2.5.4.9"),
+    ObjectIdentifier::new_unwrap("0.9.2342.19200300.100.1.25"),
+    ObjectIdentifier::new_unwrap("0.9.2342.19200300.100.1.1"),
+];
+
+/// The facts of a certificate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Certificate {
+    /// The whole name as Kafka writes it (RFC 2253): the most specific part first.
+    pub subject: String,
+    /// The organisations in the name.
+    pub organisations: Vec<String>,
+    /// The host names and addresses that it is valid for.
+    pub names: Vec<String>,
+    /// Begin and end of its validity, since 1970.
+    pub valid: (Duration, Duration),
+}
+
+impl Certificate {
+    /// Reads the first certificate of a file in PEM form.
+    ///
+    /// # Errors
+    /// [`TlsError`] names the file.
+    pub fn read_file(path: &Path) -> Result<Self, TlsError> {
+        let chain = files::certificates(path, &files::read(path)?)?;
+        let first = chain.first().and_then(|first| Self::read(first));
+        first.ok_or_else(|| TlsError::NoCertificate { path: path.into() })
+    }
+
+    /// Reads a certificate in DER form. `None` if it is malformed.
+    pub fn read(der: &[u8]) -> Option<Self> {
+        let certificate = x509_cert::Certificate::from_der(der).ok()?;
+        let body = &certificate.tbs_certificate;
+        // RFC 2253 writes the last part first.
+        let parts = body.subject.0.iter().rev().map(|part| {
+            let values: Vec<String> = part.0.iter().map(written).collect();
+            values.join("+")
+        });
+        let subject = parts.collect::<Vec<_>>().join(",");
+        let attributes = body.subject.0.iter().flat_map(|part| part.0.iter());
+        let organisations = attributes.filter(|one| one.oid == ORGANISATION);
+        let organisations = organisations
+            .filter_map(|one| String::from_utf8(one.value.value().to_vec()).ok())
+            .collect();
+        let names = body.get::<SubjectAltName>().ok().flatten();
+        let names = names.into_iter().flat_map(|(_critical, names)| names.0);
+        let validity = &body.validity;
+        Some(Self {
+            subject,
+            organisations,
+            names: names.filter_map(|name| shown(&name)).collect(),
+            valid: (validity.not_before.to_unix_duration(), validity.not_after.to_unix_duration()),
+        })
+    }
+
+    /// Whether clients that connect to `host` accept the certificate.
+    pub fn is_for(&self, host: &str) -> bool {
+        self.names.iter().any(|name| {
+            name.eq_ignore_ascii_case(host)
+                || name.strip_prefix('*').is_some_and(|rest| {
+                    let first = host.len().checked_sub(rest.len()).filter(|at| *at > 0);
+                    let (label, end) = first.map_or(("", ""), |at| {
+                        (host.get(..at).unwrap_or(""), host.get(at..).unwrap_or(""))
+                    });
+                    !label.is_empty() && !label.contains('.') && end.eq_ignore_ascii_case(rest)
+                })
+        })
+    }
+
+    /// Whole days until it expires, seen at `now` since 1970; 0 if it has expired.
+    pub fn days_left(&self, now: Duration) -> u64 {
+        self.valid.1.saturating_sub(now).as_secs() / 86_400
+    }
+}
+
+/// An attribute as RFC 2253 writes it.
+fn written(attribute: &AttributeTypeAndValue) -> String {
+    if WITH_KEYWORD.contains(&attribute.oid) {
+        return attribute.to_string();
+    }
+    let value = attribute.value.to_der().unwrap_or_default();
+    let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("{}=#{digits}", attribute.oid)
+}
+
+fn shown(name: &GeneralName) -> Option<String> {
+    match name {
+        GeneralName::DnsName(name) => Some(name.to_string()),
+        GeneralName::IpAddress(bytes) => {
+            let bytes = bytes.as_bytes();
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = v4.or_else(|_other| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            address.ok().map(|address| address.to_string())
+        }
+        _ => None,
+    }
+}
