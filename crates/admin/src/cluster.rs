@@ -1,106 +1,169 @@
-//! The cluster as one node's metadata has it, and that node itself.
+//! The cluster as one node's metadata has it, and that node's own state.
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Incarnation, NodeId, StorageId};
+use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
-use crate::{document::Kind, node::Node};
+use crate::{document::Kind, features::first_level, gc::RetentionPause, node::Node};
 
-/// The node that answers. It is told at any time, before the node is in a cluster too.
+/// The node that responds. Available before the node has joined a cluster too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SelfStatus {
-    /// The version of its program.
+    /// The version of walrusd.
     pub version: String,
-    /// `starting`, `ready`, `draining` (it stops) or `failed`.
+    /// `starting`, `ready`, `draining` (it is stopping) or `failed`.
     pub state: String,
-    /// Why it is not ready.
+    /// Why the node is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Whether it waits to be told to found a cluster or to join one.
+    /// The node waits for `walrusctl cluster bootstrap` or `walrusctl cluster join`.
     pub awaits_bootstrap: bool,
-    /// Who it is, once it serves.
+    /// Missing until the node has joined a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<Identity>,
-    /// Whether its disk is full up to the reserve.
+    /// The disk is full up to its reserve, so the node rejects produce requests.
     pub disk_full: bool,
+    /// The newest feature level that this version of walrusd supports.
+    #[serde(default = "first_level")]
+    pub feature_level: u16,
+    /// Why `retention.ms` deletes nothing at present; missing if it works.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention_pause: Option<RetentionPause>,
+    /// Days until a certificate of the node expires; missing if its ports do not use TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_days: Option<u64>,
+    /// Why new certificate files cannot be used; the earlier ones stay in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_problem: Option<String>,
 }
 
 impl Kind for SelfStatus {
     const KIND: &'static str = "Self";
 }
 
-/// Who a node is.
+/// `GET /healthz` and `GET /readyz`: the state of the node, without a login.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Readiness {
+    /// As [`SelfStatus::state`].
+    pub state: String,
+    /// Why the node is not ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+impl Kind for Readiness {
+    const KIND: &'static str = "Readiness";
+}
+
+/// The identity of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Identity {
-    /// Its number.
     pub node: NodeId,
-    /// Its disk.
+    /// The id of its data directory.
     pub storage: StorageId,
-    /// Its cluster, as Kafka prints it.
+    /// The cluster id, in the form that Kafka tools print.
     pub cluster: String,
-    /// Which of its lives.
-    pub incarnation: Incarnation,
+    /// The broker epoch. Each start has a greater one.
+    pub incarnation: BrokerEpoch,
 }
 
-/// Segments and their copies.
+/// Numbers of segments, by the state of their replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Segments {
-    /// All of them.
     pub total: u64,
-    /// Those that take appends: one for each partition.
+    /// Open segments: one for each partition.
     pub open: u64,
-    /// Open ones whose leader is fenced or was started anew: nobody can write to them.
+    /// Open segments without a live leader: clients cannot use these partitions. A partition whose
+    /// only replica was restarted does not count: that node opens the next segment at the first
+    /// request.
     pub leaderless: u64,
-    /// Open ones with fewer members that serve than `min.insync.replicas`: acks=all is refused.
+    /// Open segments with fewer live replicas than `min.insync.replicas`: `acks=all` is rejected.
     pub below_min_insync: u64,
-    /// Those with fewer copies on nodes that serve than their topic wants.
+    /// Segments with fewer replicas on live nodes than their topic's replication factor.
     pub below_target: u64,
-    /// Those of them that have fewer than the active nodes could hold.
+    /// Those of `below_target` for which there are enough active nodes to make more copies.
     pub repairable: u64,
-    /// Those with one copy whose topic wants more.
+    /// Segments with one replica whose topic has a greater replication factor.
     pub single: u64,
-    /// Those without any copy on a node that serves.
+    /// Segments without any replica on a live node.
     pub unreachable: u64,
-    /// Lossy seals that chains still record.
+    /// Segments that were sealed by force and may lack acknowledged records.
     pub losses: u64,
 }
 
-/// The metadata group.
+/// Topics in [`AffectedTopics::topics`], at most. `topics_more` counts the others.
+pub const TOPICS_NAMED_MAX: usize = 3;
+
+/// Examples of the segments that [`Segments`] counts.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct Affected {
+    pub leaderless: AffectedTopics,
+    pub below_min_insync: AffectedTopics,
+    pub unreachable: AffectedTopics,
+    pub losses: AffectedTopics,
+    pub repairable: AffectedTopics,
+    /// Without those of `repairable`.
+    pub below_target: AffectedTopics,
+}
+
+/// Topics with segments in one of these states, and the nodes whose return would help.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Places))]
+#[serde(default)]
+pub struct AffectedTopics {
+    /// The first topics; 3 at most.
+    pub topics: Vec<String>,
+    /// Topics that `topics` leaves out.
+    pub topics_more: u64,
+    /// One of the partitions, as TOPIC/PARTITION.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub example: Option<String>,
+    /// Nodes that hold replicas of these segments and do not run.
+    pub nodes: Vec<NodeId>,
+}
+
+/// The metadata quorum (Raft).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = MetadataGroup))]
-pub struct Group {
-    /// Who leads it, as far as the answering node knows.
+pub struct MetadataQuorum {
+    /// The active controller, if the node that responds knows it.
     pub leader: Option<NodeId>,
-    /// The term.
+    /// The Raft term.
     pub term: u64,
-    /// How many vote.
+    /// Nodes that vote.
     pub voters: u64,
-    /// How many of them must agree.
+    /// Voters that are needed for a majority.
     pub quorum: u64,
 }
 
-/// The cluster.
+/// `GET /v1/cluster`: the state of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClusterStatus {
-    /// Its id, as Kafka prints it.
+    /// The cluster id, in the form that Kafka tools print.
     pub cluster: String,
-    /// Who answers, from what it knows.
+    /// The node that responded, from its own metadata.
     pub answered_by: NodeId,
-    /// The metadata's index that this is of.
+    /// The metadata version of this response.
     pub metadata_version: u64,
-    /// The metadata group.
-    pub group: Group,
-    /// How many topics.
+    /// The metadata quorum.
+    pub group: MetadataQuorum,
     pub topics: u64,
-    /// How many partitions they have together.
+    /// Partitions of all topics.
     pub partitions: u64,
-    /// Their segments.
     pub segments: Segments,
-    /// The nodes, removed ones too.
+    /// Examples of segments that need attention; missing if the node is too old to report them.
+    #[serde(default)]
+    pub affected: Affected,
+    /// All nodes, including removed ones.
     pub nodes: Vec<Node>,
+    /// The feature level that the cluster uses.
+    #[serde(default = "first_level")]
+    pub feature_level: u16,
 }
 
 impl Kind for ClusterStatus {
@@ -108,39 +171,39 @@ impl Kind for ClusterStatus {
 }
 
 impl ClusterStatus {
-    /// The nodes that were not removed.
+    /// Nodes that were not removed.
     pub fn members(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| node.state != crate::node::NodeState::Removed)
     }
 
-    /// A node.
     pub fn node(&self, id: NodeId) -> Option<&Node> {
         self.nodes.iter().find(|node| node.node == id)
     }
 }
 
-/// Tells a node that waits to found a cluster of its own.
+/// Creates a new cluster with a node that waits for this (`--await-bootstrap`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapRequest {}
 
-/// Tells a node that waits to join a cluster.
+/// Makes a node that waits for this (`--await-bootstrap`) join a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct JoinRequest {
-    /// The peer port of a node of that cluster, as host:port.
+    /// The peer port of any node of that cluster, as host:port.
     pub peer: String,
 }
 
-/// A node was told, or needed not to be.
+/// The result of [`BootstrapRequest`] or [`JoinRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FormAnswer {
-    /// Whether it was told just now. It forms as soon as it can; ask it how it stands.
+    /// The node accepted the request and carries it out now: follow it with `GET /v1/self`. False
+    /// if the node was already in a cluster.
     pub told: bool,
-    /// The cluster that it is in already.
+    /// The cluster that the node was already in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
 }

@@ -1,28 +1,27 @@
-//! The clients of a cluster: one entry for each connection to a client port.
+//! Client connections: one entry for each connection to a client port.
 //!
-//! What clients say of themselves is theirs to choose: nodes cut it and take control characters
-//! out, and nobody vouches for it.
+//! Clients choose their names themselves. Nodes shorten them and remove control characters, but do
+//! not verify them.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
 use crate::{document::Kind, group::Missing};
 
-/// Connections that one page of a list has at most.
+/// Connections in one page, at most.
 pub const CLIENTS_PAGE_MAX: usize = 1_000;
 
-/// `GET /v1/clients`: connections, by their node and then by their age, the oldest first.
+/// `GET /v1/clients`: a page of connections, ordered by node and then by age, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClientList {
-    /// Which node answers.
+    /// The node that responded.
     pub answered_by: NodeId,
-    /// They.
     pub items: Vec<Client>,
-    /// Where the next page begins: the `after` to ask for.
+    /// The value of `after` for the next page; missing on the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// Nodes that did not tell who is connected to them.
+    /// Nodes that did not report their connections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<Missing>,
 }
@@ -31,82 +30,87 @@ impl Kind for ClientList {
     const KIND: &'static str = "ClientList";
 }
 
-/// One connection.
+/// A client connection.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Client {
-    /// The node that it is connected to.
+    /// The node that the client is connected to.
     pub node: NodeId,
-    /// Its number there, in this life of the node. Later ones are greater.
+    /// The number of the connection on that node. Newer connections have greater numbers; a restart
+    /// begins again.
     pub connection: u64,
-    /// Where it called from.
+    /// The remote address.
     pub address: String,
-    /// What it calls itself; missing where it has not said.
+    /// The `client.id` of Kafka clients; missing until the client sent it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_id: Option<String>,
-    /// Its library; missing where it has not said.
+    /// The user who has logged in, as `User:NAME`; `User:ANONYMOUS` without a login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// Whether the connection uses TLS; missing for nodes of an earlier version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<bool>,
+    /// The client library; missing until the client sent it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub software: Option<String>,
-    /// That library's version.
+    /// The version of the client library.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub software_version: Option<String>,
-    /// What it speaks.
     pub protocol: Protocol,
-    /// How long it has been connected.
+    /// Milliseconds since the client connected.
     pub for_ms: u64,
-    /// Requests that came.
+    /// Requests received.
     pub requests: u64,
-    /// How many of them are not answered yet.
+    /// Requests without a response yet.
     pub under_way: u64,
-    /// Their bytes.
+    /// Bytes of requests.
     pub bytes_in: u64,
-    /// Bytes of answers that the system took.
+    /// Bytes of responses.
     pub bytes_out: u64,
-    /// The last request's name; missing before the first.
+    /// The name of the last request; missing before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<String>,
-    /// How long ago that came.
+    /// Milliseconds since the last request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_ms: Option<u64>,
-    /// What most of its requests were; missing before the first.
+    /// The most frequent kind of request; missing before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mostly: Option<Activity>,
 }
 
-/// What a connection speaks.
+/// The protocol of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Protocol {
-    /// It has said nothing yet.
+    /// Nothing was received yet.
     Unknown,
-    /// Kafka's.
+    /// The Kafka protocol.
     Kafka,
     /// The text protocol.
     Text,
-    /// One that this program does not know.
+    /// A protocol that this version does not know.
     #[serde(other)]
     Other,
 }
 
-/// What a client does.
+/// The main activity of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Activity {
-    /// It appends.
+    /// Produce requests.
     Produce,
-    /// It reads.
+    /// Fetch requests.
     Fetch,
-    /// It is a member of a group, or commits for one.
+    /// Requests of consumer groups: joins, heartbeats, commits.
     Group,
-    /// It asks for other things, or changes them.
+    /// Any other requests.
     #[serde(other)]
     Other,
 }
 
 impl Activity {
-    /// It as a word.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {

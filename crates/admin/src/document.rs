@@ -1,17 +1,17 @@
-//! The frame around every answer: which API it is of, and what kind of thing it tells.
+//! The envelope of every response: API version and kind of document.
 
 use serde::{Deserialize, Serialize};
 
-/// The version that every document names.
+/// The `apiVersion` of every document.
 pub const API_VERSION: &str = "walrus/v1";
 
-/// A model that is an answer of its own.
+/// A document that is a response of its own.
 pub trait Kind {
-    /// What `kind` says.
+    /// The `kind` in the envelope.
     const KIND: &'static str;
 }
 
-/// A model with its frame, as it is sent and shown.
+/// A document in its envelope, as it is sent.
 #[derive(Debug, Serialize)]
 pub struct Document<'a, T> {
     #[serde(rename = "apiVersion")]
@@ -22,18 +22,17 @@ pub struct Document<'a, T> {
 }
 
 impl<'a, T: Kind> Document<'a, T> {
-    /// In its frame.
     pub const fn of(body: &'a T) -> Self {
         Self { api_version: API_VERSION, kind: T::KIND, body }
     }
 }
 
-/// The frame alone. A reader looks at it before it believes the rest.
+/// The envelope alone. A reader checks it before it reads the document.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct Head {
-    /// Which API.
+    /// Must be [`API_VERSION`].
     #[serde(rename = "apiVersion")]
     pub api_version: String,
-    /// Which kind of document.
+    /// See [`Kind::KIND`].
     pub kind: String,
 }

@@ -1,37 +1,52 @@
-//! Where an admin port is: a host and a port, as people write them.
+//! The address of an admin port.
 
 use std::{fmt, str::FromStr};
 
-/// `host:port` of a node's admin port. IPv6 addresses stand in brackets where they are printed.
+use crate::settings;
+
+/// `host:port` of a node's admin port. IPv6 addresses are printed in brackets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
     host: String,
     port: u16,
 }
 
-/// The text is no endpoint.
+/// A text that is not `host:port`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{given:?} is no endpoint: give host:adminport, like 127.0.0.1:7071 or [::1]:7071")]
+#[error(
+    "{given:?} is not an endpoint: give HOST:PORT of an admin port, like 127.0.0.1:7071 or [::1]:7071"
+)]
 pub struct NotAnEndpoint {
     given: String,
 }
 
 impl Endpoint {
-    /// Name or address, without brackets.
+    /// A name or an IP address, without brackets.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The port.
     pub const fn port(&self) -> u16 {
         self.port
     }
 
-    /// Whether it says where to connect to. A node that listens on all addresses, or on a port
-    /// that the system chose, may have registered what nobody can use.
+    /// The same host with another port.
+    #[must_use]
+    pub fn with_port(&self, port: u16) -> Self {
+        Self { host: self.host.clone(), port }
+    }
+
+    /// Whether a client can connect to it. False for wildcard addresses and port 0, which a node
+    /// may have registered.
     pub fn is_reachable(&self) -> bool {
         let wildcard = self.host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified());
         self.port != 0 && !wildcard
+    }
+
+    /// Whether the host is `localhost` or a loopback address.
+    pub fn is_loopback(&self) -> bool {
+        let address = self.host.parse::<std::net::IpAddr>();
+        self.host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|ip| ip.is_loopback())
     }
 }
 
@@ -47,7 +62,9 @@ impl FromStr for Endpoint {
 
     fn from_str(given: &str) -> Result<Self, NotAnEndpoint> {
         let refuse = || NotAnEndpoint { given: given.into() };
-        let bare = given.strip_prefix("http://").unwrap_or(given);
+        let bare = settings::value(given);
+        let scheme = ["http://", "https://"].into_iter().find_map(|one| bare.strip_prefix(one));
+        let bare = scheme.unwrap_or(bare);
         let bare = bare.strip_suffix('/').unwrap_or(bare);
         let (host, port) = bare.rsplit_once(':').ok_or_else(refuse)?;
         let inner = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));

@@ -1,70 +1,76 @@
-//! What is refused, and why: one code a program can go by, one sentence and one next step for
-//! people.
+//! Errors of the admin API: a code for programs, one sentence and a next step for people.
 
 use serde::{Deserialize, Serialize};
 
-/// What a refusal is. Names are for ever; a client of an older version reads a new one as
-/// [`Code::Other`].
+/// What went wrong. Codes are never renamed. Clients read a code that they do not know as `other`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Code {
     /// The request is malformed.
     BadRequest,
-    /// The request is too long.
+    /// The request body is too large.
     TooLarge,
-    /// The body is no JSON by its own account.
+    /// The `Content-Type` is not JSON.
     UnsupportedMediaType,
-    /// A page in a browser asked.
+    /// The request came from a web page, or from a name that is not the node's.
     Forbidden,
-    /// There is no such path, node, topic or partition.
+    /// The port needs a login, or the given one is not valid.
+    NotLoggedIn,
+    /// The role of the user or token is too small.
+    NoRight,
+    /// The metadata refuses the change; the message says why.
+    Refused,
+    /// No such path, node, topic or partition.
     NotFound,
-    /// The path takes other methods.
+    /// The path does not support this HTTP method.
     MethodNotAllowed,
-    /// The node does not serve yet.
+    /// The node is still starting.
     Starting,
-    /// The node stops.
+    /// The node is stopping.
     Stopping,
-    /// The node is in no cluster yet.
+    /// The node has not joined a cluster yet.
     NoCluster,
-    /// The node is in a cluster already.
+    /// The node already belongs to a cluster.
     InCluster,
-    /// Another node has to be asked. No node of this version says so: it asks that one itself.
+    /// Another node has to handle the request. Current versions forward it instead.
     NotLeader,
-    /// The metadata group does not answer.
+    /// The metadata quorum does not respond.
     Unavailable,
-    /// It may or may not have happened.
+    /// The outcome is unknown: the change may or may not have happened.
     Unknown,
-    /// It is the only node that takes part.
+    /// This is the last active node.
     LastNode,
-    /// The metadata group would lose its quorum.
+    /// The metadata quorum would lose its majority.
     Quorum,
-    /// A segment has no other copy.
+    /// The node has the last replica of a segment.
     LastCopy,
-    /// The node takes part: it has to be drained first.
+    /// The node is active: drain it first.
     NotDrained,
-    /// Segments still name the node.
+    /// The node still has replicas that the cluster needs.
     Needed,
-    /// The node leads the metadata group: that has to move first.
+    /// The node is the active controller: transfer that role first.
     LeadsRaft,
-    /// The node has no vote in the metadata group.
+    /// The node is not a voter of the metadata quorum.
     NotAVoter,
-    /// The node lacks too much of the metadata log.
+    /// The node's metadata is too far behind.
     Lags,
-    /// What was looked at is not so any more: a node was started anew, a plan would come to
-    /// something else.
+    /// Something changed since the plan was made: a node restarted, or the plan would have other
+    /// effects now.
     Changed,
-    /// There is no such plan any more: it expired, or another controller made it.
+    /// The plan does not exist: it expired, or the controller changed.
     Expired,
-    /// What is dangerous was not confirmed by its name.
+    /// A dangerous plan needs `confirm` with the plan's subject.
     NotConfirmed,
-    /// Another operation is under way there.
+    /// Another operation changes the same node or partition.
     Busy,
-    /// The operation has ended.
+    /// The operation has already ended.
     Ended,
-    /// Nothing keeps the partition from being sealed as it should be.
+    /// The segment can be sealed normally, so it is not sealed by force.
     NotBlocked,
-    /// A fault of the node.
+    /// A node does not support the feature level that this needs.
+    OlderNodes,
+    /// An internal error of the node.
     Internal,
     /// A code that this version does not know.
     #[serde(other)]
@@ -72,11 +78,12 @@ pub enum Code {
 }
 
 impl Code {
-    /// The HTTP status that carries it.
+    /// The HTTP status code.
     pub const fn status(self) -> u16 {
         match self {
             Self::BadRequest => 400,
-            Self::Forbidden => 403,
+            Self::NotLoggedIn => 401,
+            Self::Forbidden | Self::NoRight => 403,
             Self::NotFound => 404,
             Self::MethodNotAllowed => 405,
             Self::InCluster
@@ -93,7 +100,9 @@ impl Code {
             | Self::NotConfirmed
             | Self::Busy
             | Self::Ended
-            | Self::NotBlocked => 409,
+            | Self::NotBlocked
+            | Self::Refused
+            | Self::OlderNodes => 409,
             Self::TooLarge => 413,
             Self::UnsupportedMediaType => 415,
             Self::NotLeader => 421,
@@ -103,7 +112,7 @@ impl Code {
         }
     }
 
-    /// As JSON has it.
+    /// The name in JSON.
     pub fn name(self) -> String {
         match serde_json::to_value(self) {
             Ok(serde_json::Value::String(name)) => name,
@@ -112,14 +121,13 @@ impl Code {
     }
 }
 
-/// Why something was not done.
+/// An error of the admin API.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[error("{message}")]
 pub struct ApiError {
-    /// For programs.
     pub code: Code,
-    /// What and why, in one sentence.
+    /// One sentence: what went wrong and why.
     pub message: String,
     /// What to do next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -127,12 +135,12 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// Without a next step.
+    /// An error without a next step.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), hint: None }
     }
 
-    /// With a next step.
+    /// Adds the next step.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
@@ -140,13 +148,12 @@ impl ApiError {
     }
 }
 
-/// The body of a refusal.
+/// The body of an error response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ErrorDocument {
-    /// What was refused.
     pub error: ApiError,
-    /// What there is, for whoever asked for something else.
+    /// All routes, if the path does not exist.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<String>,
 }

@@ -1,113 +1,165 @@
-//! What retention takes, what is unlinked, and what stands in its way: of each node, as it says.
+//! Deletion of old segments: what retention deleted, what it deletes next, and what blocks it.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, snapshot::DiskVitals};
+use crate::{document::Kind, snapshot::DiskView};
 
-/// Pruned segments that a node names which somebody holds; the rest is counted.
+/// Segments in [`GcView::held`], at most. `held_more` counts the others.
 pub const HELD_MAX: usize = 64;
-/// Removals that a node names which failed; the rest is counted.
+/// Entries in [`GcView::leftovers`], at most. `leftovers_more` counts the others.
 pub const LEFTOVERS_MAX: usize = 16;
-/// Segments that a node names which are to go and are still in their chains; the rest is counted.
+/// Segments in [`RetentionLook::due`], at most.
 pub const DUE_MAX: usize = 32;
-/// Segments that a node names which go next.
+/// Segments in [`RetentionLook::next`], at most.
 pub const NEXT_MAX: usize = 8;
 
-/// What one node says of its files that go.
+/// The state of segment deletion on one node.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct GcVitals {
-    /// Segments that were unlinked since it started.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = GcVitals))]
+pub struct GcView {
+    /// Segments whose files were deleted since the node started.
     pub freed_segments: u64,
-    /// Bytes of their logs.
+    /// Bytes of these files.
     pub freed_bytes: u64,
-    /// Bytes that were unlinked in each second, of the last minutes; missing before it is known.
+    /// Bytes deleted per second, on average over the last minutes; missing until the node can tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub freed_bytes_per_s: Option<u64>,
-    /// Pruned segments that somebody still holds, the longest held first; [`HELD_MAX`] at most.
+    /// Deleted segments that something still uses, longest first; 64 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<HeldSegment>,
-    /// How many more there are.
+    /// Segments that `held` leaves out.
     #[serde(default)]
     pub held_more: u64,
-    /// Bytes of those whose logs are open: the disk has not got them back.
+    /// Bytes of held segments whose files are still open, so the disk space is not free yet.
     #[serde(default)]
     pub held_bytes: u64,
-    /// What could not be removed, and is tried again; [`LEFTOVERS_MAX`] at most.
+    /// Files that could not be deleted. The node tries again. 16 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub leftovers: Vec<Leftover>,
-    /// How many more there are.
+    /// Entries that `leftovers` leaves out.
     #[serde(default)]
     pub leftovers_more: u64,
-    /// What it found when it looked last at the partitions that it leads; missing before it did.
+    /// The last retention check of the partitions that the node leads; missing before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub look: Option<RetentionLook>,
+    /// Why `retention.ms` deletes nothing at present; missing if it works.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<RetentionPause>,
+    /// Deleted segments whose files are kept for a while, so that a mistake can be undone. Missing
+    /// if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<Kept>,
 }
 
-/// A segment that is in no chain any more, and that somebody holds.
+/// The node's clock jumped ahead, so `retention.ms` deletes nothing until the clock is back or an
+/// operator confirms the new time with `walrusctl gc resume`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RetentionPause {
+    /// The time that the clock shows.
+    pub clock_ms: TimestampMs,
+    /// The time that the clock should show: the last trusted time plus the time that passed since.
+    pub expected_ms: TimestampMs,
+    /// Milliseconds since the pause began.
+    pub for_ms: u64,
+}
+
+/// Segments that retention removed from their partitions and whose files are kept for a while, so
+/// that a mistake can be undone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Kept {
+    pub segments: u64,
+    /// Bytes of their files.
+    pub bytes: u64,
+    /// Milliseconds since the oldest of them was removed from its partition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oldest_ms: Option<u64>,
+    /// How long files are kept, in milliseconds, unless the disk runs out of space.
+    pub keep_ms: u64,
+}
+
+/// Confirms that the node's clock is right, so that `retention.ms` deletes again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ResumeRequest {}
+
+/// The result of [`ResumeRequest`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Resumed {
+    /// The node that deletes again.
+    pub node: NodeId,
+    /// The pause that ended; missing if there was none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<RetentionPause>,
+}
+
+impl Kind for Resumed {
+    const KIND: &'static str = "RetentionResumed";
+}
+
+/// A segment that was removed from its partition and that something still uses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct HeldSegment {
-    /// Its topic's name, or its id where the topic was deleted.
+    /// The topic's name; its id if the topic was deleted.
     pub topic: String,
-    /// Its partition.
     pub partition: PartitionIndex,
-    /// Its number.
+    /// The segment's leader epoch.
     pub epoch: Epoch,
-    /// Its first offset.
     pub base: Offset,
-    /// The length of its log, where that is known.
+    /// Bytes of its file, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// How long ago it was pruned.
+    /// Milliseconds since the segment was removed from its partition.
     pub since_ms: u64,
-    /// Its log is open, so the disk has not got its bytes back.
+    /// The file is still open, so its disk space is not free yet.
     pub on_disk: bool,
-    /// Who holds it, as far as they said.
+    /// The users of the segment that gave their purpose.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holders: Vec<Holder>,
-    /// How many hold it who did not.
+    /// The number of users that gave none.
     #[serde(default)]
     pub unnamed: u64,
 }
 
-/// Who holds a segment.
+/// Something that uses a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Holder {
-    /// What for.
     pub purpose: Purpose,
-    /// For whom, where that is known.
+    /// The client or node, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub whose: Option<String>,
-    /// For how long, where that is known.
+    /// Milliseconds since the use began, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub for_ms: Option<u64>,
 }
 
-/// What a segment is held for.
+/// Why a segment is in use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
-    /// Its batches are read for a client.
+    /// A client reads its records.
     Read,
-    /// A place in it is looked for: an offset, a time.
+    /// An offset or a timestamp is looked up in it.
     Lookup,
-    /// Another node is sent what it lacks.
+    /// It is sent to another node, which lacks a copy.
     Copy,
-    /// It is copied to the node that says this.
+    /// This node copies it from another one.
     Repair,
-    /// The background writer has not passed it yet.
+    /// The background writer has not yet written it to its file.
     Write,
-    /// One that this program does not know.
+    /// A purpose that this version does not know.
     #[serde(other)]
     Other,
 }
 
 impl Purpose {
-    /// It as a word.
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -121,94 +173,91 @@ impl Purpose {
     }
 }
 
-/// Files that should be gone.
+/// Files that could not be deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Leftover {
-    /// Which: a segment, a partition or a topic.
+    /// The segment, partition or topic.
     pub what: String,
-    /// For how long.
+    /// Milliseconds since the first attempt.
     pub since_ms: u64,
-    /// What stood against it.
+    /// The error of the last attempt.
     pub why: String,
 }
 
-/// What retention wanted when a node looked last.
+/// The result of a node's last retention check.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RetentionLook {
-    /// How long ago that was.
+    /// Milliseconds since that check.
     pub ago_ms: u64,
-    /// How often it looks.
+    /// The interval between checks.
     pub every_ms: u64,
-    /// How many partitions it looked at.
+    /// Partitions that were checked.
     pub partitions: u64,
-    /// Segments that were taken out of their chains then, of one copy of each.
+    /// Segments that the check removed from their partitions, counted once and not per replica.
     pub taken_segments: u64,
-    /// Their bytes.
+    /// Bytes of these segments.
     pub taken_bytes: u64,
-    /// Segments whose topics' limits let them go, and that wait for something.
+    /// Segments that exceed a retention limit but cannot be deleted yet.
     pub due_segments: u64,
-    /// Their bytes.
+    /// Bytes of these segments.
     pub due_bytes: u64,
-    /// The largest of them; [`DUE_MAX`] at most.
+    /// The largest of them; 32 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub due: Vec<DueSegment>,
-    /// What goes next, the soonest first; [`NEXT_MAX`] at most.
+    /// The segments that retention deletes next, soonest first; 8 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<NextSegment>,
 }
 
-/// A segment whose topic's limits let it go.
+/// A segment that exceeds a retention limit but cannot be deleted yet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DueSegment {
-    /// Its topic.
     pub topic: String,
-    /// Its partition.
     pub partition: PartitionIndex,
-    /// Its number.
+    /// The segment's leader epoch.
     pub epoch: Epoch,
-    /// Its bytes, of one copy.
+    /// Bytes of one replica.
     pub bytes: u64,
-    /// Why it is to go.
+    /// The limit that it exceeds.
     pub why: String,
-    /// What it waits for.
+    /// Why it cannot be deleted yet.
     pub waits_for: String,
 }
 
-/// The segment of a partition that goes next, and what that is still away.
+/// The next segment that retention deletes from a partition, and when. One of the last three fields
+/// is set for each limit of the topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NextSegment {
-    /// Its topic.
     pub topic: String,
-    /// Its partition.
     pub partition: PartitionIndex,
-    /// Its number.
+    /// The segment's leader epoch.
     pub epoch: Epoch,
-    /// Its bytes, of one copy.
+    /// Bytes of one replica.
     pub bytes: u64,
-    /// When it is too old.
+    /// When `retention.ms` deletes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<TimestampMs>,
-    /// How many more bytes have to come before the chain is large enough without it.
+    /// Bytes to append until `retention.bytes` deletes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lacking_bytes: Option<u64>,
-    /// How many more segments have to be sealed before it is one too many.
+    /// Segments to seal until `walrus.retention.generations` deletes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lacking_segments: Option<u64>,
 }
 
-/// `GET /v1/gc`: what every node says of its files that go, and of its disk.
+/// `GET /v1/gc`: segment deletion and disk space of every node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct GcStatus {
-    /// Which node answers.
+    /// The node that responded.
     pub answered_by: NodeId,
-    /// When, by that node's clock.
+    /// The time of the response, by the clock of that node.
     pub at_ms: TimestampMs,
-    /// They, by their ids.
+    /// Ordered by node id.
     pub items: Vec<NodeGc>,
 }
 
@@ -216,24 +265,23 @@ impl Kind for GcStatus {
     const KIND: &'static str = "GcStatus";
 }
 
-/// One node's files that go, and its disk.
+/// Segment deletion and disk space of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NodeGc {
-    /// Which one.
     pub node: NodeId,
-    /// What it said; missing where it never did, or is of a version that does not tell.
+    /// Missing if the node never reported it, or is too old to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub gc: Option<GcVitals>,
-    /// The disk that holds its data.
+    pub gc: Option<GcView>,
+    /// The disk that holds the data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disk: Option<DiskVitals>,
-    /// Whether appends are refused because that is full up to its reserve.
+    pub disk: Option<DiskView>,
+    /// The disk is full up to its reserve, so the node rejects produce requests.
     pub disk_full: bool,
-    /// How old all this is.
+    /// The age of this data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub age_ms: Option<u64>,
-    /// Why the node says nothing now, if it does not.
+    /// Why the node does not respond now; missing when it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent: Option<String>,
 }

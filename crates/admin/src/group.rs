@@ -1,84 +1,77 @@
-//! Consumer groups and what they have still to read.
+//! Consumer groups and their lag.
 //!
-//! What a node cannot know is missing in its answer, never zero, and a sentence in `unknown` says
-//! why.
+//! A value that a node cannot know is missing from its response and never 0; `unknown` says why.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::document::Kind;
 
-/// Groups that one page of a list has at most.
+/// Groups in one page, at most.
 pub const GROUPS_PAGE_MAX: usize = 1_000;
 
-/// Records that retention will take, or has taken, before they are read.
+/// Records that retention deletes, or has deleted, before the group reads them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Risk {
-    /// Of which topic.
     pub topic: String,
-    /// Of which of its partitions.
     pub partition: PartitionIndex,
-    /// The first of them goes after this, in milliseconds; 0 when it is gone.
+    /// Milliseconds until the first of these records is deleted; 0 if it already is.
     pub in_ms: u64,
-    /// Its offset.
+    /// The offset of that record.
     pub from: Offset,
-    /// The setting that takes it.
+    /// The retention setting that deletes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setting: Option<String>,
 }
 
-/// A group, and what it has to read all in all.
+/// A consumer group with its total lag.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Group {
-    /// Its name.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Group))]
+pub struct GroupSummary {
+    /// The `group.id`.
     pub group: String,
-    /// How it stands, in Kafka's words.
+    /// Kafka's name of the state: `Stable`, `Empty` …
     pub state: String,
-    /// `consumer` or another; empty when it never had members.
+    /// `consumer` for consumer groups; empty if the group never had members.
     pub protocol_type: String,
-    /// How many members it has.
     pub members: u64,
-    /// The node that coordinates it.
     pub coordinator: NodeId,
-    /// Partitions that it committed an offset of, or that its members are assigned.
+    /// Partitions with a committed offset or an assigned member.
     pub partitions: u64,
-    /// Partitions of which not everything is known; they are missing in the sums.
+    /// Partitions whose lag is not completely known. The sums lack them.
     pub unknown: u64,
-    /// Records to be read, in all partitions.
+    /// Records that are not read yet, in all partitions.
     pub lag_records: u64,
-    /// Bytes of their batches.
+    /// Bytes of the batches that are not read yet.
     pub lag_bytes: u64,
-    /// How old the oldest record is that is to be read next, in milliseconds; 0 when all is read.
+    /// The age of the oldest record that is not read yet, in milliseconds; 0 if all are read.
     pub lag_ms: u64,
-    /// Records that were deleted before it read them.
+    /// Records that were deleted before the group read them.
     pub lost_records: u64,
-    /// What it will lose first, at the rates of the last minutes.
+    /// The first records that the group will lose if it reads and producers write as in the last
+    /// minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
 }
 
-/// A node whose part is missing in a list.
+/// A node that a list lacks data from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Missing {
-    /// Which node.
     pub node: NodeId,
-    /// Why.
     pub why: String,
 }
 
-/// Some groups, by name.
+/// `GET /v1/groups`: a page of groups, ordered by name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct GroupList {
-    /// They.
-    pub items: Vec<Group>,
-    /// Where the next page begins: the `after` to ask for.
+    pub items: Vec<GroupSummary>,
+    /// The value of `after` for the next page; missing on the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// Nodes that did not tell which groups they coordinate.
+    /// Nodes that did not report the groups that they coordinate.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<Missing>,
 }
@@ -89,124 +82,119 @@ impl Kind for GroupList {
 
 /// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Member {
-    /// Its id.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Member))]
+pub struct GroupMember {
+    /// The member id.
     pub member: String,
-    /// Its name, if it is static.
+    /// `group.instance.id`, for static members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instance: Option<String>,
-    /// What its client calls itself.
+    /// `client.id`.
     pub client_id: String,
-    /// Where it connects from.
+    /// The remote address.
     pub client_host: String,
-    /// How many partitions it is assigned.
+    /// Assigned partitions.
     pub partitions: u64,
 }
 
-/// Where a group stands to a partition.
+/// The position of a group in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ReadState {
-    /// It has read all that there is.
+    /// All records are read.
     Read,
-    /// There is more to be read.
+    /// There are records to read.
     Behind,
-    /// What it was to read next is deleted; it goes on at the log start.
+    /// The next record was deleted. The group continues at the log start offset.
     Lost,
-    /// It has committed nothing; what is to be read counts from the log start.
+    /// The group has committed no offset. Its lag counts from the log start offset.
     NoCommit,
-    /// What it committed lies past the end of the log.
+    /// The committed offset is greater than the log end offset.
     PastEnd,
-    /// Nobody tells where the partition ends.
+    /// The partition's leader does not respond.
     Unknown,
 }
 
-/// When something goes, and by which setting.
+/// When retention deletes a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Deletion {
-    /// After so many milliseconds, at the rates of the last minutes.
+    /// Milliseconds until then, at the rates of the last minutes.
     pub in_ms: u64,
     /// `retention.ms`, `retention.bytes` or `walrus.retention.generations`.
     pub setting: String,
 }
 
-/// What a group has still to read of a partition.
+/// The lag of a group in one partition.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PartitionLag {
-    /// Its topic's name.
     pub topic: String,
-    /// Its number.
     pub partition: PartitionIndex,
-    /// Who leads it.
+    /// The partition's leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<NodeId>,
-    /// The member that it is assigned to.
+    /// The member that the partition is assigned to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
-    /// Where the group stands.
     pub state: ReadState,
-    /// The offset that it committed: of the next record to read.
+    /// The committed offset: the next record to read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed: Option<Offset>,
-    /// When it did.
+    /// When that offset was committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committed_at_ms: Option<TimestampMs>,
-    /// The first offset that may be read.
+    /// The log start offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_start: Option<Offset>,
-    /// The end of what may be read: Kafka's high watermark.
+    /// The high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Offset>,
-    /// Records that are there to be read.
+    /// Records from the committed offset to the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_records: Option<u64>,
-    /// Bytes of the batches from the one that holds the next record to the log's end.
+    /// Bytes of the batches with these records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_bytes: Option<u64>,
-    /// How old the next record is, in milliseconds, by its batch's timestamp.
+    /// The age of the next record, in milliseconds, by the timestamp of its batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// Records that were deleted before they were read.
+    /// Records that were deleted before the group read them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_records: Option<u64>,
-    /// Records that the group reads in a second, by its commits of the last minutes.
+    /// Records per second that the group reads, by its commits of the last minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads_per_s: Option<f64>,
-    /// Records that are appended in a second.
+    /// Records per second that producers append.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub appends_per_s: Option<f64>,
-    /// Bytes that are appended in a second.
+    /// Bytes per second that producers append.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub appends_bytes_per_s: Option<f64>,
-    /// When the segment of the next record is deleted; missing when it stays.
+    /// When retention deletes the segment with the next record; missing if it does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted: Option<Deletion>,
-    /// What the group will lose, or has lost; missing when it reads all in time.
+    /// Records that the group will lose or has lost; missing if it reads all in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
-    /// Why something is missing.
+    /// Why values are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
 }
 
-/// One group: its members, and what it has to read of each partition.
+/// `GET /v1/groups/{group}`: a group with its members and its lag in each partition.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct GroupStatus {
-    /// The group.
     #[serde(flatten)]
-    pub group: Group,
-    /// What members agreed on; empty unless the group is stable.
+    pub group: GroupSummary,
+    /// The assignment strategy that the members agreed on; empty unless the group is stable.
     pub protocol: String,
-    /// Which generation of members it is.
+    /// The generation id. Each rebalance has a greater one.
     pub generation: i32,
-    /// Its members.
-    pub member_list: Vec<Member>,
-    /// Partitions, by topic and number.
+    pub member_list: Vec<GroupMember>,
+    /// Ordered by topic and partition.
     pub items: Vec<PartitionLag>,
 }
 
@@ -214,8 +202,8 @@ impl Kind for GroupStatus {
     const KIND: &'static str = "Group";
 }
 
-impl Group {
-    /// With what `items` come to.
+impl GroupSummary {
+    /// Fills the totals from the partitions.
     #[must_use]
     pub fn sum(mut self, items: &[PartitionLag]) -> Self {
         let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);

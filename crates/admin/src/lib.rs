@@ -1,23 +1,20 @@
-//! What the admin API speaks: its documents and errors, what a cluster's facts come to, and a
-//! client that asks nodes.
+//! The documents and errors of the admin API, and the rules that derive health and events from
+//! them.
 //!
-//! The models are `/v1`: fields are added, never renamed or taken away. Owns no route (those are
-//! in `walrusd/src/admin/v1`) and no word for a terminal (those are in `walrusctl`).
-//! Read next: [`cluster`] and [`node`] for what is told, [`health`] for what it comes to,
-//! [`event`] for what changed, `client.rs` for how it is asked, `stream/` for
-//! how it is followed.
+//! The documents are part of `/v1`: fields are added, never renamed or removed. The routes are in
+//! `walrusd/src/admin/v1`, the tables for a terminal in `walrusctl`.
+//! Read next: [`cluster`] and [`node`] for the state, [`health`] for the verdict on it, [`event`]
+//! for changes, `crates/client` for a client.
 
-#[cfg(feature = "client")]
-pub mod client;
 pub mod cluster;
 pub mod connection;
-#[cfg(feature = "context")]
-pub mod context;
 mod document;
 mod endpoint;
 mod error;
 mod escape;
 pub mod event;
+pub mod fault;
+pub mod features;
 pub mod gc;
 pub mod group;
 pub mod health;
@@ -25,12 +22,13 @@ pub mod node;
 pub mod operation;
 pub mod partition;
 pub mod plan;
+pub mod playbook;
 pub mod raft;
+pub mod security;
+pub mod settings;
 pub mod snapshot;
-#[cfg(feature = "client")]
-pub mod stream;
 
 pub use document::{API_VERSION, Document, Head, Kind};
 pub use endpoint::{Endpoint, NotAnEndpoint};
 pub use error::{ApiError, Code, ErrorDocument};
-pub use escape::{escape, unescape};
+pub use escape::{escape, in_shell, printable, printable_bytes, printable_lines, unescape};

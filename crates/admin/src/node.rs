@@ -1,32 +1,34 @@
-//! Nodes, and what an operator does with one.
+//! Nodes and their states.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Incarnation, NodeId, StorageId};
+use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
 use crate::document::Kind;
 
-/// What a node may do.
+/// The state of a node in the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum NodeState {
-    /// Leads and stores.
+    /// It leads partitions and stores replicas.
     Active,
-    /// Serves, and is given nothing new.
+    /// It still serves, but gets no new partitions or replicas.
     Draining,
-    /// Its present life may not write.
+    /// The controller fenced its current broker epoch: it must not write.
     Fenced,
-    /// Gone for good.
+    /// It was removed from the cluster and cannot return with the same data.
     Removed,
 }
 
 impl NodeState {
-    /// Whether its present life leads and serves.
+    /// Whether the node leads partitions and serves clients.
     pub const fn serves(self) -> bool {
         matches!(self, Self::Active | Self::Draining)
     }
 
-    /// As JSON has it.
+    /// The name in JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Active => "active",
@@ -37,96 +39,95 @@ impl NodeState {
     }
 }
 
-/// Where a node listens, each as host:port.
+/// The addresses of a node, each as host:port.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Addresses {
-    /// Kafka clients.
+    /// The `client` listener, for Kafka clients.
     pub client: String,
-    /// Other nodes.
+    /// Further listeners for Kafka clients, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub listeners: BTreeMap<String, String>,
+    /// The port for other nodes.
     pub peer: String,
-    /// Operators.
+    /// The port of this API.
     pub admin: String,
 }
 
-/// What a node is still needed for, as the metadata has it.
+/// Replicas on a node, and whether the cluster still needs them there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Holding {
-    /// Open segments that it leads.
+    /// Open segments that the node leads.
     pub leads: u64,
-    /// Open segments that it is a member of.
+    /// Open segments of which the node has a replica.
     pub open: u64,
-    /// Sealed segments that it is a member of.
+    /// Sealed segments of which the node has a replica.
     pub sealed: u64,
-    /// Segments of which no other node that serves is a member.
+    /// Segments without a replica on any other live node.
     pub sole: u64,
-    /// Sealed segments that would have fewer copies without it than there could be.
+    /// Sealed segments that would have too few replicas without this node.
     #[serde(default)]
     pub needed: u64,
 }
 
 impl Holding {
-    /// Whether no open segment names the node, and others have enough copies of what it has.
+    /// Whether the node can be removed: it has no open segment, and other nodes have enough
+    /// replicas of the sealed ones.
     pub const fn is_free(&self) -> bool {
         self.leads == 0 && self.open == 0 && self.needed == 0
     }
 
-    /// Whether no open segment names the node, and none is on it alone: its process may stop for
-    /// a while and nobody misses it.
+    /// Whether the node can stop for a while without an effect on clients: it has no open segment,
+    /// and other nodes have a replica of every sealed one.
     pub const fn is_spare(&self) -> bool {
         self.leads == 0 && self.open == 0 && self.sole == 0
     }
 }
 
-/// A node's part in the metadata group.
+/// A node in the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RaftPart {
-    /// Whether it leads the group, and with that is the controller.
+    /// The node is the leader of the quorum and so the active controller.
     pub leads: bool,
-    /// Whether it votes; else it learns.
+    /// The node is a voter; otherwise it is an observer that replicates the metadata.
     pub votes: bool,
-    /// Entries of the log that it lacks, where the leader was asked.
+    /// Metadata log entries that the node lacks. Only the leader knows this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_entries: Option<u64>,
 }
 
-/// A node that has registered.
+/// A registered node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Node {
-    /// Its number.
     pub node: NodeId,
-    /// What it may do.
     pub state: NodeState,
-    /// Whether an operator wants it emptied. Holds over its lives.
+    /// An operator drains the node. This stays set when the node restarts.
     pub drains: bool,
-    /// Its disk.
+    /// The id of its data directory.
     pub storage: StorageId,
-    /// Which of its lives.
-    pub incarnation: Incarnation,
-    /// Where it stands.
+    /// The broker epoch. Each start has a greater one.
+    pub incarnation: BrokerEpoch,
+    /// `node.rack`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<String>,
-    /// Where it listens.
     pub addresses: Addresses,
-    /// Its part in the metadata group; none for who is in it no more.
+    /// Missing if the node is not part of the metadata quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raft: Option<RaftPart>,
-    /// What it is needed for.
     pub holding: Holding,
-    /// How often it was fenced of late.
+    /// How often the node was fenced recently. This number falls again with time.
     pub fences: u8,
 }
 
-/// The nodes of a cluster, removed ones too, in order of their numbers.
+/// `GET /v1/nodes`: all nodes, including removed ones, ordered by id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NodeList {
-    /// The metadata's index that this is of.
+    /// The metadata version of this response.
     pub metadata_version: u64,
-    /// They.
     pub items: Vec<Node>,
 }
 
@@ -134,15 +135,15 @@ impl Kind for NodeList {
     const KIND: &'static str = "NodeList";
 }
 
-/// What an operator does with a node.
+/// A change of a node's state by an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// It is given nothing new, and what it has goes elsewhere.
+    /// Move its partitions away and place nothing new on it.
     Drain,
-    /// It takes part again.
+    /// Use the node again.
     Undrain,
-    /// It goes for good.
+    /// Remove it for good.
     Remove,
 }

@@ -1,22 +1,22 @@
-//! What the cluster is doing because somebody asked for it, and what it did of late.
+//! Long-running operations that an operator started.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{OperationId, PlanId, TimestampMs};
 
 use crate::{document::Kind, error::ApiError};
 
-/// How an operation stands.
+/// The state of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OperationState {
-    /// It goes on, whoever is the controller.
+    /// In progress. It continues when another node becomes the controller.
     Running,
-    /// All of it was done.
+    /// Completed.
     Done,
-    /// Somebody took it back; what was done stays.
+    /// An operator cancelled it. Steps that were done are not undone.
     Cancelled,
-    /// It cannot be done any more.
+    /// It cannot be completed.
     Failed,
     /// A state that this version does not know.
     #[serde(other)]
@@ -24,7 +24,7 @@ pub enum OperationState {
 }
 
 impl OperationState {
-    /// As JSON has it.
+    /// The name in JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Running => "running",
@@ -36,45 +36,42 @@ impl OperationState {
     }
 }
 
-/// An operation, as any node sees it.
+/// `GET /v1/operations/{operation}`: a long-running operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Operation {
-    /// Its number.
     pub id: OperationId,
-    /// The plan that it carries out.
+    /// The plan that the operation carries out.
     pub plan: PlanId,
-    /// What is done: drain, undrain, remove, rollover, `transfer_raft`, `unsafe_seal`.
+    /// `drain`, `undrain`, `remove`, `rollover`, `transfer_raft` or `unsafe_seal`.
     pub verb: String,
-    /// To what.
+    /// The node, topic or partition that is changed.
     pub subject: String,
-    /// How it stands.
     pub state: OperationState,
-    /// Who asked for it, as they said.
+    /// The operator, as given in the request.
     pub actor: String,
-    /// Why, as they said.
+    /// The reason, as given in the request.
     pub reason: String,
-    /// When it began.
     pub began_at_ms: TimestampMs,
-    /// When it ended.
+    /// Missing while the operation runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at_ms: Option<TimestampMs>,
-    /// How far it is, out of `total`.
+    /// Steps that are done, out of `total`.
     pub done: u64,
-    /// Segments that are moved, rolled or copied; 1 where it is one step.
+    /// Segments to move, roll or copy; 1 for an operation of one step.
     pub total: u64,
-    /// How long it takes from now on, if it goes on as so far.
+    /// The estimated remaining time, from the progress so far.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_ms: Option<u64>,
-    /// What it waits for while it runs, in one sentence; what came of it after that.
+    /// What the operation waits for; when it has ended, its result.
     pub now: String,
-    /// What keeps it from going on until somebody does something.
+    /// Problems that an operator has to solve before the operation can continue.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<ApiError>,
 }
 
 impl Operation {
-    /// What is done and to what, in words.
+    /// Verb and subject, for people: `transfer raft n1`.
     #[must_use]
     pub fn what(&self) -> String {
         format!("{} {}", self.verb.replace('_', " "), self.subject)
@@ -85,13 +82,12 @@ impl Kind for Operation {
     const KIND: &'static str = "Operation";
 }
 
-/// The running operations and the last that ended, newest first.
+/// `GET /v1/operations`: running operations and the last finished ones, newest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct OperationList {
-    /// The metadata's index that this is of.
+    /// The metadata version of this response.
     pub metadata_version: u64,
-    /// They.
     pub items: Vec<Operation>,
 }
 
@@ -99,11 +95,12 @@ impl Kind for OperationList {
     const KIND: &'static str = "OperationList";
 }
 
-/// Takes an operation back. What it did stays; a node that it was to empty takes part again.
+/// `POST /v1/operations/{operation}/cancel`. Steps that were done are not undone. A node that was
+/// being drained becomes active again.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct CancelRequest {
-    /// Who asks, for the record.
+    /// The operator, for the operation's record.
     pub actor: String,
 }

@@ -1,50 +1,46 @@
-//! Partitions, their chains, and rolling them over.
+//! Partitions and their segments.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::document::Kind;
 
-/// Partitions that one page of a list has at most.
+/// Partitions in one page, at most.
 pub const PAGE_MAX: usize = 1_000;
 
-/// A partition, by its open segment.
+/// A partition with its open segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Partition {
-    /// Its topic's name.
     pub topic: String,
-    /// Its number.
     pub partition: PartitionIndex,
-    /// The epoch of its open segment.
+    /// The leader epoch of the open segment.
     pub epoch: Epoch,
-    /// Where that begins.
+    /// The first offset of the open segment.
     pub base: Offset,
-    /// Who leads it.
     pub leader: NodeId,
-    /// Whether that life of that node may write.
+    /// The leader is registered and not fenced.
     pub leader_serves: bool,
-    /// Who stores it.
+    /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
-    /// How many of them make a batch committed.
+    /// Replicas that must have a batch on disk before it is committed.
     pub write_quorum: u8,
-    /// How many copies its topic wants.
+    /// The replication factor of the topic.
     pub replicas_target: u8,
-    /// The first offset that may be read.
+    /// The log start offset.
     pub log_start: Offset,
-    /// How many segments the chain has.
+    /// All segments of the partition, including the open one.
     pub segments: u64,
 }
 
-/// Some partitions, by topic name and number.
+/// `GET /v1/partitions`: a page of partitions, ordered by topic and number.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PartitionList {
-    /// The metadata's index that this page is of.
+    /// The metadata version of this response.
     pub metadata_version: u64,
-    /// They.
     pub items: Vec<Partition>,
-    /// Where the next page begins: the `after` to ask for.
+    /// The value of `after` for the next page; missing on the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
 }
@@ -53,69 +49,69 @@ impl Kind for PartitionList {
     const KIND: &'static str = "PartitionList";
 }
 
-/// A link of a chain.
+/// A segment of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Segment {
-    /// Its number, which is Kafka's leader epoch.
+    /// The leader epoch. Each segment has its own.
     pub epoch: Epoch,
-    /// Whether it takes appends.
+    /// The segment takes appends. Each partition has one open segment.
     pub open: bool,
-    /// Its first offset.
+    /// The first offset.
     pub base: Offset,
-    /// The end of its offsets. Of the open one the commit offset, where its leader was asked.
+    /// The offset after the last record. For the open segment this is the high watermark, and
+    /// missing if its leader did not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Offset>,
-    /// What its batches take; of the open one only its leader knows.
+    /// Bytes of the batches; for the open segment missing if its leader did not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// The greatest timestamp in it.
+    /// The greatest timestamp of its records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_timestamp_ms: Option<TimestampMs>,
-    /// Who wrote it.
+    /// The node that wrote the segment.
     pub leader: NodeId,
-    /// Who holds it.
+    /// Nodes with a replica.
     pub members: Vec<NodeId>,
-    /// Why it was opened.
+    /// Why the segment was created: `created`, `size`, `failover` …
     pub reason: String,
-    /// XXH3-128 of its bytes, once that was computed.
+    /// XXH3-128 of the segment's bytes; missing until it is computed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
 }
 
-/// What a lossy seal may have lost.
+/// Records that may be lost because a segment was sealed by force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Loss {
-    /// The epoch of the segment that was sealed.
+    /// The leader epoch of that segment.
     pub epoch: Epoch,
-    /// The end that was decided.
+    /// The end offset that was chosen.
     pub from: Offset,
-    /// The greatest end that anybody ever told.
+    /// The greatest end offset that any replica ever reported. Records from `from` to here may be
+    /// lost.
     pub seen: Offset,
 }
 
-/// The newest part of a partition's chain, oldest first.
+/// `GET /v1/topics/{topic}/partitions/{partition}/segments`: a page of segments, oldest first. The
+/// first page has the newest ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Chain {
-    /// The metadata's index that this is of.
+    /// The metadata version of this response.
     pub metadata_version: u64,
-    /// Its topic's name.
     pub topic: String,
-    /// Its topic's id, as Kafka prints it.
+    /// The topic id, in the form that Kafka tools print.
     pub topic_id: String,
-    /// Its number.
     pub partition: PartitionIndex,
-    /// The first offset that may be read.
+    /// The log start offset.
     pub log_start: Offset,
-    /// How many segments the whole chain has.
+    /// All segments of the partition, not only those of this page.
     pub segments: u64,
-    /// How many copies the topic wants.
+    /// The replication factor of the topic.
     pub replicas_target: u8,
-    /// They.
     pub items: Vec<Segment>,
-    /// What lossy seals may have lost.
+    /// Records that may be lost because segments were sealed by force.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
 }

@@ -1,5 +1,5 @@
-//! What is asked of the cluster, and what it would come to. A plan is made by the controller, told
-//! to whoever asked, and carried out by naming it: then it is an [operation](crate::operation).
+//! Plans: what an operator wants to change, and the effects. The controller makes a plan; running
+//! it starts an [operation](crate::operation).
 
 use std::fmt;
 
@@ -8,85 +8,70 @@ use walrus_types::{NodeId, PartitionIndex, PlanId, TimestampMs};
 
 use crate::{document::Kind, error::ApiError};
 
-/// How long a plan may be carried out. What was told is judged again then.
+/// How long a plan can be run after it was made. Running it checks it again.
 pub const PLAN_LIVES_MS: u64 = 300_000;
-/// Partitions that one rollover takes.
+/// Partitions in one rollover, at most.
 pub const ROLLOVER_PARTITIONS_MAX: usize = 10_000;
-/// Rollovers that are begun in a minute, where nobody says otherwise.
+/// Segments that a rollover rolls per minute, by default.
 pub const ROLLOVER_PER_MINUTE: u32 = 1_200;
 
-/// What is asked for.
+/// The change that an operator wants.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Wanted {
-    /// Empty a node.
-    Drain {
-        /// Which.
-        node: NodeId,
-    },
-    /// Let a node take part again.
-    Undrain {
-        /// Which.
-        node: NodeId,
-    },
-    /// Drain a node, wait until nothing needs it, and take it out for good.
-    Remove {
-        /// Which.
-        node: NodeId,
-    },
-    /// Seal open segments and open their successors.
+    /// Drain a node: move its partitions away and place nothing new on it.
+    Drain { node: NodeId },
+    /// Use a drained node again.
+    Undrain { node: NodeId },
+    /// Drain a node, then remove it from the cluster when no data depends on it.
+    Remove { node: NodeId },
+    /// Roll partitions: seal their open segments and open new ones.
     Rollover {
-        /// Which partitions.
         which: Which,
-        /// How many are begun in a minute at most.
+        /// Segments that are rolled per minute, at most.
         #[serde(default = "per_minute")]
         per_minute: u32,
     },
-    /// Have another voter lead the metadata group.
+    /// Make another voter of the metadata quorum the active controller.
     TransferRaft {
-        /// Which.
+        /// The new controller.
         to: NodeId,
     },
-    /// Seal a segment without the votes that its seal needs.
-    UnsafeSeal {
-        /// Of which topic.
-        topic: String,
-        /// Of which of its partitions.
-        partition: PartitionIndex,
-    },
+    /// Seal a segment by force, without the replicas that a normal seal needs. Acknowledged records
+    /// may be lost.
+    UnsafeSeal { topic: String, partition: PartitionIndex },
 }
 
 fn per_minute() -> u32 {
     ROLLOVER_PER_MINUTE
 }
 
-/// Which partitions are rolled over.
+/// The partitions of a rollover.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Which {
-    /// Those of all topics.
+    /// All partitions.
     All,
-    /// Those that a node leads.
+    /// The partitions that a node leads.
     LedBy(NodeId),
-    /// Topics, or single partitions of them.
-    These(Vec<Place>),
+    /// Topics and single partitions.
+    These(Vec<TopicOrPartition>),
 }
 
-/// A topic, or one of its partitions.
+/// A topic or one of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Place))]
 #[serde(deny_unknown_fields)]
-pub struct Place {
-    /// The topic's name.
+pub struct TopicOrPartition {
     pub topic: String,
-    /// The partition; all of them without.
+    /// Missing means: all partitions of the topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition: Option<PartitionIndex>,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for TopicOrPartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.partition {
             Some(partition) => write!(f, "{}/{partition}", self.topic),
@@ -96,7 +81,7 @@ impl fmt::Display for Place {
 }
 
 impl Wanted {
-    /// The verb, as JSON and `walrusctl op list` have it.
+    /// The name in JSON and in `walrusctl op list`.
     pub const fn verb(&self) -> &'static str {
         match self {
             Self::Drain { .. } => "drain",
@@ -108,7 +93,7 @@ impl Wanted {
         }
     }
 
-    /// How much an operator can spoil with it.
+    /// How dangerous the change is.
     pub const fn danger(&self) -> Danger {
         match self {
             Self::Undrain { .. } | Self::Rollover { .. } => Danger::Low,
@@ -117,7 +102,8 @@ impl Wanted {
         }
     }
 
-    /// What is changed, as it is typed to confirm it.
+    /// The node, topic or partition that is changed. Dangerous changes are confirmed with this
+    /// text.
     pub fn subject(&self) -> String {
         match self {
             Self::Drain { node } | Self::Undrain { node } | Self::Remove { node } => {
@@ -135,7 +121,7 @@ impl Wanted {
         }
     }
 
-    /// The command line that asks for the same.
+    /// The `walrusctl` command for the same change.
     pub fn command(&self) -> String {
         match self {
             Self::Drain { node } => format!("walrusctl node drain {}", node.0),
@@ -150,7 +136,7 @@ impl Wanted {
                     Which::All => "--all".to_owned(),
                     Which::LedBy(node) => format!("--node {}", node.0),
                     Which::These(places) => {
-                        places.iter().map(Place::to_string).collect::<Vec<_>>().join(" ")
+                        places.iter().map(TopicOrPartition::to_string).collect::<Vec<_>>().join(" ")
                     }
                 };
                 let rate = match *per_minute {
@@ -163,50 +149,48 @@ impl Wanted {
     }
 }
 
-/// How much an operator can spoil, and so how it has to be agreed to.
+/// How dangerous a change is, which decides how it must be confirmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Danger {
-    /// Nothing that clients notice for more than a moment.
+    /// Clients notice nothing, or a short delay.
     Low,
-    /// Something else is slower for a moment.
+    /// Other changes of the cluster are delayed for a moment.
     Moderate,
-    /// Copies, capacity or records are given up: the subject's name confirms it.
+    /// Replicas, capacity or records are given up. Needs the plan's subject as confirmation.
     Severe,
 }
 
-/// What an operation would come to.
+/// `POST /v1/plans`: the effects that a change would have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Plan {
-    /// By this it is carried out.
+    /// Used to run the plan.
     pub id: PlanId,
-    /// What was asked for.
+    /// The change that was requested.
     pub wanted: Wanted,
-    /// What is changed; typed to confirm what is dangerous.
+    /// The node, topic or partition that is changed. Dangerous plans are confirmed with this text.
     pub subject: String,
-    /// How it has to be agreed to.
     pub danger: Danger,
-    /// The controller, who made it.
+    /// The controller that made the plan.
     pub made_by: NodeId,
-    /// The metadata's index that it was judged by.
+    /// The metadata version that the plan is based on.
     pub metadata_version: u64,
-    /// When it was made.
     pub at_ms: TimestampMs,
-    /// After this it is not carried out.
+    /// The plan cannot be run after this time.
     pub expires_at_ms: TimestampMs,
-    /// Whether there is anything to change.
+    /// False if there is nothing to change.
     pub changes: bool,
-    /// What happens, one sentence each.
+    /// The effects, one sentence each.
     pub effects: Vec<String>,
-    /// What an operator may not want, one sentence each.
+    /// Consequences that an operator may not expect, one sentence each.
     pub warnings: Vec<String>,
-    /// What stands against it: nothing is begun.
+    /// Reasons why the plan cannot be run.
     pub refusals: Vec<ApiError>,
-    /// The same in numbers.
+    /// The effects in numbers.
     pub impact: Impact,
-    /// The command line that carries it out.
+    /// The `walrusctl` command that runs the same change.
     pub command: String,
 }
 
@@ -214,39 +198,39 @@ impl Kind for Plan {
     const KIND: &'static str = "Plan";
 }
 
-/// What a plan comes to in numbers.
+/// The effects of a plan in numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Impact {
-    /// Leases that other nodes get.
+    /// Partitions that get another leader.
     pub leases_move: u64,
-    /// Open segments that are sealed.
+    /// Open segments to seal.
     pub segments_roll: u64,
-    /// Sealed segments that are copied to other nodes first.
+    /// Sealed segments to copy to other nodes first.
     pub segments_copy: u64,
-    /// Their bytes.
+    /// Bytes to copy.
     pub bytes_copy: u64,
-    /// Topics whose next segments have fewer copies than asked for.
+    /// Topics whose next segments have fewer replicas than their replication factor.
     pub topics_short: u64,
-    /// Voters of the metadata group afterwards.
+    /// Voters of the metadata quorum after the change.
     pub voters: u64,
-    /// How many of them must be there.
+    /// Voters that are then needed for a majority.
     pub quorum: u64,
-    /// Connections of clients to the node that is changed; missing where it did not say.
+    /// Client connections to the node that is changed; missing if it did not report them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<u64>,
 }
 
-/// Carries a plan out.
+/// `POST /v1/plans/{plan}/run`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, default)]
 pub struct RunRequest {
-    /// Who asks, for the record.
+    /// The operator, for the operation's record.
     pub actor: String,
-    /// Why, for the record.
+    /// The reason, for the operation's record.
     pub reason: String,
-    /// The plan's subject, where it is dangerous.
+    /// The plan's subject. Required for dangerous plans.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub confirm: Option<String>,
 }
@@ -257,11 +241,11 @@ mod tests {
 
     #[test]
     fn what_is_asked_for_is_plain_json_and_names_its_command() {
-        let place = |topic: &str, partition| Place {
+        let place = |topic: &str, partition| TopicOrPartition {
             topic: topic.to_owned(),
             partition: Some(PartitionIndex(partition)),
         };
-        let orders = Place { topic: "orders".to_owned(), partition: None };
+        let orders = TopicOrPartition { topic: "orders".to_owned(), partition: None };
         for (json, wanted, subject, command) in [
             (
                 r#"{"verb":"drain","node":2}"#,

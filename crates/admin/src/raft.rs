@@ -1,55 +1,54 @@
-//! The metadata group as one of its members sees it.
+//! The metadata quorum as one of its nodes sees it.
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, StorageId};
 
 use crate::document::Kind;
 
-/// A member of the group.
+/// A node of the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = RaftMember))]
-pub struct Member {
-    /// Its node.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RaftMember {
     pub node: NodeId,
-    /// Its disk, which is its id in the group.
+    /// The id of its data directory, which identifies it in the quorum.
     pub storage: StorageId,
     /// Its peer port, as host:port.
     pub peer: String,
-    /// Whether it votes; else it learns.
+    /// The node is a voter; otherwise it is an observer that replicates the metadata.
     pub votes: bool,
-    /// Entries that it lacks; only the leader knows.
+    /// Metadata log entries that the node lacks. Only the leader knows this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_entries: Option<u64>,
 }
 
-/// The group. Indexes are 0 while there is no entry.
+/// `GET /v1/raft`: the metadata quorum. An index is 0 while there is no entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RaftStatus {
-    /// Who answers, from what it knows.
+    /// The node that responded, from its own state.
     pub answered_by: NodeId,
-    /// What it is there: `leader`, `follower`, `candidate` or `learner`.
+    /// The Raft role of that node: `leader`, `follower`, `candidate` or `learner` (an observer).
     pub state: String,
-    /// The term.
+    /// The Raft term.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// The leader (the active controller), if that node knows it.
     pub leader: Option<NodeId>,
-    /// The last entry that a quorum has.
+    /// Index of the last committed entry.
     pub committed: u64,
-    /// The last entry that it has.
+    /// Index of the last entry in that node's log.
     pub last_log: u64,
-    /// The last entry that it has applied.
+    /// Index of the last applied entry.
     pub applied: u64,
-    /// The last entry in its newest snapshot.
+    /// Index of the last entry in the newest snapshot.
     pub snapshot: u64,
-    /// The last entry that its log has forgotten.
+    /// Index of the last entry that was removed from the log.
     pub purged: u64,
-    /// How many vote.
+    /// Nodes that vote.
     pub voters: u64,
-    /// How many of them must agree.
+    /// Voters that are needed for a majority.
     pub quorum: u64,
-    /// The members.
-    pub members: Vec<Member>,
+    /// Voters and observers.
+    pub members: Vec<RaftMember>,
 }
 
 impl Kind for RaftStatus {

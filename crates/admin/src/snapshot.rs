@@ -1,49 +1,50 @@
-//! The whole cluster at one moment, as a console shows it.
+//! The whole cluster at one moment: `GET /v1/snapshot` and what consoles build from it.
 //!
-//! What the metadata says is of one version, whoever answers. What only a node itself knows (its
-//! disk, its rates, which leases it can use) is asked of it, and carries how old it is; a node that
-//! does not answer is still in the list, with what it said last.
+//! The metadata part is one version of the metadata of the node that responds. Stats that only a
+//! node itself has (disk, rates, leases) are requested from it and carry their age. A node that
+//! does not respond stays in the list with its last stats.
 
 use std::{cmp::Ordering, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{cluster::Group, document::Kind, gc::GcVitals, node::Node, operation::Operation};
+use crate::{
+    cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node, operation::Operation,
+};
 
-/// Operations that ended that a snapshot tells.
+/// Finished operations in a snapshot, at most.
 pub const OPERATIONS_MAX: usize = 32;
 
 /// `GET /v1/snapshot`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Snapshot {
-    /// The cluster's id.
     pub cluster: String,
-    /// Which node answers.
+    /// The node that responded.
     pub answered_by: NodeId,
-    /// How far that node's metadata is: the version of all that is not [`Vitals`].
+    /// The metadata version of everything except the [`NodeStats`].
     pub metadata_version: u64,
-    /// Topics and partitions that are not here are as they were at this version, which whoever
-    /// asked knows (`?since=VERSION`); missing where all are here.
+    /// The response holds only topics and partitions that changed after this metadata version,
+    /// which the request named (`?since=VERSION`). Missing when the response is complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
-    /// Names of topics that are to be forgotten before those that are here are taken: they were
-    /// deleted since then, or are here whole.
+    /// Topics to remove from the known snapshot before `topics` is merged into it: deleted topics,
+    /// and topics that `topics` replaces as a whole.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gone: Vec<String>,
-    /// When, by that node's clock.
+    /// The time of the snapshot, by the clock of the node that responded.
     pub at_ms: TimestampMs,
-    /// The metadata group.
-    pub group: Group,
-    /// All nodes that are known, by their ids.
+    /// The metadata quorum.
+    pub group: MetadataQuorum,
+    /// All registered nodes, ordered by id.
     pub nodes: Vec<NodeEntry>,
-    /// All topics, by their names.
-    // Those that are the same in two snapshots may be shared by them.
+    /// Topics, ordered by name.
+    // Two snapshots may share the unchanged ones.
     #[cfg_attr(feature = "openapi", schema(value_type = Vec<TopicEntry>))]
     pub topics: Vec<Arc<TopicEntry>>,
-    /// The operations that run and [`OPERATIONS_MAX`] of those that ended last, newest first.
-    /// Missing where none runs and none began or ended since.
+    /// Running operations and the last finished ones, newest first. Missing when none runs and none
+    /// started or ended after `since`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operations: Option<Vec<Operation>>,
 }
@@ -53,8 +54,8 @@ impl Kind for Snapshot {
 }
 
 impl Snapshot {
-    /// All of it: what is here, on top of what is `known`. `None` where the two do not belong
-    /// together: then all has to be asked for.
+    /// Merges this response into the `known` snapshot. `None` if `known` is not the version that
+    /// `since` names: the caller then has to request a complete snapshot.
     #[must_use]
     pub fn onto(mut self, known: &Self) -> Option<Self> {
         let Some(since) = self.since.take() else { return Some(self.sharing(known)) };
@@ -80,7 +81,7 @@ impl Snapshot {
         Some(self)
     }
 
-    /// The same, where topics that are as they were are those of `known`, and take no more room.
+    /// Replaces topics that are equal to those of `known` by shared references, to save memory.
     #[must_use]
     pub fn sharing(mut self, known: &Self) -> Self {
         for topic in &mut self.topics {
@@ -94,18 +95,19 @@ impl Snapshot {
         self
     }
 
-    /// The same without what is long of vitals, which was told a moment ago.
+    /// Drops the long lists of the node stats, which the stream sent within the last
+    /// [`LONG_EVERY_MS`].
     #[must_use]
     pub fn in_short(mut self) -> Self {
         in_short(self.nodes.iter_mut().map(|entry| &mut entry.vitals));
         self
     }
 
-    /// The same cluster, with what its nodes say of themselves now.
+    /// Replaces the node stats by newer ones.
     #[must_use]
-    pub fn with(mut self, told: VitalsList) -> Self {
-        (self.answered_by, self.at_ms) = (told.answered_by, told.at_ms);
-        for one in told.items {
+    pub fn with(mut self, newer: NodeStatsList) -> Self {
+        (self.answered_by, self.at_ms) = (newer.answered_by, newer.at_ms);
+        for one in newer.items {
             if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node.node == one.node) {
                 let before = entry.vitals.take();
                 entry.vitals = one.vitals.map(|vitals| vitals.after(before.as_ref()));
@@ -117,11 +119,12 @@ impl Snapshot {
     }
 }
 
-/// Two of a topic: as it was, and as it is.
+/// A topic before and after a change.
 pub type Two<'a> = (Option<&'a Arc<TopicEntry>>, Option<&'a Arc<TopicEntry>>);
 
-/// The topics of two snapshots that they do not share, side by side where they have one name. Each
-/// of either is told once, in whatever order they stand.
+/// The topics that differ between two snapshots, in pairs of equal names. Topics that both
+/// snapshots share by reference are skipped. Works for unsorted lists too, where a topic may appear
+/// in two halves.
 pub fn unshared<'a>(before: &'a Snapshot, now: &'a Snapshot) -> impl Iterator<Item = Two<'a>> + 'a {
     let (mut before, mut now) = (&before.topics[..], &now.topics[..]);
     std::iter::from_fn(move || {
@@ -143,7 +146,7 @@ pub fn unshared<'a>(before: &'a Snapshot, now: &'a Snapshot) -> impl Iterator<It
 }
 
 impl TopicEntry {
-    /// Takes what changed; its other partitions stay.
+    /// Merges changed partitions; the others stay.
     fn take(&mut self, changed: Self) {
         (self.replicas_target, self.keeps) = (changed.replicas_target, changed.keeps);
         for partition in changed.partitions {
@@ -156,41 +159,39 @@ impl TopicEntry {
     }
 }
 
-/// A node, as the metadata has it and as it sees itself.
+/// A node: its metadata and its own stats.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NodeEntry {
-    /// As the metadata has it.
     #[serde(flatten)]
     pub node: Node,
-    /// What it said of itself last, if it ever did.
+    /// The last stats that the node reported; missing if it never did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub vitals: Option<Vitals>,
-    /// How old that is.
+    pub vitals: Option<NodeStats>,
+    /// The age of `vitals`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vitals_age_ms: Option<u64>,
-    /// Why it says nothing now, if it does not.
+    /// Why the node does not respond now; missing when it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent: Option<String>,
 }
 
-/// What nodes said of themselves last, without what the metadata says of them: what a stream tells
-/// between two snapshots.
+/// The stats of all nodes without metadata. The stream sends them between two snapshots.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct VitalsList {
-    /// Which node answers.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = VitalsList))]
+pub struct NodeStatsList {
+    /// The node that responded.
     pub answered_by: NodeId,
-    /// How far that node's metadata is.
+    /// The metadata version of that node.
     pub metadata_version: u64,
-    /// When, by that node's clock.
+    /// The time of the list, by the clock of that node.
     pub at_ms: TimestampMs,
-    /// They, by their ids.
-    pub items: Vec<NodeVitals>,
+    /// Stats, ordered by node id.
+    pub items: Vec<NodeStatsEntry>,
 }
 
-impl VitalsList {
-    /// As [`Snapshot::in_short`].
+impl NodeStatsList {
+    /// See [`Snapshot::in_short`].
     #[must_use]
     pub fn in_short(mut self) -> Self {
         in_short(self.items.iter_mut().map(|one| &mut one.vitals));
@@ -198,15 +199,15 @@ impl VitalsList {
     }
 }
 
-fn in_short<'a>(nodes: impl Iterator<Item = &'a mut Option<Vitals>>) {
+fn in_short<'a>(nodes: impl Iterator<Item = &'a mut Option<NodeStats>>) {
     for vitals in nodes.flatten() {
         (vitals.gc, vitals.busiest) = (None, None);
     }
 }
 
-impl Vitals {
-    /// The same with what its node told of its files before, where it tells nothing of them now. Of
-    /// the busiest partitions what was told before is past.
+impl NodeStats {
+    /// Keeps `gc` of the previous stats if these have none and the node did not restart since.
+    /// `busiest` is not kept: an old list would be wrong.
     #[must_use]
     pub fn after(mut self, before: Option<&Self>) -> Self {
         if self.gc.is_none()
@@ -218,217 +219,225 @@ impl Vitals {
     }
 }
 
-impl Kind for VitalsList {
+impl Kind for NodeStatsList {
     const KIND: &'static str = "VitalsList";
 }
 
-/// What one node said of itself last.
+/// The last stats of one node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct NodeVitals {
-    /// Which one.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = NodeVitals))]
+pub struct NodeStatsEntry {
     pub node: NodeId,
-    /// What it said, if it ever did.
+    /// Missing if the node never reported any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub vitals: Option<Vitals>,
-    /// How old that is.
+    pub vitals: Option<NodeStats>,
+    /// The age of `vitals`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vitals_age_ms: Option<u64>,
-    /// Why it says nothing now, if it does not.
+    /// Why the node does not respond now; missing when it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent: Option<String>,
 }
 
-/// What only a node itself knows: `GET /v1/self/vitals`.
+/// What only the node itself can measure: `GET /v1/self/vitals`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Vitals {
-    /// Its program's version.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Vitals))]
+pub struct NodeStats {
+    /// The version of walrusd.
     pub version: String,
-    /// When it was asked, by its own clock.
+    /// When the stats were taken, by the node's own clock.
     pub at_ms: TimestampMs,
-    /// How long this life of it goes on.
+    /// Milliseconds since the node started with its current broker epoch.
     pub uptime_ms: u64,
-    /// How far its metadata is: what it believes of leases is as old as that.
+    /// The metadata version that the node has applied.
     pub metadata_version: u64,
-    /// The metadata group as it sees it.
+    /// The metadata quorum as the node sees it.
     pub raft: RaftView,
-    /// The partitions that it leads and has loaded.
+    /// The partitions that the node leads.
     pub leases: LeaseView,
-    /// What it has done since it started.
+    /// Totals since the node started.
     pub traffic: Traffic,
-    /// Its write-ahead log.
-    pub wal: WalVitals,
-    /// Its segment files.
+    /// The write-ahead log.
+    pub wal: WalView,
     #[serde(default)]
-    pub store: StoreVitals,
-    /// Its files that go; missing from a node that does not tell, and where a stream told them a
-    /// moment ago: it does once in [`LONG_EVERY_MS`].
+    pub store: StoreView,
+    /// Deletion of segment files. Missing if the node is too old to report it, and in most stats of
+    /// the stream, which sends it once in 5 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub gc: Option<GcVitals>,
-    /// The disk that holds its data; missing where the system does not say.
+    pub gc: Option<GcView>,
+    /// The disk that holds the data; missing if the operating system does not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub disk: Option<DiskVitals>,
-    /// Memory that it holds, as the system counts it.
+    pub disk: Option<DiskView>,
+    /// Resident memory of the process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resident_bytes: Option<u64>,
-    /// Time that it has computed, of all threads.
+    /// CPU time of all threads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_ms: Option<u64>,
-    /// The partitions that it leads to whose open segments most was written in each second since
-    /// they were opened, that first; [`BUSIEST_MAX`] at most. Missing where a stream told them a
-    /// moment ago, as with `gc`.
+    /// The partitions with the highest write rate among those that the node leads, highest first;
+    /// 32 at most. Missing in most stats of the stream, like `gc`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub busiest: Option<Vec<Busy>>,
+    /// Missing if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security: Option<SecurityView>,
 }
 
-/// A stream tells what is long of vitals, which is most of what nodes say, no more often.
+/// Whom a node refused since it started, and how long its certificate is valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct SecurityView {
+    /// Days until the certificate for clients expires; missing without TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub certificate_days: Option<u64>,
+    /// TLS handshakes that failed.
+    pub handshakes_failed: u64,
+    /// Logins with a wrong password or an unknown user.
+    pub logins_failed: u64,
+    /// Requests that the rules denied, or would have denied if they are only logged.
+    pub requests_denied: u64,
+}
+
+/// The stream sends the long lists of node stats at this interval.
 pub const LONG_EVERY_MS: u64 = 5_000;
 
-/// Partitions that a node tells of.
+/// Partitions in [`NodeStats::busiest`], at most.
 pub const BUSIEST_MAX: usize = 32;
 
-/// How much was written to a partition.
+/// The write rate of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Busy {
-    /// Its topic.
     pub topic: String,
-    /// Which one of it.
     pub partition: PartitionIndex,
-    /// The open segment's epoch.
+    /// The leader epoch of the open segment.
     pub epoch: Epoch,
-    /// Bytes of batches in the open segment.
+    /// Bytes of the batches in the open segment.
     pub bytes: u64,
-    /// How long ago the first of them came.
+    /// Milliseconds since the first of these batches was appended.
     pub since_ms: u64,
 }
 
 impl Busy {
-    /// Bytes that came in each second, since the first.
+    /// Bytes appended per second, on average since the first append.
     #[must_use]
     pub fn per_second(&self) -> f64 {
         self.bytes as f64 * 1_000.0 / self.since_ms.max(1_000) as f64
     }
 }
 
-impl Kind for Vitals {
+impl Kind for NodeStats {
     const KIND: &'static str = "Vitals";
 }
 
-/// The metadata group in the eyes of one node.
+/// The metadata quorum (Raft) as one node sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RaftView {
-    /// What it is in the group: `leader`, `follower`, `candidate`, `learner`.
+    /// The Raft role: `leader`, `follower`, `candidate` or `learner`.
     #[serde(default)]
     pub state: String,
-    /// The term.
     pub term: u64,
-    /// Who leads it, as far as this node knows.
+    /// The leader (the active controller), if the node knows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<NodeId>,
-    /// The newest entry in its log.
+    /// Index of the last entry in the node's log.
     pub last: u64,
-    /// The newest entry that it has applied.
+    /// Index of the last applied entry.
     pub applied: u64,
-    /// The newest entry that it knows to be committed.
+    /// Index of the last entry that the node knows to be committed.
     #[serde(default)]
     pub committed: u64,
-    /// Up to which entry its snapshot goes.
+    /// Index of the last entry in the node's snapshot.
     #[serde(default)]
     pub snapshot: u64,
-    /// Up to which entry its log is gone.
+    /// Index of the last entry that was removed from the log.
     #[serde(default)]
     pub purged: u64,
 }
 
-/// What a node makes of its leases.
+/// Partitions that a node leads, and whether its leases are valid.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LeaseView {
-    /// Partitions that it leads and serves.
+    /// Partitions that the node leads and has loaded.
     pub loaded: u64,
-    /// How many of them are rolled right now.
+    /// Partitions whose open segment is being rolled.
     pub rolling: u64,
-    /// How many of them it may not serve, because nobody extended its lease.
+    /// Partitions that the node must not serve because its lease expired.
     pub without_lease: u64,
-    /// How long ago the controller extended its leases.
+    /// Milliseconds since the controller last extended the leases.
     pub silent_ms: u64,
 }
 
-/// Totals since a node started; rates are for whoever asks twice.
+/// Totals since the node started. Rates are the difference of two responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Traffic {
-    /// Records that producers sent.
+    /// Records received from producers.
     pub records_in: u64,
-    /// Their bytes.
+    /// Bytes received from producers.
     pub bytes_in: u64,
-    /// Bytes that consumers fetched.
+    /// Bytes sent to consumers.
     pub bytes_out: u64,
-    /// Requests.
+    /// Requests of clients.
     pub requests: u64,
-    /// Connections that are open now.
+    /// Open client connections.
     pub connections: u64,
 }
 
-/// A write-ahead log.
+/// The write-ahead log of the node's records.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct WalVitals {
-    /// The ring, in bytes.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = WalVitals))]
+pub struct WalView {
+    /// Size of the log's files, which are reused as a ring.
     pub ring_bytes: u64,
-    /// How much of it cannot be written over yet.
+    /// Bytes of the ring that hold records which are not yet in segment files.
     pub used_bytes: u64,
-    /// Flushes since the node started.
     pub flushes: u64,
-    /// How long half of them took at most, in microseconds.
+    /// Median duration of a flush, in microseconds.
     pub flush_p50_us: u64,
-    /// How long 99 of 100 of them took at most.
+    /// 99th percentile of the duration of a flush, in microseconds.
     pub flush_p99_us: u64,
-    /// Batches that wait to be written to their segments, in bytes.
+    /// Bytes of batches that are not yet written to segment files.
     pub hot_tail_bytes: u64,
-    /// How many bytes may.
+    /// The limit of `hot_tail_bytes`: `storage.hot-tail-bytes`.
     pub hot_tail_max_bytes: u64,
-    /// Entries that became durable since the node started.
+    /// Entries made durable since the node started.
     #[serde(default)]
     pub entries: u64,
-    /// Bytes that did, with heads and padding.
+    /// Bytes made durable since the node started, with headers and padding.
     #[serde(default)]
     pub bytes: u64,
-    /// How many flushes took less than `2^i` microseconds, and not less than half of that. As long
-    /// as it has to be.
+    /// A histogram of flush durations: entry `i` counts flushes of at least `2^(i-1)` and less than
+    /// `2^i` microseconds. Zeros at the end are left out.
     #[serde(default)]
     pub flush_counts: Vec<u64>,
 }
 
-/// Segment files.
+/// The segment files of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct StoreVitals {
-    /// Files that are open.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = StoreVitals))]
+pub struct StoreView {
+    /// Open segment files.
     pub open_files: u64,
-    /// Whether appends are refused because the disk is full up to its reserve.
+    /// The disk is full up to its reserve, so the node rejects produce requests.
     pub disk_full: bool,
-    /// Pruned segments whose files are there still, because somebody reads them.
+    /// Deleted segments whose files are still open because something reads them.
     pub pruned_held: u64,
-    /// How many do, of all of them together.
+    /// The number of these readers.
     pub pruned_holders: u64,
 }
 
-/// A disk.
+/// Space of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct DiskVitals {
-    /// All of it.
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = DiskVitals))]
+pub struct DiskView {
     pub total_bytes: u64,
-    /// What is free.
     pub free_bytes: u64,
 }
 
-impl DiskVitals {
-    /// What is taken.
+impl DiskView {
     #[must_use]
     pub const fn used_bytes(self) -> u64 {
         self.total_bytes.saturating_sub(self.free_bytes)
@@ -439,59 +448,57 @@ impl DiskVitals {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct TopicEntry {
-    /// Its name.
     pub topic: String,
-    /// How many copies its segments are to have.
+    /// The replication factor of new segments.
     pub replicas_target: u8,
-    /// What it keeps; missing from a node that does not tell.
+    /// Retention limits; missing if the node is too old to report them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeps: Option<Keeps>,
-    /// Its partitions, by their index.
+    /// Ordered by partition number.
     pub partitions: Vec<PartitionEntry>,
 }
 
-/// What of each partition is kept; what is missing keeps everything.
+/// Retention limits of each partition. A missing limit means: keep everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Keeps {
-    /// Records of so many milliseconds: `retention.ms`.
+    /// `retention.ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ms: Option<u64>,
-    /// So many bytes: `retention.bytes`.
+    /// `retention.bytes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// So many sealed segments: `walrus.retention.generations`.
+    /// The number of sealed segments to keep: `walrus.retention.generations`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub segments: Option<u64>,
 }
 
-/// A partition: its open segment, and how long the chain behind it is.
+/// A partition with its open segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct PartitionEntry {
-    /// Which one.
     pub partition: PartitionIndex,
-    /// The open segment's epoch, which is its number.
+    /// The leader epoch of the open segment.
     pub epoch: Epoch,
-    /// Its first offset.
+    /// The first offset of the open segment.
     pub base: Offset,
-    /// Who leads it.
     pub leader: NodeId,
-    /// Whether that node serves, as the metadata has it.
+    /// The leader is registered and not fenced.
     pub leader_serves: bool,
-    /// Who stores it, in their order.
+    /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
-    /// How many of them must store a batch before it is committed.
+    /// Replicas that must have a batch on disk before it is committed.
     pub write_quorum: u8,
-    /// First offset that may be read.
+    /// The log start offset.
     pub log_start: Offset,
-    /// Segments of the chain, the open one among them.
+    /// All segments of the partition, including the open one.
     pub segments: u64,
-    /// Bytes of the sealed ones, of one copy of each.
+    /// Bytes of the sealed segments, counted once and not per replica.
     pub sealed_bytes: u64,
-    /// The newest timestamp in the oldest sealed segment: when time takes that, all of it is older.
+    /// The greatest timestamp in the oldest sealed segment. `retention.ms` deletes that segment
+    /// when this is too old.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_ms: Option<TimestampMs>,
-    /// Why the segment was opened.
+    /// Why the open segment was created: `created`, `size`, `failover` …
     pub reason: String,
 }

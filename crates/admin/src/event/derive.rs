@@ -1,12 +1,12 @@
-//! Which changes are told, and in which words. Pure: what was and what is go in, events come out.
+//! Derives events from the difference of two states of the cluster. The only place with their
+//! texts.
 //!
-//! Facts are taken of a node's metadata or of a snapshot. What only one of the two knows (a life's
-//! fence that lies between, links of a chain, ids of topics, settings) may be missing, and then
-//! less is told.
+//! The states come from a node's metadata or from snapshots. A snapshot lacks some details (a fence
+//! between two states, single segments, topic ids, settings), and then the events lack them too.
 
 use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
-use walrus_types::{Epoch, Incarnation, NodeId, Offset, PartitionIndex, TimestampMs};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use super::{Event, EventKind, Seen, Severity};
 use crate::{
@@ -15,25 +15,27 @@ use crate::{
     snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry, unshared},
 };
 
-/// Settings that one event names; of more it says how many.
+/// The setting that holds the cluster's feature level.
+const FEATURES: &str = "walrus.version";
+
+/// Settings that one event lists. Of further ones it gives the number.
 const SETTINGS_MAX: usize = 4;
 
-/// A node, as far as its events go.
+/// What events need to know of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NodeFacts {
-    /// What it may do.
     pub state: NodeState,
-    /// Whether an operator wants it emptied.
+    /// An operator drains the node.
     pub drains: bool,
-    /// Which of its lives.
-    pub incarnation: Incarnation,
-    /// When it was fenced last, where that is known.
+    /// The broker epoch.
+    pub incarnation: BrokerEpoch,
+    /// When the node was fenced last, if known.
     pub fenced_at: Option<TimestampMs>,
-    /// Open segments that its present life leads.
+    /// Open segments that the node leads with this broker epoch.
     pub leads: u64,
 }
 
-/// A state in a word, or two.
+/// The state in one or two words.
 #[must_use]
 pub fn state_words(state: NodeState, drains: bool) -> &'static str {
     if drains && state == NodeState::Fenced { "fenced, draining" } else { state.name() }
@@ -49,7 +51,7 @@ impl NodeFacts {
     }
 }
 
-/// What happened to a node.
+/// Events for changes of a node.
 pub fn node(
     seen: Seen,
     id: NodeId,
@@ -66,13 +68,13 @@ pub fn node(
     let (before, now) = match (before, now) {
         (None, None) => return,
         (None, Some(now)) => {
-            let (life, text) = (now.incarnation, format!("joined, {}", now.words()));
+            let (life, text) = (now.incarnation, format!("joined the cluster, {}", now.words()));
             let id_of = format!("node/{id}/life/{life}");
             return tell(seen.at_ms, Severity::Info, id_of, Some(life), text);
         }
         (Some(before), None) => {
             let id_of = format!("node/{id}/gone/{version}");
-            let text = "is in the cluster no more".to_owned();
+            let text = "is no longer in the cluster".to_owned();
             return tell(seen.at_ms, Severity::Info, id_of, Some(before.incarnation), text);
         }
         (Some(before), Some(now)) => (before, now),
@@ -86,8 +88,8 @@ pub fn node(
         let life = before.incarnation;
         let left = match before.leads {
             0 => String::new(),
-            1 => "; 1 partition waits for another leader".to_owned(),
-            leads => format!("; {leads} partitions wait for another leader"),
+            1 => "; 1 partition waits for a new leader".to_owned(),
+            leads => format!("; {leads} partitions wait for a new leader"),
         };
         let is = if lives_on { now.words() } else { "fenced" };
         let text = format!("is {is}, was {}{left}", before.words());
@@ -96,7 +98,7 @@ pub fn node(
     }
     if !lives_on {
         let life = now.incarnation;
-        let text = format!("began life {life}, {}", now.words());
+        let text = format!("started with broker epoch {life}, {}", now.words());
         tell(seen.at_ms, Severity::Info, format!("node/{id}/life/{life}"), Some(life), text);
     } else if !was_fenced && before.words() != now.words() {
         let text = format!("is {}, was {}", now.words(), before.words());
@@ -105,12 +107,11 @@ pub fn node(
     }
 }
 
-/// Which topic, for events of it and of its partitions.
+/// Identifies a topic in events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TopicName<'a> {
-    /// What it is called.
     pub name: &'a str,
-    /// Its id, where that is known: another topic of the same name has another.
+    /// The topic id, if known. It differs from that of a deleted topic with the same name.
     pub id: Option<&'a str>,
 }
 
@@ -120,7 +121,8 @@ impl TopicName<'_> {
     }
 }
 
-/// A topic was made with so many partitions, lost (`None` now) or got more.
+/// An event for a topic that was created, deleted, or got more partitions. The pair has the numbers
+/// of partitions before and now, `None` if there was no topic.
 pub fn topic(
     seen: Seen,
     name: TopicName<'_>,
@@ -128,11 +130,11 @@ pub fn topic(
     out: &mut Vec<Event>,
 ) {
     let (what, text) = match (before, now) {
-        (None, Some(1)) => ("made".to_owned(), "made, with 1 partition".to_owned()),
-        (None, Some(now)) => ("made".to_owned(), format!("made, with {now} partitions")),
+        (None, Some(1)) => ("made".to_owned(), "created with 1 partition".to_owned()),
+        (None, Some(now)) => ("made".to_owned(), format!("created with {now} partitions")),
         (Some(_), None) => ("deleted".to_owned(), "deleted".to_owned()),
         (Some(before), Some(now)) if before < now => {
-            (format!("has/{now}"), format!("has {now} partitions, had {before}"))
+            (format!("has/{now}"), format!("partitions increased from {before} to {now}"))
         }
         _ => return,
     };
@@ -141,7 +143,7 @@ pub fn topic(
     out.push(Event { topic: Some(name.name.to_owned()), ..event });
 }
 
-/// Settings changed: of the cluster, a node or a topic.
+/// Events for changed settings of the cluster, a node or a topic.
 pub fn settings(
     seen: Seen,
     (subject, node, topic): (&str, Option<NodeId>, Option<&str>),
@@ -152,13 +154,18 @@ pub fn settings(
     let mut changed = Vec::new();
     for (key, value) in now {
         match before.get(key) {
+            was if key == FEATURES && was != Some(value) => {
+                let was = was.map_or("1", String::as_str);
+                changed
+                    .push(format!("the cluster's feature level was raised from {was} to {value}"));
+            }
             Some(was) if was == value => {}
-            Some(was) => changed.push(format!("{key} is {value}, was {was}")),
-            None => changed.push(format!("{key} is {value}, was not set")),
+            Some(was) => changed.push(format!("{key} changed from {was} to {value}")),
+            None => changed.push(format!("{key} set to {value}")),
         }
     }
     let gone = before.keys().filter(|key| !now.contains_key(*key));
-    changed.extend(gone.map(|key| format!("{key} is not set any more")));
+    changed.extend(gone.map(|key| format!("{key} removed")));
     if changed.is_empty() {
         return;
     }
@@ -171,24 +178,23 @@ pub fn settings(
     out.push(Event { node, topic: topic.map(str::to_owned), ..event });
 }
 
-/// A segment that was opened.
+/// A new segment of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// Its number.
+    /// The leader epoch.
     pub epoch: Epoch,
-    /// Where it begins.
+    /// The first offset.
     pub base: Offset,
-    /// Who leads it.
     pub leader: NodeId,
-    /// Why it was opened, in the chain's words.
+    /// Why the segment was created, as in `GET /v1/topics/…/segments`.
     pub reason: String,
-    /// When, where that is recorded.
+    /// When it was created, if known.
     pub at_ms: Option<TimestampMs>,
 }
 
-/// Segments that were opened in a partition, oldest first. `before` is the epoch and the leader of
-/// the open segment before them. A segment that stayed empty leaves the chain: its roll is told by
-/// the next one.
+/// Events for new segments of a partition, oldest first. `before` is the leader epoch and the
+/// leader of the previous open segment. An empty segment is not kept when it is rolled, so the
+/// event of the next one counts its roll.
 pub fn rolls(
     seen: Seen,
     (name, partition): (TopicName<'_>, PartitionIndex),
@@ -235,17 +241,20 @@ fn severity_of(reason: &str) -> Severity {
     }
 }
 
-/// The beginning of a partition's log moved.
+/// An event for a higher log start offset. `why` gives the retention limit, if known.
 pub fn log_start(
     seen: Seen,
     (name, partition): (TopicName<'_>, PartitionIndex),
     (before, now): (Offset, Offset),
+    why: Option<&str>,
     out: &mut Vec<Event>,
 ) {
     if before >= now {
         return;
     }
-    let text = format!("log begins at {}, before that at {}", grouped(now.0), grouped(before.0));
+    let why = why.map_or_else(String::new, |why| format!(": {why}"));
+    let (to, from) = (grouped(now.0), grouped(before.0));
+    let text = format!("log start offset moved from {from} to {to}{why}");
     let id = format!("retention/{}/{partition}/{now}", name.key());
     let subject = format!("{}/{partition}", name.name);
     out.push(Event {
@@ -256,19 +265,19 @@ pub fn log_start(
     });
 }
 
-/// What became of an operation: it was begun, or ended, or both since the last look.
+/// Events for an operation that started or ended between two states.
 pub fn operation(seen: Seen, before: Option<&Operation>, now: &Operation, out: &mut Vec<Event>) {
     let Operation { id, verb, subject, actor, reason, .. } = now;
     let mut tell = |at_ms, severity, what: &str, text: String| {
         let seen = Seen { at_ms, ..seen };
         let kind = (EventKind::Operation, severity);
-        let text = format!("operation {id}, {verb} {subject}, {text}");
+        let text = format!("operation {id} ({verb} {subject}) {text}");
         out.push(Event::new(seen, kind, format!("operation/{id}/{what}"), subject.clone(), text));
     };
     if before.is_none() {
-        let by = if actor.is_empty() { String::new() } else { format!(", asked by {actor}") };
+        let by = if actor.is_empty() { String::new() } else { format!(" by {actor}") };
         let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-        tell(now.began_at_ms, Severity::Info, "began", format!("began{by}{why}"));
+        tell(now.began_at_ms, Severity::Info, "began", format!("started{by}{why}"));
     }
     let was_running = before.is_none_or(|before| before.state == OperationState::Running);
     if !was_running {
@@ -276,22 +285,22 @@ pub fn operation(seen: Seen, before: Option<&Operation>, now: &Operation, out: &
     }
     let (severity, text) = match now.state {
         OperationState::Running | OperationState::Other => return,
-        OperationState::Done => (Severity::Info, "is done".to_owned()),
-        OperationState::Cancelled => (Severity::Info, format!("is {}", now.now)),
+        OperationState::Done => (Severity::Info, "completed".to_owned()),
+        OperationState::Cancelled => (Severity::Info, format!("was {}", now.now)),
         OperationState::Failed => (Severity::Error, format!("failed: {}", now.now)),
     };
     tell(now.ended_at_ms.unwrap_or(seen.at_ms), severity, "ended", text);
 }
 
-/// Somebody leads the metadata group from that term on.
+/// An event for a new active controller.
 pub fn elected(seen: Seen, leader: NodeId, term: u64, out: &mut Vec<Event>) {
-    let text = format!("{leader} leads the metadata group, term {term}");
+    let text = format!("{leader} is the active controller, term {term}");
     let kind = (EventKind::Raft, Severity::Info);
     let event = Event::new(seen, kind, format!("raft/{term}"), "cluster", text);
     out.push(Event { node: Some(leader), term: Some(term), ..event });
 }
 
-/// All that two snapshots of one cluster tell of the metadata: for a console whose node tells no
+/// All events for the metadata changes between two snapshots, for consoles whose node sends no
 /// events.
 #[must_use]
 pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
@@ -317,7 +326,7 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
             let (place, before) = ((name, is.partition), (was.epoch, was.leader));
             let opened = (was.epoch < is.epoch).then(|| step(is));
             rolls(seen, place, before, opened, &mut out);
-            log_start(seen, place, (was.log_start, is.log_start), &mut out);
+            log_start(seen, place, (was.log_start, is.log_start), None, &mut out);
         });
     }
     let known = before.operations.as_deref().unwrap_or_default();
@@ -327,8 +336,8 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     out
 }
 
-/// What two snapshots tell of what a node saw itself, and no version of the metadata has: who does
-/// not answer, and that nobody leads the metadata group.
+/// Events that a node observed itself and that are not in the metadata: a node does not respond, or
+/// the metadata quorum has no leader.
 #[must_use]
 pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     let seen = Seen { version: now.metadata_version, at_ms: now.at_ms };
@@ -336,20 +345,21 @@ pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     let mut out = Vec::new();
     if before.group.leader.is_some() && now.group.leader.is_none() {
         let kind = (EventKind::Raft, Severity::Warn);
-        let text = "nobody leads the metadata group";
+        let text = "no active controller: the metadata quorum has no leader";
         out.push(Event::new(seen, kind, format!("raft/nobody/{me}/{at}"), "cluster", text));
     }
     merge(&before.nodes, &now.nodes, node_of, |was, is| {
         let (Some(was), Some(is)) = (was, is) else { return };
         let same_words = state_words(was.node.state, was.node.drains)
             == state_words(is.node.state, is.node.drains);
-        // What became of the node says more.
+        out.extend(clock_of(seen, me, was, is));
+        // A changed state or a restart has its own event, which says more.
         if was.node.incarnation != is.node.incarnation || !same_words {
             return;
         }
         let (severity, text) = match (&was.silent, &is.silent) {
-            (None, Some(why)) => (Severity::Warn, format!("does not answer: {why}")),
-            (Some(_), None) => (Severity::Info, "answers again".to_owned()),
+            (None, Some(why)) => (Severity::Warn, format!("does not respond: {why}")),
+            (Some(_), None) => (Severity::Info, "responds again".to_owned()),
             _ => return,
         };
         let id = format!("node/{}/silent/{me}/{at}", is.node.node);
@@ -358,6 +368,21 @@ pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
         out.push(Event { node: Some(is.node.node), ..event });
     });
     out
+}
+
+/// An event for another node's clock that jumped ahead or is right again. Each node reports its own
+/// clock itself.
+fn clock_of(seen: Seen, me: NodeId, was: &NodeEntry, is: &NodeEntry) -> Option<Event> {
+    let node = is.node.node;
+    let pause = |entry: &NodeEntry| Some(entry.vitals.as_ref()?.gc.as_ref()?.pause.is_some());
+    let (severity, text) = match (pause(was)?, pause(is)?) {
+        (false, true) => (Severity::Warn, "its clock jumped ahead: time-based retention is paused"),
+        (true, false) => (Severity::Info, "its clock is right: time-based retention continues"),
+        _ => return None,
+    };
+    let id = format!("node/{node}/clock/{me}/{}", seen.at_ms);
+    let event = Event::new(seen, (EventKind::Node, severity), id, node.to_string(), text);
+    (node != me).then_some(Event { node: Some(node), ..event })
 }
 
 fn node_of(entry: &NodeEntry) -> NodeId {
@@ -384,7 +409,7 @@ fn step(entry: &PartitionEntry) -> Step {
     }
 }
 
-/// Walks two sorted lists side by side.
+/// Walks through two sorted lists in parallel.
 fn merge<'a, T, K: Ord>(
     before: &'a [T],
     now: &'a [T],
@@ -405,7 +430,7 @@ fn merge<'a, T, K: Ord>(
     }
 }
 
-/// A number whose thousands stand apart.
+/// A number with a space between groups of three digits.
 fn grouped(number: i64) -> String {
     let digits = number.unsigned_abs().to_string();
     let mut out = String::from(if number < 0 { "-" } else { "" });

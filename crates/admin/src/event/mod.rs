@@ -1,43 +1,44 @@
-//! What changed in a cluster, one event for each thing.
+//! Events: changes in the cluster.
 //!
-//! Any node tells it (`GET /v1/events`, `GET /v1/stream`): it looks at each version of the metadata
-//! that it comes to and says what is another than in the one before. [`derive`] is the only place
-//! that knows which changes are told and in which words; a node asks it with views of its metadata,
-//! a console whose node tells no events with snapshots.
+//! Each node derives them by comparing every metadata version that it applies with the previous
+//! one, and returns them (`GET /v1/events`, `GET /v1/stream`). [`derive`] decides which changes are
+//! events and has their texts. A console whose node is too old to send events derives them from
+//! snapshots.
 //!
-//! Nodes take entries of the metadata log in batches of their own, so the version of an event may
-//! differ from node to node. It is never below the true index: whoever asks another node for what
-//! came after a version may be told something twice and is never spared anything. What is the same
-//! has the same [`Event::id`], wherever it is told, as long as the thing itself has a number (an
-//! epoch, a life, a term); [`Repeats`] drops by that. What was undone within one batch is not told.
+//! Nodes apply metadata log entries in batches of different sizes, so the version of an event may
+//! differ between nodes. It is never lower than the true index. A client that continues at another
+//! node may therefore receive an event twice, but never misses one. Repeated events have the same
+//! [`Event::id`] if the change has a number of its own (a leader epoch, a broker epoch, a term),
+//! and [`Repeats`] drops them. A change that is undone within one batch causes no event.
 
 pub mod derive;
+pub mod playbook;
 mod repeats;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, Incarnation, NodeId, Offset, PartitionIndex, TimestampMs};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 pub use self::repeats::Repeats;
-use crate::document::Kind;
+use crate::{document::Kind, escape::printable};
 
-/// Events that one page has at most, but that it ends with a version.
+/// Events in one page, at most. A page may exceed this to end with a complete metadata version.
 pub const EVENTS_PAGE_MAX: usize = 1_000;
 
-/// How much somebody should care.
+/// How important an event is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = EventSeverity))]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// As it should be.
+    /// A normal change.
     Info,
-    /// Somebody should look.
+    /// Something that may need attention.
     Warn,
-    /// Somebody should look now.
+    /// Something that needs attention now.
     Error,
 }
 
 impl Severity {
-    /// As JSON has it.
+    /// The name in JSON.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -48,36 +49,35 @@ impl Severity {
     }
 }
 
-/// What sort of thing changed. A client of an older version reads a new one as
-/// [`EventKind::Other`].
+/// What an event is about. Clients read a kind that they do not know as [`EventKind::Other`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
-    /// The cluster as a whole.
     Cluster,
-    /// A node.
     Node,
-    /// Who writes a partition, and from which offset on: a segment was opened.
+    /// A partition got a new segment, possibly with another leader.
     Lease,
-    /// Where a partition's log begins.
+    /// Retention moved the log start offset of a partition.
     Retention,
-    /// A topic.
+    /// A topic was created or deleted, or got more partitions.
     Topic,
-    /// Settings of a topic, a node or the cluster.
+    /// Settings of a topic, a node or the cluster changed.
     Config,
-    /// Something that an operator had done.
+    /// An operation started or ended.
     Operation,
-    /// The metadata group.
+    /// The metadata quorum has another leader, or none.
     Raft,
+    /// A run of a playbook or one of its faults began or ended.
+    Playbook,
     /// A kind that this version does not know.
     #[serde(other)]
     Other,
 }
 
 impl EventKind {
-    /// All that this version knows.
-    pub const ALL: [Self; 8] = [
+    /// All kinds that this version knows.
+    pub const ALL: [Self; 9] = [
         Self::Cluster,
         Self::Node,
         Self::Lease,
@@ -86,9 +86,10 @@ impl EventKind {
         Self::Config,
         Self::Operation,
         Self::Raft,
+        Self::Playbook,
     ];
 
-    /// As JSON has it.
+    /// The name in JSON.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -100,85 +101,81 @@ impl EventKind {
             Self::Config => "config",
             Self::Operation => "operation",
             Self::Raft => "raft",
+            Self::Playbook => "playbook",
             Self::Other => "other",
         }
     }
 
-    /// The kind of that name.
+    /// The inverse of [`EventKind::name`].
     #[must_use]
     pub fn of_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
 
-/// Something that changed.
+/// A change in the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Event {
-    /// The same for the same thing, whichever node tells it, where the thing has a number of its
-    /// own; else with the version in it.
+    /// Equal on all nodes if the change has a number of its own, like a leader epoch. Otherwise it
+    /// contains the metadata version.
     pub id: String,
-    /// The metadata's index at which the node that tells it saw it first: the true one, or a later
-    /// one.
+    /// The metadata version at which the node noticed the change. It may be greater than the one
+    /// that made the change.
     pub version: u64,
-    /// When it happened, by the clock of who did it, where that is recorded; else when it was seen.
+    /// When the change happened, if recorded; otherwise when the node noticed it.
     pub at_ms: TimestampMs,
-    /// How much that matters.
     pub severity: Severity,
-    /// What sort of thing changed.
     pub kind: EventKind,
-    /// What it is about, as people write it: `n2`, `orders`, `orders/0`, `cluster`.
+    /// `n2`, `orders`, `orders/0` or `cluster`.
     pub subject: String,
-    /// In words.
+    /// One line of text.
     pub message: String,
-    /// The node that it is about: of a lease and of the metadata group the one that leads from now
-    /// on.
+    /// The node. For `lease` and `raft` events the new leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeId>,
-    /// Which of that node's lives.
+    /// The broker epoch of the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub incarnation: Option<Incarnation>,
-    /// Who led before, if that was another.
+    pub incarnation: Option<BrokerEpoch>,
+    /// The previous leader, if it was another node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<NodeId>,
-    /// The topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// The partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition: Option<PartitionIndex>,
-    /// The epoch of the segment that was opened.
+    /// The leader epoch of the new segment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<Epoch>,
-    /// Where that segment, or the log, begins.
+    /// The first offset of the new segment, or the new log start offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offset: Option<Offset>,
-    /// Why it was opened, in the chain's words.
+    /// Why the new segment was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The term of the metadata group.
+    /// The Raft term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
 }
 
-/// Where something was seen: what it is told with.
+/// The metadata version and time that events are created with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seen {
-    /// The metadata's index of the view.
+    /// The metadata version.
     pub version: u64,
-    /// When.
     pub at_ms: TimestampMs,
 }
 
 impl Event {
-    /// An event without more than its words.
+    /// An event with the common fields. Control characters in the message are escaped, so that it
+    /// is one line.
     #[must_use]
     pub fn new(
         seen: Seen,
         (kind, severity): (EventKind, Severity),
         id: String,
         subject: impl Into<String>,
-        message: impl Into<String>,
+        message: impl AsRef<str>,
     ) -> Self {
         Self {
             id,
@@ -187,7 +184,7 @@ impl Event {
             severity,
             kind,
             subject: subject.into(),
-            message: message.into(),
+            message: printable(message.as_ref()).into_owned(),
             node: None,
             incarnation: None,
             from: None,
@@ -201,19 +198,18 @@ impl Event {
     }
 }
 
-/// `GET /v1/events`: events in the order in which the node saw them.
+/// `GET /v1/events`: a page of events, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EventList {
-    /// Which node answers.
+    /// The node that responded.
     pub answered_by: NodeId,
-    /// Up to which version of the metadata that node has told what changed.
+    /// The metadata version up to which this node has derived events.
     pub metadata_version: u64,
-    /// Whether there was more after the version that was asked for, which the node keeps no longer.
+    /// Events after the requested version are missing because the node no longer keeps them.
     pub truncated: bool,
-    /// They.
     pub items: Vec<Event>,
-    /// Where the next page begins: the `after` to ask for.
+    /// The value of `after` for the next page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
 }

@@ -1,14 +1,14 @@
-//! Which events were taken already.
+//! Drops events that a client already received from another node.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use super::Event;
 
-/// Ids that are remembered: two nodes differ by what came in one batch, not by more.
+/// Remembered ids. Nodes differ only in the batches that they apply, so repeats are close together.
 const REPEATS_MAX: usize = 4_000;
 
-/// The ids of the events that were taken last. Whoever follows a cluster over several nodes drops
-/// by it what one tells that another told before.
+/// Ids of the last received events. A client that follows the cluster over several nodes drops
+/// repeats with it.
 #[derive(Debug, Clone, Default)]
 pub struct Repeats {
     known: BTreeSet<String>,
@@ -16,7 +16,7 @@ pub struct Repeats {
 }
 
 impl Repeats {
-    /// Whether the event is taken for the first time; it counts as taken from now on.
+    /// Whether this is the first time that the event is received. Remembers its id.
     pub fn is_new(&mut self, event: &Event) -> bool {
         if !self.known.insert(event.id.clone()) {
             return false;

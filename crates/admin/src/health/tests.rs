@@ -1,12 +1,14 @@
-use walrus_types::{Incarnation, StorageId};
+use std::collections::BTreeMap;
+
+use walrus_types::{BrokerEpoch, StorageId, TimestampMs};
 
 use super::*;
 use crate::{
-    cluster::{Group, Segments},
-    node::{Addresses, Holding, RaftPart},
+    cluster::{Affected, AffectedTopics, MetadataQuorum, Segments},
+    node::{Addresses, Holding, Node, NodeState, RaftPart},
 };
 
-/// A cluster of so many nodes that all vote, led by n1.
+/// A healthy cluster whose nodes are all voters. n1 is the controller.
 fn cluster(nodes: i32) -> ClusterStatus {
     let voters = u64::try_from(nodes).unwrap();
     let node = |id: i32| Node {
@@ -14,10 +16,11 @@ fn cluster(nodes: i32) -> ClusterStatus {
         state: NodeState::Active,
         drains: false,
         storage: StorageId::default(),
-        incarnation: Incarnation(1),
+        incarnation: BrokerEpoch(1),
         rack: None,
         addresses: Addresses {
             client: "h:9091".into(),
+            listeners: BTreeMap::new(),
             peer: "h:6001".into(),
             admin: "h:7071".into(),
         },
@@ -29,11 +32,13 @@ fn cluster(nodes: i32) -> ClusterStatus {
         cluster: "c".into(),
         answered_by: NodeId(1),
         metadata_version: 7,
-        group: Group { leader: Some(NodeId(1)), term: 1, voters, quorum: voters / 2 + 1 },
+        group: MetadataQuorum { leader: Some(NodeId(1)), term: 1, voters, quorum: voters / 2 + 1 },
         topics: 1,
         partitions: 4,
         segments: Segments { total: 4, open: 4, ..Segments::default() },
+        affected: Affected::default(),
         nodes: (1..=nodes).map(node).collect(),
+        feature_level: 2,
     }
 }
 
@@ -45,12 +50,24 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         awaits_bootstrap: false,
         identity: None,
         disk_full: false,
+        feature_level: 2,
+        retention_pause: None,
+        certificate_days: None,
+        certificate_problem: None,
     };
-    NodeCheck { node: NodeId(node), admin: "h:7071".into(), answer: Some(answer), error: None }
+    let (answer, admin) = (Some(answer), "h:7071".into());
+    NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }
 }
 
 fn silent(node: i32) -> NodeCheck {
     NodeCheck { answer: None, error: Some("connection refused".into()), ..answered(node, "") }
+}
+
+/// The node does not respond to this program, and n1 reports `error` about it.
+fn relayed(node: i32, error: Option<&str>) -> NodeCheck {
+    let error = error.map(str::to_owned);
+    let relayed = Relayed { by: NodeId(1), error, disk_full: false, retention_pause: None };
+    NodeCheck { relayed: Some(relayed), ..silent(node) }
 }
 
 #[track_caller]
@@ -80,14 +97,65 @@ fn a_voter_that_is_silent_leaves_the_quorum_at_its_edge_and_two_lose_it() {
 }
 
 #[test]
+fn a_node_that_only_another_node_reaches_runs() {
+    let (seen, gone) = (|node| relayed(node, None), |node| relayed(node, Some("refused")));
+    let mut full = seen(3);
+    full.relayed.as_mut().unwrap().disk_full = true;
+    for (checks, verdict, codes) in [
+        (vec![answered(1, "ready"), seen(2), seen(3)], Verdict::Ok, &["node_hidden"][..]),
+        (vec![answered(1, "ready"), answered(2, "ready"), seen(3)], Verdict::Ok, &["node_hidden"]),
+        (
+            vec![answered(1, "ready"), seen(2), gone(3)],
+            Verdict::Degraded,
+            &["node_unreachable", "quorum_at_edge", "node_hidden"],
+        ),
+        (
+            vec![answered(1, "ready"), gone(2), gone(3)],
+            Verdict::Failed,
+            &["quorum_lost", "node_unreachable", "node_unreachable"],
+        ),
+        (
+            vec![answered(1, "ready"), seen(2), silent(3)],
+            Verdict::Degraded,
+            &["node_unreachable", "quorum_at_edge", "node_hidden"],
+        ),
+        (vec![answered(1, "ready"), full], Verdict::Degraded, &["disk_full", "node_hidden"]),
+    ] {
+        check(&cluster(3), checks, verdict, codes);
+    }
+    let mut fenced = cluster(3);
+    fenced.nodes[1].state = NodeState::Fenced;
+    check(&fenced, vec![seen(2)], Verdict::Degraded, &["node_fenced", "quorum_at_edge"]);
+}
+
+#[test]
+fn a_finding_says_who_does_not_reach_whom() {
+    for (checks, words) in [
+        (
+            vec![relayed(2, None)],
+            "this machine cannot reach n2 (h:7071: connection refused), but n1 can: it is running",
+        ),
+        (vec![relayed(2, None), relayed(3, None)], "cannot reach n2, n3 (h:7071: connection"),
+        (
+            vec![relayed(2, Some("no route"))],
+            "n2 does not respond at h:7071: connection refused; n1 cannot reach it either: no route",
+        ),
+        (vec![silent(2)], "n2 does not respond at h:7071: connection refused"),
+    ] {
+        let findings = judge(&cluster(5), checks).findings;
+        assert!(findings[0].message.contains(words), "{}", findings[0].message);
+    }
+}
+
+#[test]
 fn a_node_is_to_have_a_vote_unless_enough_others_have() {
     let mut status = cluster(3);
     status.nodes[2].raft.as_mut().unwrap().votes = false;
-    status.group = Group { voters: 2, quorum: 2, ..status.group };
+    status.group = MetadataQuorum { voters: 2, quorum: 2, ..status.group };
     check(&status, vec![], Verdict::Degraded, &["awaits_vote", "two_voters"]);
     let mut status = cluster(6);
     status.nodes[5].raft.as_mut().unwrap().votes = false;
-    status.group = Group { voters: 5, quorum: 3, ..status.group };
+    status.group = MetadataQuorum { voters: 5, quorum: 3, ..status.group };
     check(&status, vec![], Verdict::Ok, &[]);
 }
 
@@ -105,9 +173,44 @@ fn a_fenced_node_is_one_finding_whether_it_answers_or_not() {
 #[test]
 fn a_node_says_itself_that_it_does_not_serve() {
     check(&cluster(3), vec![answered(1, "draining")], Verdict::Degraded, &["node_not_ready"]);
-    let mut full = answered(1, "ready");
-    full.answer.as_mut().unwrap().disk_full = true;
-    check(&cluster(3), vec![full], Verdict::Failed, &["disk_full"]);
+}
+
+#[test]
+fn a_full_disk_stops_clients_only_where_no_other_node_leads_the_partitions() {
+    let full = |node| {
+        let mut check = answered(node, "ready");
+        check.answer.as_mut().unwrap().disk_full = true;
+        check
+    };
+    let mut status = cluster(3);
+    check(&status, vec![full(3)], Verdict::Degraded, &["disk_full"]);
+    assert!(judge(&status, vec![full(3)]).summary.contains("the disk of n3 is full"));
+    check(&status, vec![full(1), full(2), full(3)], Verdict::Failed, &["disk_full"; 3]);
+    status.nodes[2].holding.leads = 1;
+    check(&status, vec![full(3)], Verdict::Failed, &["disk_full"]);
+}
+
+#[test]
+fn an_upgrade_waits_for_the_operator_once_every_node_knows_the_newer_level() {
+    for (used, known, codes) in [
+        (1, [Some(2), Some(2), Some(2)], &["upgrade_not_finished"][..]),
+        (2, [Some(2), Some(2), Some(2)], &[]),
+        (1, [Some(2), Some(1), Some(2)], &[]),
+        (2, [Some(3), Some(4), Some(3)], &["upgrade_not_finished"]),
+        (1, [Some(2), Some(2), None], &[]),
+    ] {
+        let status = ClusterStatus { feature_level: used, ..cluster(3) };
+        let checks = (1..).zip(known).filter_map(|(node, level)| {
+            let mut check = answered(node, "ready");
+            check.answer.as_mut().unwrap().feature_level = level?;
+            Some(check)
+        });
+        check(&status, checks.collect(), Verdict::Ok, codes);
+    }
+    // Answers of programs that know no levels.
+    let mut old = serde_json::to_value(cluster(1)).unwrap();
+    old.as_object_mut().unwrap().remove("feature_level");
+    assert_eq!(serde_json::from_value::<ClusterStatus>(old).unwrap().feature_level, 1);
 }
 
 #[test]
@@ -124,10 +227,113 @@ fn segments_are_judged_by_whether_somebody_misses_them_now() {
     ] {
         check(&with(segments), vec![], verdict, &[code]);
     }
-    let one = judge(&with(Segments { leaderless: 1, ..none }), vec![]);
-    assert!(one.summary.contains("1 partition has no leader"), "{}", one.summary);
-    let two = judge(&with(Segments { unreachable: 2, ..none }), vec![]);
-    assert!(two.summary.contains("2 segments lie on no node"), "{}", two.summary);
+}
+
+/// The message and the next step of the only finding above a note.
+fn told(status: &ClusterStatus, checks: Vec<NodeCheck>) -> (String, String) {
+    let health = judge(status, checks);
+    let mut worst = health.findings.iter().filter(|finding| finding.severity > Severity::Note);
+    let (first, second) = (worst.next().unwrap(), worst.next());
+    assert_eq!(second, None);
+    (first.message.clone(), first.next.clone().unwrap())
+}
+
+#[test]
+fn a_finding_names_its_topics_and_the_nodes_that_would_help() {
+    let places = |topics: &[&str], topics_more, nodes: &[i32]| AffectedTopics {
+        topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
+        topics_more,
+        example: topics.first().map(|topic| format!("{topic}/0")),
+        nodes: nodes.iter().map(|node| NodeId(*node)).collect(),
+    };
+    let none = Segments::default();
+    for (number, places, message, next) in [
+        (1, places(&["a"], 0, &[2]), "1 partition has no leader: clients cannot use it (a)", "n2"),
+        (
+            9,
+            places(&["a", "b", "c"], 1, &[2, 3]),
+            "9 partitions have no leader: clients cannot use them (a, b, c and 1 more topic)",
+            "n2, n3",
+        ),
+        (
+            9,
+            places(&["a", "b", "c"], 6, &[]),
+            "9 partitions have no leader: clients cannot use them (a, b, c and 6 more topics)",
+            "wait",
+        ),
+        (
+            2,
+            AffectedTopics::default(),
+            "2 partitions have no leader: clients cannot use them",
+            "wait",
+        ),
+    ] {
+        let segments = Segments { leaderless: number, ..none };
+        let affected = Affected { leaderless: places, ..Affected::default() };
+        let told = told(&ClusterStatus { segments, affected, ..cluster(3) }, vec![]);
+        assert_eq!(told.0, message);
+        assert!(told.1.contains(next), "{}", told.1);
+    }
+}
+
+#[test]
+fn a_node_whose_clock_jumped_is_a_warning_that_names_the_command_which_goes_on() {
+    let mut ahead = answered(2, "ready");
+    ahead.answer.as_mut().unwrap().retention_pause = Some(RetentionPause {
+        clock_ms: TimestampMs(1_767_268_800_000 + 400 * 86_400_000),
+        expected_ms: TimestampMs(1_767_268_800_000),
+        for_ms: 5,
+    });
+    let (message, next) = told(&cluster(3), vec![ahead]);
+    let expected = "the clock of n2 jumped ahead by 400 days to 2027-02-05 12:00:00 UTC: \
+                    time-based retention is paused";
+    assert_eq!(message, expected);
+    assert!(next.contains("walrusctl gc resume"), "{next}");
+}
+
+/// Everything that can be wrong, at once or nearly.
+fn all_troubles() -> Vec<(ClusterStatus, Vec<NodeCheck>)> {
+    let segments = Segments {
+        total: 9,
+        open: 9,
+        leaderless: 1,
+        below_min_insync: 1,
+        below_target: 3,
+        repairable: 1,
+        single: 1,
+        unreachable: 1,
+        losses: 1,
+    };
+    let mut fenced = ClusterStatus { segments, ..cluster(3) };
+    fenced.nodes[1].state = NodeState::Fenced;
+    fenced.nodes[2].raft.as_mut().unwrap().votes = false;
+    let mut lost = ClusterStatus { segments, ..cluster(3) };
+    lost.nodes[1].state = NodeState::Draining;
+    let mut headless = cluster(3);
+    headless.group.leader = None;
+    let mut full = answered(1, "failed");
+    full.answer.as_mut().unwrap().disk_full = true;
+    vec![
+        (fenced, vec![full, silent(3)]),
+        (lost, vec![silent(2), silent(3), answered(1, "starting")]),
+        (headless, vec![answered(1, "draining")]),
+        (cluster(1), vec![]),
+        (cluster(2), vec![]),
+    ]
+}
+
+#[test]
+fn every_finding_has_a_next_step_and_none_can_lose_data() {
+    for (status, checks) in all_troubles() {
+        for finding in judge(&status, checks).findings {
+            let next = finding.next.unwrap_or_else(|| panic!("{} has no next step", finding.code));
+            for danger in ["unsafe", "remove", "lower", "shorten", "delete", "wipe", "empty"] {
+                let other_files = "remove other files";
+                let found = next.replace(other_files, "").contains(danger);
+                assert!(!found, "{}: {next}", finding.code);
+            }
+        }
+    }
 }
 
 #[test]
@@ -135,4 +341,21 @@ fn without_a_leader_of_the_group_nothing_can_be_changed() {
     let mut status = cluster(3);
     status.group.leader = None;
     check(&status, vec![], Verdict::Failed, &["no_controller"]);
+}
+
+#[test]
+fn certificates_that_end_or_do_not_fit_are_reported_before_clients_notice() {
+    for (days, problem, verdict, codes) in [
+        (None, None, Verdict::Ok, &[][..]),
+        (Some(31), None, Verdict::Ok, &[]),
+        (Some(30), None, Verdict::Degraded, &["certificate_expires"]),
+        (Some(0), None, Verdict::Failed, &["certificate_expired"]),
+        (Some(99), Some("no key"), Verdict::Degraded, &["certificate_unusable"]),
+    ] {
+        let mut node = answered(2, "ready");
+        let answer = node.answer.as_mut().unwrap();
+        answer.certificate_days = days;
+        answer.certificate_problem = problem.map(str::to_owned);
+        check(&cluster(3), vec![node], verdict, codes);
+    }
 }

@@ -8,7 +8,7 @@ fn facts_of(state: NodeState, life: u64, fenced_at: Option<i64>) -> NodeFacts {
     NodeFacts {
         state,
         drains: state == NodeState::Draining,
-        incarnation: Incarnation(life),
+        incarnation: BrokerEpoch(life),
         fenced_at: fenced_at.map(TimestampMs),
         leads: 3,
     }
@@ -21,10 +21,10 @@ fn told(events: &[Event]) -> Vec<(&str, &str, Severity)> {
 #[test]
 fn of_a_node_is_told_what_became_of_each_life() {
     use NodeState::{Active, Draining, Fenced};
-    let fenced = "is fenced, was active; 3 partitions wait for another leader";
+    let fenced = "is fenced, was active; 3 partitions wait for a new leader";
     let cases = [
-        (None, Some((Active, 1, None)), vec![("node/n2/life/1", "joined, active")]),
-        (Some((Active, 1, None)), None, vec![("node/n2/gone/9", "is in the cluster no more")]),
+        (None, Some((Active, 1, None)), vec![("node/n2/life/1", "joined the cluster, active")]),
+        (Some((Active, 1, None)), None, vec![("node/n2/gone/9", "is no longer in the cluster")]),
         (Some((Active, 1, None)), Some((Active, 1, None)), vec![]),
         (Some((Active, 1, None)), Some((Fenced, 1, Some(7))), vec![("node/n2/fenced/1", fenced)]),
         // A snapshot does not say when.
@@ -33,13 +33,16 @@ fn of_a_node_is_told_what_became_of_each_life() {
         (
             Some((Active, 1, Some(3))),
             Some((Active, 2, Some(7))),
-            vec![("node/n2/fenced/1", fenced), ("node/n2/life/2", "began life 2, active")],
+            vec![
+                ("node/n2/fenced/1", fenced),
+                ("node/n2/life/2", "started with broker epoch 2, active"),
+            ],
         ),
         // It was restarted, and nobody fenced it.
         (
             Some((Active, 1, Some(3))),
             Some((Active, 2, Some(3))),
-            vec![("node/n2/life/2", "began life 2, active")],
+            vec![("node/n2/life/2", "started with broker epoch 2, active")],
         ),
         (
             Some((Active, 1, None)),
@@ -111,15 +114,19 @@ fn settings_are_told_by_what_is_another() {
         (
             vec![("a", "1"), ("c", "3")],
             vec![("a", "2"), ("b", "5")],
-            Some("a is 2, was 1; b is 5, was not set; c is not set any more"),
+            Some("a changed from 1 to 2; b set to 5; c removed"),
         ),
         (
             vec![],
+            vec![("walrus.version", "2")],
+            Some("the cluster's feature level was raised from 1 to 2"),
+        ),
+        (vec![("walrus.version", "2")], vec![("walrus.version", "2")], None),
+        (vec![], vec![("a", "x\n\u{1b}[2J\u{202e}")], Some("a set to x\\n\\u{1b}[2J\\u{202e}")),
+        (
+            vec![],
             vec![("a", "1"), ("b", "1"), ("c", "1"), ("d", "1"), ("e", "1"), ("f", "1")],
-            Some(
-                "a is 1, was not set; b is 1, was not set; c is 1, was not set; \
-                 d is 1, was not set; and 2 more",
-            ),
+            Some("a set to 1; b set to 1; c set to 1; d set to 1; and 2 more"),
         ),
     ];
     for (before, now, expected) in cases {
@@ -136,16 +143,17 @@ fn topics_come_go_and_grow_and_logs_begin_later() {
     for pair in [(None, Some(3)), (Some(3), Some(5)), (Some(5), Some(5)), (Some(5), None)] {
         topic(SEEN, name, pair, &mut out);
     }
-    for pair in [(5, 5), (5, 3), (5, 1_200)] {
-        let pair = (Offset(pair.0), Offset(pair.1));
-        log_start(SEEN, (name, PartitionIndex(0)), pair, &mut out);
+    for (from, to, why) in [(5, 5, None), (5, 3, None), (5, 1_200, None), (5, 7, Some("too old"))] {
+        let pair = (Offset(from), Offset(to));
+        log_start(SEEN, (name, PartitionIndex(0)), pair, why, &mut out);
     }
     let texts: Vec<_> = out.iter().map(|one| one.message.as_str()).collect();
     let expected = [
-        "made, with 3 partitions",
-        "has 5 partitions, had 3",
+        "created with 3 partitions",
+        "partitions increased from 3 to 5",
         "deleted",
-        "log begins at 1 200, before that at 5",
+        "log start offset moved from 5 to 1 200",
+        "log start offset moved from 5 to 7: too old",
     ];
     assert_eq!(texts, expected);
 }
@@ -169,17 +177,17 @@ fn an_operation_is_told_when_it_begins_and_when_it_ends() {
         now: now.into(),
         blockers: vec![],
     };
-    let began = "operation 42, drain n2, began, asked by ann: a disk";
-    let ended = |text: &str| format!("operation 42, drain n2, {text}");
+    let began = "operation 42 (drain n2) started by ann: a disk";
+    let ended = |text: &str| format!("operation 42 (drain n2) {text}");
     let cases = [
         (None, of(Running, "waits"), vec![began.to_owned()]),
         (Some(of(Running, "waits")), of(Running, "goes on"), vec![]),
-        (Some(of(Running, "waits")), of(Done, ""), vec![ended("is done")]),
-        (None, of(Done, ""), vec![began.to_owned(), ended("is done")]),
+        (Some(of(Running, "waits")), of(Done, ""), vec![ended("completed")]),
+        (None, of(Done, ""), vec![began.to_owned(), ended("completed")]),
         (
             Some(of(Running, "")),
-            of(Cancelled, "taken back by bob"),
-            vec![ended("is taken back by bob")],
+            of(Cancelled, "cancelled by bob"),
+            vec![ended("was cancelled by bob")],
         ),
         (Some(of(Running, "")), of(Failed, "n2 is gone"), vec![ended("failed: n2 is gone")]),
         (Some(of(Done, "")), of(Done, ""), vec![]),

@@ -5,10 +5,7 @@ use tokio::{
 use walrus_types::{NodeId, TimestampMs};
 
 use super::*;
-use crate::{
-    document::Document,
-    error::{ApiError, Code, ErrorDocument},
-};
+use walrus_admin::{ApiError, Code, Document, ErrorDocument};
 
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(20));
 
@@ -30,8 +27,8 @@ fn stream(body: &str) -> String {
     format!("HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\nconnection: close\r\n\r\n{body}")
 }
 
-fn vitals(version: u64) -> VitalsList {
-    VitalsList {
+fn vitals(version: u64) -> NodeStatsList {
+    NodeStatsList {
         answered_by: NodeId(1),
         metadata_version: version,
         at_ms: TimestampMs(0),
@@ -52,11 +49,14 @@ async fn news_are_read_and_the_last_id_is_where_to_go_on() {
         data(2)
     );
     let (at, asked) = node(stream(&body)).await;
-    let mut following = Following::begin(&at, "kinds=vitals", Some(3), PATIENCE).await.unwrap();
+    let mut following =
+        Following::begin((&Credentials::default(), &at), "kinds=vitals", Some(3), PATIENCE)
+            .await
+            .unwrap();
     assert_eq!(following.after(), Some(3));
-    assert_eq!(following.next().await, Ok(News::Vitals(vitals(1))));
+    assert_eq!(following.next().await, Ok(News::NodeStats(vitals(1))));
     assert_eq!(following.after(), Some(5));
-    assert_eq!(following.next().await, Ok(News::Vitals(vitals(2))));
+    assert_eq!(following.next().await, Ok(News::NodeStats(vitals(2))));
     assert_eq!(following.after(), Some(5));
     let ended = following.next().await.unwrap_err();
     assert!(ended.is_passing(), "{ended}");
@@ -74,7 +74,8 @@ async fn a_node_that_refuses_says_why() {
     let body = body.unwrap();
     let (at, _asked) =
         node(format!("HTTP/1.1 404 x\r\ncontent-length: {}\r\n\r\n{body}", body.len())).await;
-    let refused = Following::begin(&at, "", None, PATIENCE).await.unwrap_err();
+    let refused =
+        Following::begin((&Credentials::default(), &at), "", None, PATIENCE).await.unwrap_err();
     assert_eq!(refused.refusal(), Some(&error));
 }
 
@@ -88,7 +89,8 @@ async fn what_is_no_stream_of_ours_is_not_read() {
         stream(":\nid: -1\n\n"),
     ] {
         let (at, _asked) = node(answer.clone()).await;
-        let error = match Following::begin(&at, "", None, PATIENCE).await {
+        let error = match Following::begin((&Credentials::default(), &at), "", None, PATIENCE).await
+        {
             Ok(mut following) => following.next().await.unwrap_err(),
             Err(why) => why,
         };
@@ -108,7 +110,8 @@ async fn a_node_that_is_silent_is_given_up() {
     });
     let silent_max = Duration::from_millis(50);
     let patience = (Duration::from_secs(20), silent_max);
-    let mut following = Following::begin(&at, "", None, patience).await.unwrap();
+    let mut following =
+        Following::begin((&Credentials::default(), &at), "", None, patience).await.unwrap();
     assert!(matches!(following.next().await, Err(ClientError::NoAnswer { .. })));
     drop(following);
     held.await.unwrap();

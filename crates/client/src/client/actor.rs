@@ -1,11 +1,10 @@
-//! Who asks, for the record.
+//! The name under which operations are recorded.
 
 use std::env;
 
-/// The longest name.
 const BYTES_MAX: usize = 255;
 
-/// Who runs this program, where: as the system knows them, which proves nothing.
+/// `USER@HOST` of this process. It is not authenticated.
 #[must_use]
 pub fn actor() -> String {
     let named = |key| env::var(key).ok().filter(|name| !name.is_empty());

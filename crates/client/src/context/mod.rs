@@ -1,5 +1,5 @@
-//! Which cluster is meant: contexts, by their names, from a file that `walrusctl` and `walrus-tui`
-//! share. Owns no environment and no flags: those come in as parameters.
+//! Contexts: named clusters in a file that `walrusctl` and `walrus-tui` share. Flags and
+//! environment variables come in as parameters.
 //!
 //! ```toml
 //! current = "staging"
@@ -10,8 +10,11 @@
 //!
 //! [contexts.prod-eu]
 //! endpoints = ["10.0.0.1:7071", "10.0.0.2:7071"]
-//! production = true           # walrus-tui begins read-only
+//! production = true           # walrus-tui starts read-only
 //! colour = "red"              # or "#c02020"
+//! ca = "/etc/walrus/ca.pem"   # the nodes use TLS; or tls-dir, for its administrator
+//! user = "ops"                # or certificate and key, token-file, exec
+//! password-file = "/home/ops/.walrus-password"
 //!
 //! [keys]
 //! sort = ["o", "f2"]
@@ -31,135 +34,124 @@ pub use self::{
     colour::{Colour, NotAColour},
     file::{parse, with_current},
 };
-use crate::{Endpoint, NotAnEndpoint};
+pub use walrus_admin::settings::read;
+use walrus_admin::{Endpoint, NotAnEndpoint, settings};
 
-/// The longest file that is read.
-pub const FILE_MAX: u64 = 1 << 20;
-/// Where a node listens that was told nothing.
-const DEFAULT_ENDPOINT: &str = "127.0.0.1:7071";
+use crate::credentials::LoginSettings;
 
-/// What the file says.
+/// The default admin port of a node.
+pub const DEFAULT_ENDPOINT: &str = "127.0.0.1:7071";
+
+/// The contents of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Config {
-    /// The clusters, by the names that people give them.
     pub contexts: BTreeMap<String, Context>,
-    /// The one that is meant where nobody says another.
+    /// The context that is used if none is named.
     pub current: Option<String>,
-    /// Other keys for actions of `walrus-tui`, by their names.
+    /// Key bindings of `walrus-tui`, by action.
     pub keys: BTreeMap<String, Vec<String>>,
-    /// The colours of `walrus-tui`.
     pub theme: Option<Theme>,
 }
 
-/// A cluster.
+/// A named cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Context {
-    /// Admin ports of its nodes; never empty.
+    /// Admin ports of its nodes; at least one.
     pub endpoints: Vec<Endpoint>,
-    /// Whether a mistake there would be one in earnest.
+    /// `walrus-tui` starts read-only in production contexts.
     pub production: bool,
-    /// What its header looks like.
+    /// The colour of the header in `walrus-tui`.
     pub colour: Option<Colour>,
+    /// How to log in.
+    pub login: LoginSettings,
 }
 
-/// How many colours there are.
+/// The colours that a terminal supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Theme {
-    /// As the terminal says.
+    /// Detected from the terminal.
     Auto,
-    /// None.
+    /// No colours.
     None,
-    /// Sixteen.
+    /// The sixteen basic colours.
     Sixteen,
-    /// All.
+    /// 24-bit colours.
     True,
 }
 
-/// What is wrong with the file, and where.
+/// An error in the file.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ConfigError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("{}: {why}", path.display())]
-    Unread {
-        /// The file.
-        path: PathBuf,
-        /// What the system said.
-        why: String,
-    },
-    /// It says something that means nothing.
+    Unread { path: PathBuf, why: String },
+    /// An unknown key or an invalid value.
     #[error("{}:{line}: {key}: {why}", path.display())]
     Wrong {
-        /// The file.
         path: PathBuf,
-        /// The line, from 1.
+        /// Counted from 1.
         line: usize,
-        /// What is said wrongly, by its whole name; empty where it is no TOML.
+        /// The full name of the key; `not TOML` for a syntax error.
         key: String,
-        /// What is wrong with it.
         why: String,
     },
 }
 
-/// What names a cluster, the strongest first.
+/// What names a cluster. The first field that is set wins.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Asked<'a> {
-    /// Endpoints of the command line.
+    /// `--endpoint`.
     pub endpoints: &'a [Endpoint],
-    /// The context of the command line.
+    /// `--context`.
     pub context: Option<&'a str>,
-    /// Endpoints of the environment, separated by commas; an empty text is none.
+    /// `WALRUS_ENDPOINTS`, separated by commas.
     pub env_endpoints: Option<&'a str>,
     /// `WALRUS_CONTEXT`.
     pub env_context: Option<&'a str>,
 }
 
-/// Which cluster is meant.
+/// The selected cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Chosen {
-    /// The context's name; `None` where endpoints were named, or nothing.
+    /// Missing if the cluster was selected by endpoints, or by default.
     pub name: Option<String>,
-    /// What is known of it.
     pub context: Context,
 }
 
-/// Why none is.
+/// Why no cluster is selected.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NoContext {
-    /// There is none of that name.
+    /// No context has that name.
     #[error("there is no context {name:?}{}", there_are(known))]
     Unknown {
-        /// As it was called.
         name: String,
-        /// Those that there are.
+        /// The names in the file.
         known: Vec<String>,
     },
-    /// An endpoint of the environment is none.
+    /// `WALRUS_ENDPOINTS` has an invalid endpoint.
     #[error(transparent)]
     Endpoint(#[from] NotAnEndpoint),
-    /// The environment names no endpoint.
-    #[error("the environment names no endpoint: {given:?}")]
-    Nothing {
-        /// What it says.
-        given: String,
-    },
+    /// `WALRUS_ENDPOINTS` has no endpoint.
+    #[error("WALRUS_ENDPOINTS contains no endpoint: {given:?}")]
+    Nothing { given: String },
 }
 
 fn there_are(known: &[String]) -> String {
     match known {
-        [] => "; the file has none".to_owned(),
-        known => format!("; there are {}", known.join(", ")),
+        [] => "; the file has no contexts".to_owned(),
+        known => format!("; known contexts: {}", known.join(", ")),
     }
 }
 
 impl Config {
-    /// Which cluster is meant. Flags stand above the environment, that above the file; without any
-    /// it is this machine's.
+    /// Selects the cluster: flags before environment variables before the file. The default is
+    /// [`DEFAULT_ENDPOINT`].
     ///
     /// # Errors
-    /// What is named is not there.
+    /// The named context does not exist, or an endpoint is invalid.
     pub fn choose(&self, asked: Asked<'_>) -> Result<Chosen, NoContext> {
         let set = |text: Option<&'_ str>| {
-            text.map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned)
+            text.map(settings::value).filter(|text| !text.is_empty()).map(str::to_owned)
         };
         let of = |endpoints: Vec<Endpoint>| Chosen {
             name: None,
@@ -185,10 +177,10 @@ impl Config {
         }
     }
 
-    /// A context by its name.
+    /// Finds a context by name.
     ///
     /// # Errors
-    /// There is none.
+    /// The context does not exist.
     pub fn named(&self, name: &str) -> Result<Chosen, NoContext> {
         let context = self.contexts.get(name).cloned().ok_or_else(|| NoContext::Unknown {
             name: name.to_owned(),
@@ -198,20 +190,20 @@ impl Config {
     }
 }
 
-/// Where the file is where nobody says otherwise: `$XDG_CONFIG_HOME/walrus/config.toml`, or under
-/// `~/.config`. `None` without either.
+/// The default path of the file: `$XDG_CONFIG_HOME/walrus/config.toml` or
+/// `~/.config/walrus/config.toml`. `None` if neither variable is set.
 #[must_use]
 pub fn default_path(xdg_config_home: Option<&Path>, home: Option<&Path>) -> Option<PathBuf> {
-    // The specification says that a path which is not absolute counts as unset.
+    // The XDG specification ignores relative paths.
     let xdg = xdg_config_home.filter(|path| path.is_absolute()).map(Path::to_owned);
     let folder = xdg.or_else(|| home.map(|home| home.join(".config")))?;
     Some(folder.join("walrus").join("config.toml"))
 }
 
-/// Reads a file. One that is not there says nothing, unless it `must_exist`.
+/// Reads the file. A missing file counts as empty, unless it `must_exist`.
 ///
 /// # Errors
-/// It cannot be read, or says what means nothing.
+/// The file cannot be read or has an error.
 pub fn load(path: &Path, must_exist: bool) -> Result<Config, ConfigError> {
     match read(path) {
         Ok(text) => parse(path, &text),
@@ -220,20 +212,6 @@ pub fn load(path: &Path, must_exist: bool) -> Result<Config, ConfigError> {
         }
         Err(why) => Err(ConfigError::Unread { path: path.to_owned(), why: why.to_string() }),
     }
-}
-
-/// The file's text.
-///
-/// # Errors
-/// What the system said, or that it is longer than [`FILE_MAX`].
-pub fn read(path: &Path) -> std::io::Result<String> {
-    use std::io::Read as _;
-    let mut text = String::new();
-    std::fs::File::open(path)?.take(FILE_MAX + 1).read_to_string(&mut text)?;
-    if u64::try_from(text.len()).unwrap_or(u64::MAX) > FILE_MAX {
-        return Err(std::io::ErrorKind::FileTooLarge.into());
-    }
-    Ok(text)
 }
 
 #[cfg(test)]
@@ -276,7 +254,7 @@ mod tests {
             config().choose(asked).unwrap_err();
         }
         let why = config().named("d").unwrap_err().to_string();
-        assert_eq!(why, "there is no context \"d\"; there are a, b, c");
+        assert_eq!(why, "there is no context \"d\"; known contexts: a, b, c");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The file of contexts: what it may say, and where it says it wrongly.
+//! Parses the file of contexts and reports errors with line and key.
 
 use std::{collections::BTreeMap, fmt::Display, ops::Range, path::Path};
 
@@ -7,15 +7,15 @@ use toml::{
     de::{DeTable, DeValue},
 };
 
-use super::{Config, ConfigError, Context, Theme};
-use crate::Endpoint;
+use super::{Config, ConfigError, Context, NoContext, Theme};
+use walrus_admin::{Endpoint, settings};
 
 type Value<'i> = Spanned<DeValue<'i>>;
 
-/// Reads the text of a file, which is called `path` in what is wrong with it.
+/// Parses the file. `path` is only used in errors.
 ///
 /// # Errors
-/// Where it is no TOML, says something unknown, or something that means nothing.
+/// The text is not TOML, has an unknown key or an invalid value.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     let at = Place { path, text };
     let table = at.table(text)?;
@@ -33,24 +33,26 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
                 }
             }
             "keys" => config.keys = at.keys(name, value)?,
-            other => return Err(at.wrong(&key.span(), other, "nothing is called that here")),
+            other => return Err(at.wrong(&key.span(), other, "unknown key")),
         }
     }
     if let Some((name, value)) = config.current.as_ref().zip(table.get_ref().get("current"))
         && !config.contexts.contains_key(name)
     {
-        return Err(at.wrong(&value.span(), "current", format!("there is no context {name:?}")));
+        let known: Vec<String> = config.contexts.keys().cloned().collect();
+        let why = NoContext::Unknown { name: name.clone(), known };
+        return Err(at.wrong(&value.span(), "current", why));
     }
     Ok(config)
 }
 
-/// The text with another context as the current one; all else stays as it is.
+/// Changes the current context in the text and keeps everything else.
 ///
 /// # Errors
-/// Where the text is no TOML.
+/// The text is not TOML.
 pub fn with_current(path: &Path, text: &str, name: &str) -> Result<String, ConfigError> {
     let table = Place { path, text }.table(text)?;
-    // A basic string of TOML is written as one of JSON.
+    // JSON strings are valid TOML strings.
     let quoted = serde_json::Value::from(name).to_string();
     Ok(match table.get_ref().get("current") {
         Some(value) => {
@@ -61,7 +63,7 @@ pub fn with_current(path: &Path, text: &str, name: &str) -> Result<String, Confi
     })
 }
 
-/// Where something stands.
+/// The position for error messages.
 #[derive(Clone, Copy)]
 struct Place<'a> {
     path: &'a Path,
@@ -82,34 +84,37 @@ impl<'a> Place<'a> {
     fn table(self, text: &'a str) -> Result<Spanned<DeTable<'a>>, ConfigError> {
         DeTable::parse(text).map_err(|why| {
             let span = why.span().unwrap_or(0..0);
-            self.wrong(&span, "not TOML", why.message())
+            let before = text.get(..span.start).and_then(|before| before.rfind('\n'));
+            let line = &text[before.map_or(0, |end| end + 1)..];
+            self.wrong(&span, "not TOML", settings::stray(line).unwrap_or(why.message()))
         })
     }
 
     fn entries<'v>(self, key: &str, value: &'v Value<'a>) -> Result<&'v DeTable<'a>, ConfigError> {
         let table = value.get_ref().as_table();
-        table.ok_or_else(|| self.wrong(&value.span(), key, "this is to be a table"))
+        table.ok_or_else(|| self.wrong(&value.span(), key, "expected a table"))
     }
 
     fn word<'v>(self, key: &str, value: &'v Value<'a>) -> Result<&'v str, ConfigError> {
         let word = value.get_ref().as_str();
-        word.ok_or_else(|| self.wrong(&value.span(), key, "this is to be a text"))
+        word.ok_or_else(|| self.wrong(&value.span(), key, "expected a string"))
     }
 
     fn theme(self, key: &str, value: &Value<'a>) -> Result<Theme, ConfigError> {
-        Ok(match self.word(key, value)? {
+        let given = self.word(key, value)?;
+        Ok(match given.to_ascii_lowercase().as_str() {
             "auto" => Theme::Auto,
             "none" => Theme::None,
             "sixteen" => Theme::Sixteen,
             "true" => Theme::True,
-            other => {
-                let why = format!("{other:?} is no theme: auto, none, sixteen or true");
+            _ => {
+                let why = format!("{given:?} is not a theme: give auto, none, sixteen or true");
                 return Err(self.wrong(&value.span(), key, why));
             }
         })
     }
 
-    /// One text or several.
+    /// A string or a list of strings.
     fn words(
         self,
         key: &str,
@@ -120,7 +125,7 @@ impl<'a> Place<'a> {
         }
         let all = value.get_ref().as_array();
         let all =
-            all.ok_or_else(|| self.wrong(&value.span(), key, "this is to be a list of texts"))?;
+            all.ok_or_else(|| self.wrong(&value.span(), key, "expected a list of strings"))?;
         all.iter().map(|one| Ok((self.word(key, one)?.to_owned(), one.span()))).collect()
     }
 
@@ -159,17 +164,34 @@ impl<'a> Place<'a> {
                 "production" => {
                     let is = value.get_ref().as_bool();
                     context.production =
-                        is.ok_or_else(|| self.wrong(&span, &name, "this is to be true or false"))?;
+                        is.ok_or_else(|| self.wrong(&span, &name, "expected true or false"))?;
                 }
                 "colour" => {
                     let colour = self.word(&name, value)?.parse();
                     context.colour = Some(colour.map_err(|why| self.wrong(&span, &name, why))?);
                 }
-                _ => return Err(self.wrong(&key.span(), &name, "nothing is called that here")),
+                "exec" => {
+                    let words = self.words(&name, value)?;
+                    context.login.exec = words.into_iter().map(|(word, _)| word).collect();
+                }
+                other => {
+                    let login = &mut context.login;
+                    let slot = match other {
+                        "tls-dir" => &mut login.tls_dir,
+                        "ca" => &mut login.ca,
+                        "certificate" => &mut login.certificate,
+                        "key" => &mut login.key,
+                        "token-file" => &mut login.token_file,
+                        "user" => &mut login.user,
+                        "password-file" => &mut login.password_file,
+                        _ => return Err(self.wrong(&key.span(), &name, "unknown key")),
+                    };
+                    *slot = Some(self.word(&name, value)?.to_owned());
+                }
             }
         }
         if context.endpoints.is_empty() {
-            let why = "a context needs an endpoint, as endpoints = [\"host:7071\"]";
+            let why = "a context needs an endpoint, like endpoints = [\"host:7071\"]";
             return Err(self.wrong(&named, &format!("{full}.endpoints"), why));
         }
         Ok(context)
@@ -182,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_file_says_all_that_it_may() {
-        let text = "theme = \"sixteen\"\ncurrent = 'one'\n[contexts.one]\n\
+        let text = "theme = \"Sixteen\"\ncurrent = 'one'\n[contexts.one]\n\
                     endpoints = [\"n1:7071\", \"[::1]:7\"]\nproduction = true\ncolour = \"#123456\"\n\
                     [contexts.\"two words\"]\nendpoints = \"n2:1\"\n[keys]\nsort = \"o\"\nopen = [\"f2\", \"x\"]\n";
         let config = parse(Path::new("f"), text).unwrap();
@@ -200,25 +222,27 @@ mod tests {
     fn what_is_wrong_is_named_with_its_file_line_and_key() {
         let cases = [
             ("a = ", "f:1: not TOML: "),
-            ("x = 1", "f:1: x: nothing is called that"),
-            ("\ntheme = 3", "f:2: theme: this is to be a text"),
-            ("theme = \"dark\"", "f:1: theme: \"dark\" is no theme: auto"),
+            ("```toml\ntheme = \"auto\"\n```", "f:1: not TOML: the line marks a block of code"),
+            ("theme = \"auto\"\n```", "f:2: not TOML: the line marks a block of code"),
+            ("x = 1", "f:1: x: unknown key"),
+            ("\ntheme = 3", "f:2: theme: expected a string"),
+            ("theme = \"Dark\"", "f:1: theme: \"Dark\" is not a theme: give auto"),
             ("current = \"a\"", "f:1: current: there is no context \"a\""),
-            ("contexts = 1", "f:1: contexts: this is to be a table"),
+            ("contexts = 1", "f:1: contexts: expected a table"),
             ("[contexts.a]\n", "f:1: contexts.a.endpoints: a context needs an endpoint"),
             ("[contexts.a]\nendpoints = []", "contexts.a.endpoints: a context needs"),
             (
                 "[contexts.a]\nendpoints = [\n\"n:1\",\n\"n\"]",
-                "f:4: contexts.a.endpoints: \"n\" is no endpoint",
+                "f:4: contexts.a.endpoints: \"n\" is not an endpoint",
             ),
-            ("[contexts.a]\nendpoints = [1]", "f:2: contexts.a.endpoints: this is to be a text"),
-            ("[contexts.a]\nproduction = 1", "f:2: contexts.a.production: this is to be true or"),
+            ("[contexts.a]\nendpoints = [1]", "f:2: contexts.a.endpoints: expected a string"),
+            ("[contexts.a]\nproduction = 1", "f:2: contexts.a.production: expected true or"),
             (
                 "[contexts.a]\ncolour = \"mud\"",
-                "f:2: contexts.a.colour: \"mud\" is no colour: one of red",
+                "f:2: contexts.a.colour: \"mud\" is not a colour: give one of red",
             ),
-            ("[contexts.a]\nreadonly = true", "f:2: contexts.a.readonly: nothing is called that"),
-            ("[keys]\nsort = { a = 1 }", "f:2: keys.sort: this is to be a list of texts"),
+            ("[contexts.a]\nreadonly = true", "f:2: contexts.a.readonly: unknown key"),
+            ("[keys]\nsort = { a = 1 }", "f:2: keys.sort: expected a list of strings"),
         ];
         for (text, expected) in cases {
             let why = parse(Path::new("f"), text).unwrap_err().to_string();

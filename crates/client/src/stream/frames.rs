@@ -1,42 +1,40 @@
-//! Server-sent events out of bytes, whoever sent those. Pure, and bounded in what it keeps.
+//! Parses server-sent events. No I/O, and limited memory.
 
-/// The longest message that is read: a whole snapshot of a large cluster.
+/// The size limit of a message. The snapshot of a large cluster fits.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
-/// A message.
+/// A server-sent event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Frame {
-    /// Its name; empty where it has none.
+    /// The event type; empty if it has none.
     pub name: String,
-    /// Its id, if it has one.
     pub id: Option<String>,
-    /// What it says.
     pub data: Vec<u8>,
 }
 
-/// A line, or a message, is longer than any of ours.
+/// A line or message exceeds [`MESSAGE_BYTES_MAX`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a message is longer than {MESSAGE_BYTES_MAX} bytes")]
 pub struct TooLong;
 
-/// Takes bytes as they come and gives the messages that are whole.
+/// Collects bytes and returns complete messages.
 ///
-/// Lines end with LF or CR LF. What is no field that we know is passed over, comments too; an id
-/// holds for the messages after it, as the format has it, but is given with its own only.
+/// Lines end with LF or CR LF. Unknown fields and comments are skipped. An id is returned only with
+/// the message that contains it.
 #[derive(Debug, Default)]
 pub struct Frames {
-    /// The bytes of the last line, as far as they are there.
+    /// The incomplete last line.
     line: Vec<u8>,
     frame: Frame,
-    /// Whether the message has a data line: without one it is none.
+    /// The message has a data line. Without one it is not a message.
     has_data: bool,
 }
 
 impl Frames {
-    /// Takes bytes; what they complete goes to `out`.
+    /// Adds bytes and appends completed messages to `out`.
     ///
     /// # Errors
-    /// [`TooLong`]; nothing is to be read after it.
+    /// [`TooLong`]. The rest of the stream cannot be read then.
     pub fn take(&mut self, mut bytes: &[u8], out: &mut Vec<Frame>) -> Result<(), TooLong> {
         while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {
             self.keep(&bytes[..end])?;
@@ -64,7 +62,7 @@ impl Frames {
 
     fn finish(&mut self, out: &mut Vec<Frame>) {
         let frame = std::mem::take(&mut self.frame);
-        // An id alone counts: the sender says how far it is.
+        // A message with only an id counts too: it gives the sender's position.
         if std::mem::take(&mut self.has_data) || frame.id.is_some() {
             out.push(frame);
         }
@@ -73,7 +71,7 @@ impl Frames {
     fn field(&mut self, mut line: Vec<u8>) -> Result<(), TooLong> {
         let colon = line.iter().position(|byte| *byte == b':');
         if !self.has_data && line.starts_with(b"data:") {
-            // The line becomes the message: it may be as long as there are any.
+            // Reuses the line's buffer, because a message may be as long as the limit.
             let begin = if line.get(5) == Some(&b' ') { 6 } else { 5 };
             line.drain(..begin);
             (self.frame.data, self.has_data) = (line, true);

@@ -1,26 +1,21 @@
-//! The colour of a context, by a name or as red, green and blue.
+//! The colour of a context: a name, or red, green and blue.
 
 use std::{fmt, str::FromStr};
 
-/// A colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Colour {
-    /// How much red.
     pub red: u8,
-    /// How much green.
     pub green: u8,
-    /// How much blue.
     pub blue: u8,
 }
 
-/// The text is no colour.
+/// The text is not a colour.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{given:?} is no colour: one of {}, or as \"#c02020\"", names())]
+#[error("{given:?} is not a colour: give one of {}, or a value like \"#c02020\"", names())]
 pub struct NotAColour {
     given: String,
 }
 
-/// The names, with what they are.
 const NAMED: [(&str, Colour); 8] = [
     ("red", rgb(176, 32, 32)),
     ("orange", rgb(184, 92, 0)),
@@ -41,7 +36,7 @@ fn names() -> String {
 }
 
 impl Colour {
-    /// The name of the nearest that has one.
+    /// The name of the most similar named colour.
     #[must_use]
     pub fn nearest(self) -> &'static str {
         let far = |other: &Self| {
@@ -66,7 +61,7 @@ impl FromStr for Colour {
 
     fn from_str(given: &str) -> Result<Self, NotAColour> {
         let refuse = || NotAColour { given: given.to_owned() };
-        if let Some((_, colour)) = NAMED.iter().find(|(name, _)| *name == given) {
+        if let Some((_, colour)) = NAMED.iter().find(|(name, _)| name.eq_ignore_ascii_case(given)) {
             return Ok(*colour);
         }
         let digits = given.strip_prefix('#').ok_or_else(refuse)?;
@@ -86,7 +81,7 @@ mod tests {
     #[test]
     fn colours_have_names_or_parts() {
         for (given, expected, near) in
-            [("red", "red", "red"), ("#B02020", "red", "red"), ("#0000ff", "#0000ff", "blue")]
+            [("Red", "red", "red"), ("#B02020", "red", "red"), ("#0000ff", "#0000ff", "blue")]
         {
             let colour: Colour = given.parse().unwrap();
             assert_eq!((colour.to_string().as_str(), colour.nearest()), (expected, near));

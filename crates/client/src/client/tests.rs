@@ -4,9 +4,8 @@ use tokio::{
 };
 
 use super::*;
-use crate::{document::Document, operation::CancelRequest};
+use walrus_admin::{Document, operation::CancelRequest};
 
-/// An answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, serde::Deserialize)]
 struct Answered {
     from: NodeId,
@@ -16,7 +15,7 @@ impl Kind for Answered {
     const KIND: &'static str = "Answered";
 }
 
-/// Answers each connection with the next of `answers`, and then is gone.
+/// A node that sends one of `answers` on each connection and closes its port after the last.
 async fn node(answers: Vec<(u16, String)>) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();

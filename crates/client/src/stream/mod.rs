@@ -1,8 +1,8 @@
-//! Follows a node's stream: `GET /v1/stream`.
+//! Follows the event stream of a node: `GET /v1/stream`.
 //!
-//! A [`Following`] is one connection to one node. Whoever wants to follow a cluster asks the next
-//! node when one ends, from the version that [`Following::after`] tells, and drops what comes twice
-//! by [`crate::event::Repeats`].
+//! A [`Following`] is one connection to one node. To follow a cluster, continue at another node
+//! from [`Following::after`] when the connection ends, and drop repeated events with
+//! [`walrus_admin::event::Repeats`].
 
 mod frames;
 
@@ -15,40 +15,43 @@ use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
 pub use self::frames::{Frame, Frames, MESSAGE_BYTES_MAX, TooLong};
-use crate::{
-    client::{ANSWER_BYTES_MAX, ClientError, connect, refused},
+use walrus_admin::{
+    Endpoint, Head, Kind,
     connection::ClientList,
-    document::{Head, Kind},
-    endpoint::Endpoint,
     event::EventList,
     group::GroupList,
-    snapshot::{Snapshot, VitalsList},
+    snapshot::{NodeStatsList, Snapshot},
 };
 
-/// A node that says nothing for so long, not even that it is there, is given up: it does each 10 s.
+use crate::{
+    client::{ANSWER_BYTES_MAX, ClientError, connect, refused},
+    credentials::Credentials,
+};
+
+/// The connection is closed after this time without any data. Nodes send at least a comment every
+/// 10 s.
 pub const SILENT_MAX: Duration = Duration::from_secs(25);
 
-/// What a stream tells.
+/// A message of the stream.
 #[derive(Debug, Clone, PartialEq)]
 pub enum News {
-    /// The cluster, or what changed in it.
+    /// A complete snapshot, or the changes since the last one.
     Snapshot(Box<Snapshot>),
-    /// What changed, one by one.
     Events(EventList),
-    /// What nodes say of themselves.
-    Vitals(VitalsList),
-    /// Consumer groups, where they were asked for.
+    /// Node stats between two snapshots.
+    NodeStats(NodeStatsList),
+    /// Consumer groups, if requested.
     Groups(GroupList),
-    /// Who is connected, where that was asked for.
+    /// Client connections, if requested.
     Clients(ClientList),
 }
 
-/// One node's stream.
+/// A connection to the stream of one node.
 #[derive(Debug)]
 pub struct Following {
     endpoint: Endpoint,
     body: Incoming,
-    /// Moves the bytes; ends with this.
+    /// Reads from the connection; aborted on drop.
     connection: tokio::task::JoinHandle<()>,
     silent_max: Duration,
     frames: Frames,
@@ -63,51 +66,54 @@ impl Drop for Following {
 }
 
 impl Following {
-    /// Begins to follow. `query` is what stands behind the `?`, without `after`; `patience` is how
-    /// long the node may take to begin, and then to say anything.
+    /// Connects to a stream. `query` is the query string without `after`. `patience` limits the
+    /// time until the response begins, `silent_max` the time between two messages.
     ///
     /// # Errors
-    /// [`ClientError`]: a node of before says that there is no such path.
+    /// [`ClientError`]. Nodes that are too old do not have this route.
     pub async fn begin(
-        endpoint: &Endpoint,
+        (credentials, endpoint): (&Credentials, &Endpoint),
         query: &str,
         after: Option<u64>,
         (patience, silent_max): (Duration, Duration),
     ) -> Result<Self, ClientError> {
-        let stream = connect(endpoint).await.map_err(|why| ClientError::Unreachable {
-            endpoint: endpoint.clone(),
-            why: why.to_string(),
+        let stream = connect(credentials, endpoint).await.map_err(|why| {
+            ClientError::Unreachable { endpoint: endpoint.clone(), why: why.to_string() }
         })?;
         let no_answer = |why: String| ClientError::NoAnswer { endpoint: endpoint.clone(), why };
         let handshake = http1::handshake::<_, Empty<Bytes>>(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(|why| no_answer(why.to_string()))?;
         let connection = tokio::spawn(async move { drop(connection.await) });
-        // From here on the connection's task ends with what is returned, or here.
+        // Aborts the connection task if this function returns an error.
         let connection = Abort(Some(connection));
         let mut request = Request::builder()
             .method(Method::GET)
             .uri(format!("/v1/stream?{query}"))
             .header(header::HOST, endpoint.to_string())
             .header(header::ACCEPT, "text/event-stream, application/json");
+        if let Some(authorization) = credentials.authorization() {
+            request = request.header(header::AUTHORIZATION, authorization.expose());
+        }
         if let Some(after) = after {
             request = request.header("last-event-id", after.to_string());
         }
         let request = request.body(Empty::new()).map_err(|why| no_answer(why.to_string()))?;
         let asked = timeout(patience, sender.send_request(request)).await;
         let response = asked
-            .map_err(|_elapsed| no_answer(format!("nothing came within {patience:?}")))?
+            .map_err(|_elapsed| no_answer(format!("no response within {patience:?}")))?
             .map_err(|why| no_answer(why.to_string()))?;
         let status = response.status().as_u16();
         if !response.status().is_success() {
             let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
             let body = timeout(patience, body).await;
-            let body = body.map_err(|_elapsed| no_answer("its refusal did not come".into()))?;
+            let body =
+                body.map_err(|_elapsed| no_answer("the error response is incomplete".into()))?;
             let body = body.map_err(|why| no_answer(why.to_string()))?.to_bytes();
             return Err(refused(endpoint, status, &body));
         }
         let kind = response.headers().get(header::CONTENT_TYPE);
         if !kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream")) {
-            let why = "no stream of events".to_owned();
+            let why = "the response is not an event stream".to_owned();
             return Err(ClientError::NotUnderstood { endpoint: endpoint.clone(), why });
         }
         Ok(Self {
@@ -121,20 +127,20 @@ impl Following {
         })
     }
 
-    /// Up to which version all has come: where another node is asked to go on.
+    /// The metadata version up to which everything was received. Another node can continue from
+    /// there.
     pub const fn after(&self) -> Option<u64> {
         self.after
     }
 
-    /// Who is followed.
     pub const fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
 
-    /// What comes next. Cancel safe: what came is not lost.
+    /// Waits for the next message. Cancel safe: no data is lost.
     ///
     /// # Errors
-    /// [`ClientError`]: the stream has ended, or says nothing that can be read.
+    /// [`ClientError`]: the stream ended, or a message cannot be read.
     pub async fn next(&mut self) -> Result<News, ClientError> {
         loop {
             while let Some(frame) = self.waiting.pop_front() {
@@ -146,8 +152,8 @@ impl Following {
             let ended = |why: String| ClientError::NoAnswer { endpoint, why };
             let silent_max = self.silent_max;
             let part = match timeout(silent_max, self.body.frame()).await {
-                Err(_elapsed) => return Err(ended(format!("silent for {silent_max:?}"))),
-                Ok(None) => return Err(ended("the stream has ended".into())),
+                Err(_elapsed) => return Err(ended(format!("no data for {silent_max:?}"))),
+                Ok(None) => return Err(ended("the stream ended".into())),
                 Ok(Some(Err(why))) => return Err(ended(why.to_string())),
                 Ok(Some(Ok(part))) => part,
             };
@@ -158,18 +164,18 @@ impl Following {
         }
     }
 
-    /// What a message says; `None` of one that this version does not know.
+    /// Decodes a message; `None` if this version does not know its type.
     fn read(&mut self, frame: &Frame) -> Result<Option<News>, ClientError> {
         let news = match frame.name.as_str() {
             "snapshot" => Some(News::Snapshot(Box::new(self.document(&frame.data)?))),
             "events" => Some(News::Events(self.document(&frame.data)?)),
-            "vitals" => Some(News::Vitals(self.document(&frame.data)?)),
+            "vitals" => Some(News::NodeStats(self.document(&frame.data)?)),
             "groups" => Some(News::Groups(self.document(&frame.data)?)),
             "clients" => Some(News::Clients(self.document(&frame.data)?)),
             _ => None,
         };
         if let Some(id) = &frame.id {
-            let why = format!("{id:?} is no version");
+            let why = format!("{id:?} is not a metadata version");
             self.after = Some(id.parse().map_err(|_error| self.other(&why))?);
         }
         Ok(news)
@@ -191,12 +197,12 @@ impl Following {
     }
 }
 
-/// A task that ends when nobody keeps it.
+/// Aborts a task on drop, unless it is kept.
 struct Abort(Option<tokio::task::JoinHandle<()>>);
 
 impl Abort {
     fn keep(mut self) -> tokio::task::JoinHandle<()> {
-        self.0.take().expect("it is given away once")
+        self.0.take().expect("keep() takes it only once")
     }
 }
 

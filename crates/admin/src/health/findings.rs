@@ -1,0 +1,436 @@
+//! The rules: which states are findings, their severity, and the next step.
+//!
+//! A next step never loses data. Where only giving up records would help, the finding names the
+//! missing nodes, and `docs/health.md` describes what to do if they are lost for good.
+
+use std::fmt;
+
+use walrus_types::{
+    NodeId,
+    time::{Span, Utc},
+};
+
+use super::{Finding, NodeCheck, Relayed, Severity, count};
+use crate::{
+    cluster::{AffectedTopics, ClusterStatus, SelfStatus},
+    gc::RetentionPause,
+    node::{Node, NodeState},
+};
+
+/// Certificates that are valid for more days are no finding.
+const CERTIFICATE_DAYS_MIN: u64 = 30;
+
+/// The metadata quorum has this many voters at most. Further nodes are observers.
+const VOTERS_MAX: u64 = 5;
+const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
+
+/// All findings of a cluster.
+pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for node in status.members() {
+        findings.extend(of_state(node, status.group.voters));
+        let check = checks.iter().find(|check| check.node == node.node);
+        findings.extend(check.into_iter().flat_map(|check| of_check(node, check)));
+        let is_full = |id| checks.iter().any(|check| check.node == id && check.has_full_disk());
+        if is_full(node.node) {
+            let has_room = |other: &Node| other.state.serves() && !is_full(other.node);
+            findings.push(full_disk(node, status.members().any(has_room)));
+        }
+    }
+    findings.extend(of_quorum(status, checks));
+    findings.extend(of_reach(status, checks));
+    findings.extend(of_segments(status));
+    if status.members().count() == 1 {
+        let what = "the cluster has one node: no record has a second replica";
+        findings.push(note("one_node", "cluster", what).next(ADD_NODE));
+    }
+    findings.extend(of_upgrade(status, checks));
+    findings
+}
+
+/// An upgrade that an operator has to finish. No finding while a node still runs the old version.
+fn of_upgrade(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
+    let used = status.feature_level;
+    let known = |node: &Node| {
+        let check = checks.iter().find(|check| check.node == node.node)?;
+        check.answer.as_ref().map(|answer| answer.feature_level)
+    };
+    let all = status.members().map(known).min()??;
+    (all > used).then(|| {
+        let what = format!(
+            "the upgrade is not finished: every node supports feature level {all}, but the cluster \
+             still uses {used}"
+        );
+        let next =
+            "when no node has to return to its old version: walrusctl cluster upgrade finish";
+        note("upgrade_not_finished", "cluster", what).next(next)
+    })
+}
+
+/// Findings from the state of a node in the metadata.
+fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
+    let id = node.node;
+    let mut found = Vec::new();
+    match node.state {
+        NodeState::Fenced => {
+            let what = format!(
+                "{id} is fenced: it stopped, or the controller could not reach it for too long"
+            );
+            found.push(warning("node_fenced", id, what).next(start([id])));
+        }
+        NodeState::Draining => {
+            let what = format!("{id} is draining: its partitions move to other nodes");
+            let next = format!("to cancel this: walrusctl node undrain {}", id.0);
+            found.push(note("node_draining", id, what).next(next));
+        }
+        NodeState::Active | NodeState::Removed => {}
+    }
+    let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
+    if learns && node.state == NodeState::Active && voters < VOTERS_MAX {
+        let what = format!("{id} is not yet a voter of the metadata quorum");
+        let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
+        found.push(warning("awaits_vote", id, what).next(next));
+    }
+    found
+}
+
+/// Findings from the response of a node, or from what another node reports about it.
+fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
+    let id = node.node;
+    let Some(answer) = &check.answer else {
+        if !node.state.serves() {
+            return Vec::new();
+        }
+        return match &check.relayed {
+            Some(Relayed { error: None, retention_pause, .. }) => {
+                retention_pause.iter().map(|pause| paused(id, pause)).collect()
+            }
+            _ => vec![unreachable(id, check)],
+        };
+    };
+    let mut found = Vec::new();
+    found.extend(not_ready(id, answer));
+    found.extend(answer.retention_pause.as_ref().map(|pause| paused(id, pause)));
+    found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
+    found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
+    found
+}
+
+fn unreachable(id: NodeId, check: &NodeCheck) -> Finding {
+    let admin = &check.admin;
+    let why = check.error.as_deref().unwrap_or("no response");
+    let relayed = check.relayed.as_ref().and_then(|other| Some((other.by, other.error.as_ref()?)));
+    let others = relayed.map(|(by, why)| format!("; {by} cannot reach it either: {why}"));
+    let what = format!("{id} does not respond at {admin}: {why}{}", others.unwrap_or_default());
+    let next = format!("check that walrusd runs on {id} and that {admin} is reachable");
+    warning("node_unreachable", id, what).next(next)
+}
+
+/// Nodes that another node reaches, but not the program that runs this check. Their addresses may
+/// be valid only in the network of the nodes.
+fn of_reach(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
+    let serves = |node| status.node(node).is_some_and(|node| node.state.serves());
+    let hidden: Vec<(&NodeCheck, NodeId)> = checks
+        .iter()
+        .filter(|check| serves(check.node))
+        .filter_map(|check| Some((check, check.reached_by()?)))
+        .collect();
+    let (first, by) = *hidden.first()?;
+    let names: Vec<String> = hidden.iter().map(|(check, _)| check.node.to_string()).collect();
+    let they_run = if names.len() == 1 { "it is running" } else { "they are running" };
+    let what = format!(
+        "this machine cannot reach {} ({}: {}), but {by} can: {they_run}",
+        names.join(", "),
+        first.admin,
+        first.error.as_deref().unwrap_or("no response"),
+    );
+    let next = "no action needed; to check every node from here, give addresses that this machine \
+                can reach: walrusctl --endpoint, or WALRUS_ENDPOINTS";
+    Some(note("node_hidden", "cluster", what).next(next))
+}
+
+/// Critical until other nodes lead the partitions of the node with the full disk.
+fn full_disk(node: &Node, others_have_room: bool) -> Finding {
+    let id = node.node;
+    let what = format!("the disk of {id} is full up to its reserve");
+    let next = format!("give the disk of {id} more space, or remove other files from it");
+    let found = if others_have_room && node.holding.leads == 0 {
+        warning("disk_full", id, format!("{what}: other nodes lead its partitions"))
+    } else {
+        critical("disk_full", id, format!("{what}: it rejects produce requests"))
+    };
+    found.next(next)
+}
+
+fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
+    let SelfStatus { state, reason, .. } = answer;
+    if state == "ready" {
+        return None;
+    }
+    let what = format!("{id} is not ready: {}", reason.as_deref().unwrap_or(state));
+    Some(match state.as_str() {
+        "failed" => {
+            let next = format!(
+                "read the log of {id}, solve the problem that it names, and start walrusd again"
+            );
+            warning("node_failed", id, what).next(next)
+        }
+        "draining" => {
+            let next = format!("wait until it has stopped, then start walrusd on {id} again");
+            warning("node_not_ready", id, what).next(next)
+        }
+        _ => warning("node_not_ready", id, what).next("wait: it is starting"),
+    })
+}
+
+/// A certificate that expires soon: nobody can connect to the node after that.
+fn expiring(id: NodeId, days: u64) -> Option<Finding> {
+    let next = "make a new one: walrusctl --tls-dir DIR tls rotate; the node needs no restart";
+    match days {
+        0 => {
+            let what = format!("a certificate of {id} has expired: nobody can connect to it");
+            Some(critical("certificate_expired", id, what).next(next))
+        }
+        1..=CERTIFICATE_DAYS_MIN => {
+            let what = format!("a certificate of {id} expires in {days} days");
+            Some(warning("certificate_expires", id, what).next(next))
+        }
+        _ => None,
+    }
+}
+
+/// New certificate files that do not fit together.
+fn unfit(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
+    warning("certificate_unusable", id, what)
+        .next("replace certificate, key and authority in its --tls-dir by files that fit together")
+}
+
+/// The clock of a node jumped ahead, so its time-based retention is paused.
+fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
+    let RetentionPause { clock_ms, expected_ms, .. } = *pause;
+    let ahead = u64::try_from(clock_ms.0.saturating_sub(expected_ms.0)).unwrap_or(0);
+    let what = format!(
+        "the clock of {id} jumped ahead by {} to {}: time-based retention is paused",
+        Span(ahead),
+        Utc::from(clock_ms)
+    );
+    let next = "correct the clock, and retention continues by itself; if the clock is right: \
+                walrusctl gc resume";
+    warning("retention_paused", id, what).next(next)
+}
+
+fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
+    let group = &status.group;
+    if group.leader.is_none() {
+        let what = format!(
+            "{} knows no active controller: topics and partition leaders cannot change",
+            status.answered_by
+        );
+        let next = "check that a majority of the voters runs: walrusctl raft status";
+        return Some(critical("no_controller", "cluster", what).next(next));
+    }
+    let is_silent =
+        |node: &Node| checks.iter().any(|check| check.node == node.node && !check.runs());
+    let votes = |node: &&Node| node.raft.as_ref().is_some_and(|raft| raft.votes);
+    let gone: Vec<NodeId> = status
+        .nodes
+        .iter()
+        .filter(votes)
+        .filter(|node| !node.state.serves() || is_silent(node))
+        .map(|node| node.node)
+        .collect();
+    let live = group.voters.saturating_sub(u64::try_from(gone.len()).unwrap_or(u64::MAX));
+    let (voters, quorum) = (group.voters, group.quorum);
+    let runs = format!("{live} of {voters} voters of the metadata quorum run");
+    if live < quorum {
+        let what =
+            format!("{runs}, {quorum} are needed: topics and partition leaders cannot change");
+        return Some(critical("quorum_lost", "cluster", what).next(start(gone)));
+    }
+    if live == quorum && live < voters {
+        let what =
+            format!("{runs}, {quorum} are needed: after one more failure nothing can change");
+        return Some(warning("quorum_at_edge", "cluster", what).next(start(gone)));
+    }
+    (voters == 2).then(|| {
+        let what = "the metadata quorum has two voters and needs both";
+        note("two_voters", "cluster", what).next(ADD_NODE)
+    })
+}
+
+/// Segments in one state that needs attention.
+struct Row<'a> {
+    number: u64,
+    places: &'a AffectedTopics,
+    severity: Severity,
+    code: &'static str,
+    /// The noun, and the sentence for one and for several.
+    words: [&'static str; 3],
+    next: String,
+}
+
+fn of_segments(status: &ClusterStatus) -> Vec<Finding> {
+    let rows = unusable(status).into_iter().chain(short_of_copies(status));
+    let found = rows.filter(|row| row.number > 0);
+    found.map(Row::finding).collect()
+}
+
+/// Problems that clients have now.
+fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
+    let (segments, affected) = (&status.segments, &status.affected);
+    let start_or = |places: &AffectedTopics, other: &str| match &places.nodes[..] {
+        [] => other.to_owned(),
+        nodes => start(nodes.iter().copied()),
+    };
+    [
+        Row {
+            number: segments.leaderless,
+            places: &affected.leaderless,
+            severity: Severity::Critical,
+            code: "leaderless",
+            words: [
+                "partition",
+                "has no leader: clients cannot use it",
+                "have no leader: clients cannot use them",
+            ],
+            next: start_or(&affected.leaderless, "wait: the controller elects leaders"),
+        },
+        Row {
+            number: segments.below_min_insync,
+            places: &affected.below_min_insync,
+            severity: Severity::Critical,
+            code: "below_min_insync",
+            words: [
+                "partition",
+                "has fewer live replicas than min.insync.replicas: acks=all is rejected",
+                "have fewer live replicas than min.insync.replicas: acks=all is rejected",
+            ],
+            next: start_or(&affected.below_min_insync, ADD_NODE),
+        },
+        Row {
+            number: segments.unreachable,
+            places: &affected.unreachable,
+            severity: Severity::Critical,
+            code: "unreachable",
+            words: [
+                "segment",
+                "has no replica on a running node: its records cannot be read",
+                "have no replica on a running node: their records cannot be read",
+            ],
+            next: start_or(&affected.unreachable, "see which nodes hold them: walrusctl node list"),
+        },
+    ]
+}
+
+/// Records that may be lost, and missing replicas.
+fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 3] {
+    let (segments, affected) = (&status.segments, &status.affected);
+    let example = affected.losses.example.as_deref().unwrap_or("TOPIC/PARTITION");
+    [
+        Row {
+            number: segments.losses,
+            places: &affected.losses,
+            severity: Severity::Warning,
+            code: "loss",
+            words: [
+                "segment",
+                "was sealed without enough replicas and may lack acknowledged records",
+                "were sealed without enough replicas and may lack acknowledged records",
+            ],
+            next: format!("see which offsets: walrusctl segment chain {example}"),
+        },
+        Row {
+            number: segments.repairable,
+            places: &affected.repairable,
+            severity: Severity::Warning,
+            code: "short_of_copies",
+            words: ["segment", "is under-replicated", "are under-replicated"],
+            next: "wait: the missing replicas are being copied".to_owned(),
+        },
+        Row {
+            number: segments.below_target.saturating_sub(segments.repairable),
+            places: &affected.below_target,
+            severity: Severity::Note,
+            code: "below_target",
+            words: [
+                "segment",
+                "has fewer replicas than its topic asks for: there are too few nodes",
+                "have fewer replicas than their topics ask for: there are too few nodes",
+            ],
+            next: match &affected.below_target.nodes[..] {
+                [] => ADD_NODE.to_owned(),
+                nodes => start(nodes.iter().copied()),
+            },
+        },
+    ]
+}
+
+impl Row<'_> {
+    fn finding(self) -> Finding {
+        let Self { number, places, severity, code, words: [noun, one, more], next } = self;
+        let number = usize::try_from(number).unwrap_or(usize::MAX);
+        let what = if number == 1 { one } else { more };
+        let message = format!("{} {what}{}", count(number, noun), Topics(places));
+        finding(severity, code, "cluster", message).next(next)
+    }
+}
+
+/// Prints ` (orders, payments, users and 4 more topics)`, or nothing without topics.
+struct Topics<'a>(&'a AffectedTopics);
+
+impl fmt::Display for Topics<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let AffectedTopics { topics, topics_more, .. } = self.0;
+        if topics.is_empty() {
+            return Ok(());
+        }
+        write!(f, " ({}", topics.join(", "))?;
+        match topics_more {
+            0 => {}
+            1 => f.write_str(" and 1 more topic")?,
+            more => write!(f, " and {more} more topics")?,
+        }
+        f.write_str(")")
+    }
+}
+
+/// The next step for nodes that are down.
+fn start(nodes: impl IntoIterator<Item = NodeId>) -> String {
+    let names: Vec<String> = nodes.into_iter().map(|node| node.to_string()).collect();
+    let (them, disk) = match &names[..] {
+        [one] => (one.clone(), "its disk is"),
+        _ => (names.join(", "), "their disks are"),
+    };
+    format!("start walrusd on {them} again (if {disk} lost for good: docs/health.md)")
+}
+
+fn critical(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+    finding(Severity::Critical, code, subject, message)
+}
+
+fn warning(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+    finding(Severity::Warning, code, subject, message)
+}
+
+fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+    finding(Severity::Note, code, subject, message)
+}
+
+fn finding(
+    severity: Severity,
+    code: &str,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
+    let (code, subject) = (code.to_owned(), subject.to_string());
+    Finding { severity, code, subject, message: message.into(), next: None }
+}
+
+impl Finding {
+    #[must_use]
+    fn next(mut self, next: impl Into<String>) -> Self {
+        self.next = Some(next.into());
+        self
+    }
+}

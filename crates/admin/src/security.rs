@@ -1,0 +1,205 @@
+//! Users, rules (ACLs) and tokens. Words such as operations are those of `walrusctl acl`.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use walrus_types::TimestampMs;
+
+use crate::document::Kind;
+
+/// `GET /v1/users`: users with a password or a role. Users who log in with a certificate are listed
+/// only if they have a role.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct UserList {
+    pub items: Vec<User>,
+}
+
+impl Kind for UserList {
+    const KIND: &'static str = "UserList";
+}
+
+/// A user.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct User {
+    pub user: String,
+    /// The mechanisms for which the user has a password, like `SCRAM-SHA-256`.
+    #[serde(default)]
+    pub mechanisms: Vec<String>,
+    /// The role in the admin API: viewer, operator or admin. Missing: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+}
+
+impl Kind for User {
+    const KIND: &'static str = "User";
+}
+
+/// Creates or changes a user. What is missing stays as it is.
+#[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct UserRequest {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
+    /// viewer, operator, admin, or none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+}
+
+impl fmt::Debug for UserRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UserRequest").field("role", &self.role).finish_non_exhaustive()
+    }
+}
+
+/// Deletes a user or a token.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeleteRequest {}
+
+/// A rule: who may, or may not, do what with which resource.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct Rule {
+    /// allow or deny.
+    pub permission: String,
+    /// `User:NAME`, or `User:*` for every user.
+    pub principal: String,
+    /// Like read, write or describe.
+    pub operation: String,
+    /// topic, group, cluster or transactional-id.
+    pub resource: String,
+    /// The name of the resource, its beginning, or `*`.
+    pub name: String,
+    /// literal or prefixed.
+    #[serde(default = "literal")]
+    pub pattern: String,
+    /// An IP address, or `*`.
+    #[serde(default = "anywhere")]
+    pub host: String,
+}
+
+fn literal() -> String {
+    "literal".to_owned()
+}
+
+fn anywhere() -> String {
+    "*".to_owned()
+}
+
+/// `GET /v1/rules`: all rules.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RuleList {
+    /// Whether the node that responded applies them: applied, logged or off.
+    pub mode: String,
+    pub items: Vec<Rule>,
+}
+
+impl Kind for RuleList {
+    const KIND: &'static str = "RuleList";
+}
+
+/// Adds and removes rules.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RuleRequest {
+    #[serde(default)]
+    pub add: Vec<Rule>,
+    #[serde(default)]
+    pub remove: Vec<Rule>,
+}
+
+/// The result of a [`RuleRequest`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RulesChanged {
+    /// Rules that did not exist before.
+    pub added: u64,
+    /// Rules that existed before.
+    pub removed: u64,
+}
+
+impl Kind for RulesChanged {
+    const KIND: &'static str = "RulesChanged";
+}
+
+/// Asks whether somebody may do something.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RuleQuestion {
+    pub principal: String,
+    pub operation: String,
+    pub resource: String,
+    pub name: String,
+    /// The IP address of the client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+}
+
+/// Whether somebody may do something, and why.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RuleDecision {
+    pub allowed: bool,
+    /// The reason, in words.
+    pub because: String,
+    /// The rule that decides; missing if none does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule: Option<Rule>,
+}
+
+impl Kind for RuleDecision {
+    const KIND: &'static str = "RuleDecision";
+}
+
+/// `GET /v1/tokens`: tokens of the admin API, without their secrets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct TokenList {
+    pub items: Vec<Token>,
+}
+
+impl Kind for TokenList {
+    const KIND: &'static str = "TokenList";
+}
+
+/// A token.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = AdminToken))]
+pub struct Token {
+    pub name: String,
+    /// viewer, operator or admin.
+    pub role: String,
+    pub expires_ms: TimestampMs,
+    /// The secret, only in the response that creates it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token: Option<String>,
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Token").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl Kind for Token {
+    const KIND: &'static str = "Token";
+}
+
+/// Creates a token, or replaces the one with this name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct TokenRequest {
+    /// viewer, operator or admin.
+    pub role: String,
+    /// Days until it expires: 1 to 3650.
+    pub days: u32,
+}
