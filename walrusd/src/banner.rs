@@ -1,5 +1,5 @@
-//! What the node says on standard output once it serves: what it is, where it listens, what it
-//! promises, and the first command to try. Scripts may wait for the first line.
+//! The text on standard output when the node is ready: addresses, durability and a first command.
+//! Scripts may wait for its first line.
 
 use std::{
     io::{self, Write as _},
@@ -8,42 +8,38 @@ use std::{
     time::Duration,
 };
 
-use walrus_types::{ClusterId, Incarnation};
+use walrus_config::{ClientListener, Config, Durability, Tls};
+use walrus_types::{BrokerEpoch, ClusterId};
 
-use crate::config::{Config, Durability};
-
-/// What is known only when the node runs.
+/// The state of the started node.
 #[derive(Debug, Clone, Copy)]
 pub struct Started<'a> {
-    /// The cluster, once there is one.
     pub cluster: Option<ClusterId>,
-    /// How many nodes the cluster has, this one among them.
+    /// Nodes of the cluster, including this one.
     pub nodes: usize,
-    /// Which life of the node.
-    pub incarnation: Incarnation,
-    /// The client port.
+    pub broker_epoch: BrokerEpoch,
     pub client: Option<SocketAddr>,
-    /// The peer port, where it is open.
+    /// Further client listeners.
+    pub further: &'a [(&'a ClientListener, SocketAddr)],
+    /// `None` if the peer port is not open.
     pub peer: Option<SocketAddr>,
-    /// The admin port.
     pub admin: SocketAddr,
-    /// `<data-dir>/node_<id>`.
     pub folder: &'a Path,
-    /// How the WAL reaches the disk, like `io_uring`.
+    /// How the log accesses the disk, like `io_uring`.
     pub backend: &'a str,
-    /// From the start of the process until it served.
+    /// From the start of the process until the node was ready.
     pub took: Duration,
 }
 
-/// Writes the text. Nobody may be listening, and that is no reason to stop.
+/// Prints the text. An error is ignored: standard output may be closed.
 pub fn show(config: &Config, started: &Started<'_>) {
     let mut out = io::stdout().lock();
     drop(out.write_all(text(config, started).as_bytes()).and_then(|()| out.flush()));
 }
 
 fn text(config: &Config, started: &Started<'_>) -> String {
-    let Started { cluster, nodes, incarnation, client, peer, admin, folder, backend, took } =
-        started;
+    let Started { cluster, nodes, broker_epoch, client, further, peer, admin, .. } = started;
+    let Started { folder, backend, took, .. } = started;
     let version = env!("CARGO_PKG_VERSION");
     let node = config.node.id;
     let cluster = cluster.map_or_else(|| "no cluster".into(), |id| format!("cluster {id}"));
@@ -55,6 +51,14 @@ fn text(config: &Config, started: &Started<'_>) -> String {
     };
     let none = || "not open".to_owned();
     let shown = |address: &Option<SocketAddr>| address.map_or_else(none, |at| at.to_string());
+    let further: String = further
+        .iter()
+        .map(|(listener, at)| {
+            let advertised = listener.advertise.as_ref();
+            let advertised = advertised.map(|at| format!(", advertised as {at}"));
+            format!("\n  {:<9} {at}{}", listener.name, advertised.unwrap_or_default())
+        })
+        .collect();
     let others = match nodes.saturating_sub(1) {
         0 => String::new(),
         1 => "  1 other node".to_owned(),
@@ -65,22 +69,34 @@ fn text(config: &Config, started: &Started<'_>) -> String {
     } else {
         ""
     };
+    let limit = config.memory_limit.map(|limit| format!(" of the {} MiB allowed", limit >> 20));
+    let limit = limit.unwrap_or_default();
+    let scheme = if config.security.tls() == Tls::Required { "https" } else { "http" };
     let mut text = format!(
         "walrusd {version}: a Kafka-compatible broker, node {node} of {cluster}, start \
-         {incarnation}, ready after {} ms\n  \
-         clients   {}\n  \
+         {broker_epoch}, ready after {} ms\n  \
+         clients   {}{further}\n  \
          peers     {}{others}\n  \
-         admin     http://{admin}  /healthz /readyz /metrics\n  \
+         admin     {scheme}://{admin}  /healthz /readyz /metrics\n  \
          data      {}{default}\n  \
          durable   {durable} ({backend})\n  \
-         memory    records and requests take at most {} MiB\n",
+         memory    records and requests take at most {} MiB{limit}\n",
         took.as_millis(),
         shown(client),
         shown(peer),
         folder.display(),
         config.memory_bytes_max() >> 20,
     );
-    if let Some(at) = client.map(reachable) {
+    if let Some(dir) = &config.security.tls_dir {
+        let dir = dir.display();
+        text += &format!(
+            "try\n  walrusctl --tls-dir {dir} topic create greetings\n  \
+             echo hello | walrusctl --tls-dir {dir} produce greetings\n"
+        );
+        if config.security.login.are_possible() {
+            text += &format!("  walrusctl --tls-dir {dir} user create alice\n");
+        }
+    } else if let Some(at) = client.map(reachable) {
         text += &format!(
             "try\n  echo hello | kcat -P -b {at} -t greetings\n  kcat -C -b {at} -t greetings -e\n"
         );
@@ -88,8 +104,8 @@ fn text(config: &Config, started: &Started<'_>) -> String {
     text
 }
 
-/// An address that a client on this machine can connect to.
-fn reachable(bound: SocketAddr) -> SocketAddr {
+/// An address for programs on this machine.
+pub fn reachable(bound: SocketAddr) -> SocketAddr {
     let mut at = bound;
     if at.ip().is_unspecified() {
         at.set_ip(match at {

@@ -1,50 +1,46 @@
-//! The broker's shell: sockets, files, time and signals around deciders that know none of them.
+//! The process: starts and stops a node, and serves its operators.
 //!
 //! ```text
-//!  net ── api ──┬── partition ── walrus-replication (decides), walrus-storage (keeps)
-//!       └ text ─┤
-//!               └── broker ───── walrus-raft ── walrus-metadata (decides)
-//!  controller ── follows the metadata, looks after limits and retention
-//!  forming ───── finds the cluster, through peer, which is what nodes say to each other
-//!  admin ─────── health, readiness, metrics
+//!  server ────── start, serve, stop
+//!  startup ───── finds the cluster, opens metadata and log
+//!  operator ──── lag of groups, node stats, operations, events
+//!  admin ─────── the admin port: health, metrics, /v1
+//!  ───────────────────────────────────────────────
+//!  walrus-frontend    serves clients
+//!  walrus-broker      partitions, replicas, the controller
+//!  walrus-config      settings
 //! ```
 //!
-//! Where to read next: [`server`] for start and stop, [`broker`] for what the parts share,
-//! `net/connection.rs` for the way of a request.
+//! Read next: [`server`] for start and stop, [`operator`] for what operators use.
 
 pub mod admin;
-pub mod api;
-pub mod asked_in_vain;
+mod assembly;
 pub mod banner;
-pub mod broker;
-pub mod clock;
-pub mod cluster_view;
-pub mod config;
-pub mod controller;
+pub mod bootstrap;
+mod certificates;
 pub mod data_dir;
-pub mod doors;
 pub mod events;
-pub mod facts;
-pub mod forming;
-pub mod gc;
-pub mod groups;
+mod exposure;
+pub mod features;
+pub mod founding;
+mod health;
+mod key_set;
 pub mod lag;
-pub mod lease;
+pub mod listeners;
 pub mod logging;
 pub mod metrics;
-pub mod net;
-pub mod opening;
+pub mod metrics_source;
+pub mod node_stats;
+pub mod notify;
 pub mod operations;
-pub mod partition;
-pub mod peer;
-pub mod process;
-pub mod producer_ids;
+pub mod operator;
 pub mod registration;
-pub mod replica;
+pub mod reload;
+mod requests;
+mod running;
 pub mod server;
 pub mod shutdown;
-pub mod text;
-pub mod topic_config;
-pub mod vitals;
+pub mod startup;
+pub mod unavailable;
 
 pub use server::run;

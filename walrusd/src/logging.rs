@@ -1,82 +1,166 @@
-//! Log lines: text or JSON, to standard error or a file, filtered as `RUST_LOG` is.
+//! Log output: text or JSON, to standard error or a file, filtered like `RUST_LOG`.
 //!
-//! What clients send is never logged: no record, no key, no frame. A file is opened for append,
-//! so tools that copy and truncate it may rotate it.
+//! Data of clients is never logged: no record, no key, no frame. The log file is opened for append,
+//! and reopened at SIGHUP, so log rotation works by copying or by renaming.
 
 use std::{
+    fmt,
     fs::{File, OpenOptions},
     io::{self, IsTerminal as _},
-    path::PathBuf,
-    sync::Mutex,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
-use tracing_subscriber::{EnvFilter, fmt::MakeWriter, util::SubscriberInitExt as _};
+use tracing::field::Field;
+use tracing_subscriber::{
+    field::MakeExt as _,
+    filter::{LevelFilter, ParseError, Targets},
+    fmt::{
+        MakeWriter,
+        format::{Writer, debug_fn},
+        writer::MutexGuardWriter,
+    },
+    layer::SubscriberExt as _,
+    reload,
+    util::SubscriberInitExt as _,
+};
+use walrus_admin::printable;
+use walrus_config::{LogConfig, LogFilter, LogFormat};
 
-use crate::config::{LogConfig, LogFormat};
-
-/// Why there would be no log. Nothing was started.
+/// Why logging cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
-    /// The file cannot be opened.
     #[error(
-        "the log file {path:?} cannot be opened: {error}\n  \
-         next: give --log-file a path in a folder that is there and writable, or leave it away"
+        "cannot open the log file {path:?}: {error}\n  \
+         next: set --log-file to a path in an existing, writable folder, or omit it"
     )]
-    File {
-        /// As it was given.
-        path: PathBuf,
-        /// What the file system said.
-        error: io::Error,
-    },
-    /// The filter was not checked before, which `Config::load` does.
-    #[error("the log filter is refused: {0}")]
-    Filter(#[from] tracing_subscriber::filter::ParseError),
-    /// Someone else in this process logs already.
-    #[error("logging was started before: {0}")]
+    File { path: PathBuf, error: io::Error },
+    /// `Config::load` checks the filter before.
+    #[error("invalid log filter: {0}")]
+    Filter(#[from] ParseError),
+    /// Logging has stopped.
+    #[error("cannot change the log filter: {0}")]
+    Reload(#[from] reload::Error),
+    /// The process has another logger.
+    #[error("logging was already started: {0}")]
     Twice(#[from] tracing_subscriber::util::TryInitError),
 }
 
-/// Starts logging for the whole process, panics included.
+/// What can change while the process runs.
+struct Logging {
+    set_filter: SetFilter,
+    file: Option<(PathBuf, LogFile)>,
+}
+
+static LOGGING: OnceLock<Logging> = OnceLock::new();
+
+/// The log file, which can be replaced by another one.
+#[derive(Clone)]
+struct LogFile(Arc<Mutex<File>>);
+
+impl<'w> MakeWriter<'w> for LogFile {
+    type Writer = MutexGuardWriter<'w, File>;
+
+    fn make_writer(&'w self) -> Self::Writer {
+        MakeWriter::make_writer(&*self.0)
+    }
+}
+
+/// Starts logging for the whole process, including panics.
 ///
 /// # Errors
-/// The file cannot be opened, or logging was started before.
+/// The file cannot be opened, or logging was already started.
 pub fn start(config: &LogConfig) -> Result<(), LoggingError> {
     let LogConfig { file, format, filter } = config;
-    let filter = EnvFilter::builder().parse(filter.to_string())?;
-    match file {
+    let filter = filter.targets()?;
+    let (set_filter, file) = match file {
         Some(path) => {
-            let open = OpenOptions::new().create(true).append(true).open(path);
-            let file: File =
-                open.map_err(|error| LoggingError::File { path: path.clone(), error })?;
-            write_to(Mutex::new(file), false, *format, filter)?;
+            let file = LogFile(Arc::new(Mutex::new(open(path)?)));
+            (write_to(file.clone(), false, *format, filter)?, Some((path.clone(), file)))
         }
         None => {
             let colour = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-            write_to(io::stderr, colour, *format, filter)?;
+            (write_to(io::stderr, colour, *format, filter)?, None)
         }
-    }
+    };
+    // A second start failed above.
+    drop(LOGGING.set(Logging { set_filter, file }));
     log_panics();
     Ok(())
 }
+
+/// Opens the log file again, because log rotation may have renamed the old one.
+///
+/// # Errors
+/// The file cannot be opened. The log continues in the old one.
+pub fn reopen() -> Result<(), LoggingError> {
+    let Some((path, file)) = LOGGING.get().and_then(|logging| logging.file.as_ref()) else {
+        return Ok(());
+    };
+    let new = open(path)?;
+    *file.0.lock().unwrap_or_else(PoisonError::into_inner) = new;
+    Ok(())
+}
+
+/// Changes the log filter.
+///
+/// # Errors
+/// The filter is invalid, or logging was not started.
+pub fn set_filter(filter: &LogFilter) -> Result<(), LoggingError> {
+    let filter = filter.targets()?;
+    LOGGING.get().map_or(Ok(()), |logging| Ok((logging.set_filter)(filter)?))
+}
+
+fn open(path: &Path) -> Result<File, LoggingError> {
+    let opened = OpenOptions::new().create(true).append(true).open(path);
+    opened.map_err(|error| LoggingError::File { path: path.into(), error })
+}
+
+type SetFilter = Box<dyn Fn(Targets) -> Result<(), reload::Error> + Send + Sync>;
 
 fn write_to<W>(
     writer: W,
     colour: bool,
     format: LogFormat,
-    filter: EnvFilter,
-) -> Result<(), LoggingError>
+    filter: Targets,
+) -> Result<SetFilter, LoggingError>
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer);
-    match format {
-        LogFormat::Text => builder.with_ansi(colour).finish().try_init()?,
-        LogFormat::Json => builder.json().flatten_event(true).finish().try_init()?,
-    }
-    Ok(())
+    let builder = tracing_subscriber::fmt()
+        .with_max_level(LevelFilter::TRACE)
+        // They would go to standard error, and writing to a closed terminal would end the process.
+        .log_internal_errors(false)
+        .with_writer(writer);
+    Ok(match format {
+        LogFormat::Text => {
+            let (filter, handle) = reload::Layer::new(filter);
+            let builder = builder.fmt_fields(debug_fn(write_field).delimited(" "));
+            builder.with_ansi(colour).finish().with(filter).try_init()?;
+            Box::new(move |filter| handle.reload(filter))
+        }
+        LogFormat::Json => {
+            let (filter, handle) = reload::Layer::new(filter);
+            builder.json().flatten_event(true).finish().with(filter).try_init()?;
+            Box::new(move |filter| handle.reload(filter))
+        }
+    })
 }
 
-/// A panic is a bug: it is told where everything else is told, and then as ever.
+/// Writes a field of a text line. Any field may contain names that clients chose, so control
+/// characters are escaped and a line stays one line.
+fn write_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = format!("{value:?}");
+    let value = printable(&value);
+    match (field.name(), writer.has_ansi_escapes()) {
+        ("message", _) => writer.write_str(&value),
+        (name, false) => write!(writer, "{name}={value}"),
+        // The name in italics, the equals sign dimmed.
+        (name, true) => write!(writer, "\x1b[3m{name}\x1b[0m\x1b[2m=\x1b[0m{value}"),
+    }
+}
+
+/// Logs panics, then calls the previous panic hook.
 fn log_panics() {
     let earlier = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -86,4 +170,39 @@ fn log_panics() {
         tracing::error!(place, thread, why, "a thread or task panicked");
         earlier(panic);
     }));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_of_text_is_one_line_whatever_clients_are_called() {
+        #[derive(Clone, Default)]
+        struct Kept(Arc<Mutex<Vec<u8>>>);
+        impl io::Write for Kept {
+            fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+                self.0.lock().unwrap().extend_from_slice(bytes);
+                Ok(bytes.len())
+            }
+            fn flush(&mut self) -> io::Result<()> {
+                Ok(())
+            }
+        }
+        let (kept, name) = (Kept::default(), "a\nb\x1b[2J\u{202e}");
+        let writer = kept.clone();
+        let log = tracing_subscriber::fmt()
+            .without_time()
+            .with_ansi(false)
+            .with_writer(move || writer.clone())
+            .fmt_fields(debug_fn(write_field).delimited(" "))
+            .finish();
+        tracing::subscriber::with_default(log, || {
+            tracing::info!(group = %name, client = name, members = 2, "{name} is gone");
+        });
+        let text = String::from_utf8(kept.0.lock().unwrap().clone()).unwrap();
+        let name = r"a\nb\u{1b}[2J\u{202e}";
+        let expected = format!("{name} is gone group={name} client=\"{name}\" members=2\n");
+        assert!(text.ends_with(&expected), "{text}");
+    }
 }

@@ -1,6 +1,6 @@
-//! `walrusd`: reads what it was told, then runs the broker or shows the settings.
+//! `walrusd`: loads the settings, then runs the node or prints them.
 //!
-//! Read next: `config/` for what it can be told, `lib.rs` for what runs.
+//! Read next: `crates/config` for the settings, `lib.rs` for what runs.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,8 @@ use std::{
 };
 
 use clap::Parser as _;
-use walrusd::config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
+use walrus_admin::printable_lines;
+use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -39,7 +40,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn with_config(flags: &walrusd::config::Flags, then: impl FnOnce(Config) -> ExitCode) -> ExitCode {
+fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCode) -> ExitCode {
     let env: BTreeMap<_, _> = std::env::vars_os().collect();
     match Config::load(flags, &env) {
         Ok(config) => then(config),
@@ -50,7 +51,7 @@ fn with_config(flags: &walrusd::config::Flags, then: impl FnOnce(Config) -> Exit
     }
 }
 
-/// What showing something ends with: whoever closed the pipe has seen enough.
+/// The exit status after output. A closed pipe is no error: the reader has seen enough.
 fn shown(result: io::Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -63,6 +64,6 @@ fn shown(result: io::Result<()>) -> ExitCode {
 }
 
 fn complain(what: &str) {
-    // There is nowhere left to complain to when standard error is closed.
-    drop(writeln!(io::stderr(), "walrusd: {what}"));
+    // If standard error is closed, the message is lost.
+    drop(writeln!(io::stderr(), "walrusd: {}", printable_lines(what)));
 }

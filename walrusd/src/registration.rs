@@ -1,60 +1,59 @@
-//! A node tells its cluster that it is there, and in which life. Before that nothing is asked of it.
+//! Registers the node in its cluster, with its broker epoch and its addresses. Before that it
+//! receives no requests.
 
 use tracing::info;
-use walrus_metadata::{Command, Register, RegisterRefusal, Reply};
+use walrus_broker::{Identity, peer::Links};
+use walrus_metadata::{
+    Address, Command, ConfigResource, LISTENERS_CONFIG, Metadata, Register, RegisterRefusal, Reply,
+    SetConfigs, listeners_config,
+};
 use walrus_raft::{MetadataNode, ProposeError};
 
-use crate::{
-    forming::{FormError, Patience, REMOVED_NEXT, sent_away},
-    peer::Links,
-};
+use crate::bootstrap::{BootstrapError, Patience, REMOVED_NEXT, sent_away};
 
-/// Why a node does not take part.
+/// Why a node cannot register.
 #[derive(Debug, thiserror::Error)]
 pub enum RegisterError {
-    /// The cluster does not take it.
-    #[error("this node may not register: {refusal}\n  next: {}", next_step(.refusal))]
-    Refused {
-        /// Why.
-        refusal: RegisterRefusal,
-    },
-    /// The others do not talk to it.
+    /// The cluster rejects the node.
+    #[error("the cluster rejects this node: {refusal}\n  next: {}", next_step(.refusal))]
+    Refused { refusal: RegisterRefusal },
+    /// Another node rejects the connection.
     #[error(transparent)]
-    SentAway(#[from] FormError),
-    /// The metadata group has failed.
+    SentAway(#[from] BootstrapError),
+    /// The metadata log has failed.
     #[error("the node cannot register: {0}")]
     Failed(ProposeError),
-    /// Our mistake.
-    #[error("registering was answered with {0:?}")]
+    /// A bug.
+    #[error("unexpected reply to the registration: {0:?}")]
     Unexpected(Reply),
 }
 
 fn next_step(refusal: &RegisterRefusal) -> String {
     match refusal {
         RegisterRefusal::OtherCluster { ours, .. } => {
-            format!("start it with an empty --data-dir to join cluster {ours}")
+            format!("to join cluster {ours}, start the node with an empty --data-dir")
         }
         RegisterRefusal::OtherStorage { known, .. } => format!(
-            "start it with the folder that is storage {known}, or remove the node first; another \
-             node takes a --node-id of its own"
+            "start it with the data directory of storage {known}, or remove the node first; a new \
+             node needs another --node-id"
         ),
         RegisterRefusal::StorageOfOther { owner } => {
             format!("start it with --node-id {}, or with an empty --data-dir", owner.0)
         }
-        RegisterRefusal::PastIncarnation { .. } => {
-            "this folder is an old copy, or its node runs elsewhere: start the newer one, or \
+        RegisterRefusal::StaleBrokerEpoch { .. } => {
+            "this data directory is an old copy, or the node runs elsewhere: start the newer one, or \
              remove the node and start it with an empty --data-dir"
                 .into()
         }
         RegisterRefusal::Removed | RegisterRefusal::StorageSpent { .. } => REMOVED_NEXT.into(),
-        RegisterRefusal::TooManyNodes { .. } => "remove a node that is not used any more".into(),
+        RegisterRefusal::TooManyNodes { .. } => "remove a node that is no longer used".into(),
         RegisterRefusal::TooLong { .. } => "give a shorter host name or rack".into(),
         RegisterRefusal::TooManyStorages { .. } => "give it a --node-id that was never used".into(),
     }
 }
 
-/// Registers until it is known what became of it; answers the index up to which this node has
-/// applied the metadata, which has the registration in it. Tells `waiting` what it waits for.
+/// Registers the node and returns the metadata index up to which it has applied the registration.
+/// Passes the reason to `waiting` while it waits.
 ///
 /// # Errors
 /// [`RegisterError`].
@@ -66,22 +65,26 @@ pub async fn register(
 ) -> Result<u64, RegisterError> {
     let command = Command::Register(new.clone());
     let mut patience = Patience::default();
-    // Whether an earlier try may have been applied.
+    // An earlier attempt may have succeeded.
     let mut open = false;
     loop {
         let why = match raft.propose(&command).await {
             Ok(Reply::Registered(Ok(registered))) => {
-                info!(incarnation = %new.incarnation, "registered");
+                info!(broker_epoch = %new.broker_epoch, "registered");
                 return Ok(registered.index);
             }
-            Ok(Reply::Registered(Err(RegisterRefusal::PastIncarnation { known, given })))
+            Ok(Reply::Registered(Err(RegisterRefusal::StaleBrokerEpoch { known, given })))
                 if open && known == given && is_there(raft, &new) =>
             {
                 return Ok(raft.state().applied());
             }
             Ok(Reply::Registered(Err(refusal))) => return Err(RegisterError::Refused { refusal }),
             Ok(other) => return Err(RegisterError::Unexpected(other)),
-            Err(why @ (ProposeError::Stopped(_) | ProposeError::TooLarge { .. })) => {
+            Err(
+                why @ (ProposeError::Stopped(_)
+                | ProposeError::TooLarge { .. }
+                | ProposeError::NotFinalised { .. }),
+            ) => {
                 return Err(RegisterError::Failed(why));
             }
             Err(why @ ProposeError::Unknown) => {
@@ -90,8 +93,8 @@ pub async fn register(
             }
             Err(why @ (ProposeError::NotLeader { .. } | ProposeError::Full)) => why,
         };
-        // A node that nobody talks to would wait for ever.
-        let others = raft.group().members().into_iter().map(|member| member.peer);
+        // Without this check, a node that all others reject would wait for ever.
+        let others = raft.quorum().members().into_iter().map(|member| member.peer);
         if let Some(refused) = sent_away(links, others).await {
             return Err(refused.into());
         }
@@ -101,11 +104,45 @@ pub async fn register(
     }
 }
 
-/// Whether the node is registered as `new` says.
+/// Publishes the addresses of further client listeners, or that there are none any more. Call it
+/// when the node has applied its registration.
+///
+/// # Errors
+/// [`RegisterError`].
+pub async fn publish_listeners(
+    raft: &MetadataNode,
+    me: &Identity,
+    listeners: &[(String, Address)],
+    waiting: impl Fn(&str),
+) -> Result<(), RegisterError> {
+    let wanted = (!listeners.is_empty()).then(|| listeners_config(me.broker_epoch, listeners));
+    let known = |metadata: &Metadata| {
+        metadata.node(me.node).and_then(|node| node.configs.get(LISTENERS_CONFIG).cloned())
+    };
+    let resource = ConfigResource::Node(me.node);
+    let changes = vec![(LISTENERS_CONFIG.to_owned(), wanted.clone())];
+    let command = Command::SetConfigs(vec![SetConfigs { resource, changes }]);
+    let mut patience = Patience::default();
+    while known(&raft.state()) != wanted {
+        let why = match raft.propose(&command).await {
+            Ok(Reply::ConfigsSet(results)) if results.iter().all(Result::is_ok) => continue,
+            Ok(other) => return Err(RegisterError::Unexpected(other)),
+            Err(why @ (ProposeError::Stopped(_) | ProposeError::TooLarge { .. })) => {
+                return Err(RegisterError::Failed(why));
+            }
+            Err(why) => why.to_string(),
+        };
+        waiting(&why);
+        patience.wait(&why).await;
+    }
+    Ok(())
+}
+
+/// Whether the metadata has this registration.
 fn is_there(raft: &MetadataNode, new: &Register) -> bool {
     let metadata = raft.state();
     metadata.node(new.node).is_some_and(|node| {
-        let known = (node.storage, node.incarnation, &node.addresses);
-        known == (new.storage, new.incarnation, &new.addresses)
+        let known = (node.storage, node.broker_epoch, &node.addresses);
+        known == (new.storage, new.broker_epoch, &new.addresses)
     })
 }

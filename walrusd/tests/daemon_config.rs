@@ -1,5 +1,5 @@
-//! What `walrusd` says of its settings, on the real binary: help, man page, `config print`, and
-//! every kind of refusal. Nothing here starts a broker.
+//! Settings of the real binary: help, man page, `config print`, and every kind of error. No test
+//! starts a broker.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -11,20 +11,20 @@ use std::{
 
 use serde_json::Value;
 
-/// A run of the binary, in an empty folder, with an environment of its own.
+/// A run of the binary in an empty folder, with its own environment.
 struct Run<'a> {
     args: &'a [&'a str],
     env: &'a [(&'a str, &'a str)],
     /// `w.yaml` in that folder.
-    file: Option<&'a str>,
+    file: Option<&'a [u8]>,
 }
 
 impl Run<'_> {
     #[track_caller]
     fn go(&self) -> (i32, String, String) {
         let folder = tempfile::tempdir().unwrap();
-        if let Some(text) = self.file {
-            fs::write(folder.path().join("w.yaml"), text).unwrap();
+        if let Some(saved) = self.file {
+            fs::write(folder.path().join("w.yaml"), saved).unwrap();
         }
         let Output { status, stdout, stderr } = Command::new(env!("CARGO_BIN_EXE_walrusd"))
             .args(self.args)
@@ -43,6 +43,11 @@ impl Run<'_> {
 
 #[track_caller]
 fn print(args: &[&str], env: &[(&str, &str)], file: Option<&str>) -> Vec<Value> {
+    print_saved(args, env, file.map(str::as_bytes))
+}
+
+#[track_caller]
+fn print_saved(args: &[&str], env: &[(&str, &str)], file: Option<&[u8]>) -> Vec<Value> {
     let args: Vec<&str> =
         ["config", "print", "-o", "json"].into_iter().chain(args.iter().copied()).collect();
     let (code, out, err) = Run { args: &args, env, file }.go();
@@ -128,10 +133,50 @@ fn what_is_printed_as_yaml_is_read_back_as_the_same() {
     assert_eq!(one(&first, "topics.retention-bytes"), "1073741824 env WALRUS_RETENTION_BYTES");
 }
 
+#[test]
+fn a_file_that_windows_or_a_web_page_left_its_marks_in_is_read_as_the_same() {
+    let file =
+        "client:\n  idle-ms: 5m\n  port: 9191\nlog:\n  format: json\nnode:\n  rack: \"a b\"\n";
+    let bom = format!("\u{feff}{file}");
+    let utf16: Vec<u8> = bom.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let args = ["--config", "w.yaml"];
+    let expected = print(&args, &[], Some(file));
+    assert_eq!(one(&expected, "client.idle-ms"), "300000 file line 2");
+    for saved in [
+        bom.into_bytes(),
+        utf16,
+        file.replace('\n', "\r\n").into_bytes(),
+        file.replace(": ", ":\u{a0}").replace("a b", "a\u{a0}b").into_bytes(),
+        file.replace("json", "JSON").replace("5m", "5M").into_bytes(),
+        file.replace('\n', " \t\n").into_bytes(),
+    ] {
+        assert_eq!(print_saved(&args, &[], Some(&saved)), expected, "{}", saved.escape_ascii());
+    }
+    let env = [("WALRUS_DATA_DIR", "/data\r"), ("RUST_LOG", "Info\r"), ("WALRUS_JOIN", "\r")];
+    let items = print(&["--log-format", "Text "], &env, None);
+    assert_eq!(one(&items, "node.data-dir"), "\"/data\" env WALRUS_DATA_DIR");
+    assert_eq!(one(&items, "cluster.join"), "null default");
+}
+
+#[test]
+fn a_file_that_cannot_be_read_is_refused_with_the_cause_and_the_line() {
+    for (saved, expected) in [
+        (&b"client:\n\tport: 1\n"[..], "w.yaml:2: the line is indented with a tab"),
+        (b"```yaml\nclient:\n  port: 1\n```\n", "w.yaml:1: the line marks a block of code"),
+        (b"node:\n  rack: M\xfcnchen\n", "line 2 is not UTF-8: save the file as UTF-8"),
+        (b"n\0o\0d\0e\0:\0", "or UTF-16 without a byte-order mark"),
+    ] {
+        let (code, _, err) =
+            Run { args: &["--config", "w.yaml"], env: &[], file: Some(saved) }.go();
+        assert_eq!(code, 2, "{err}");
+        assert!(err.contains(expected), "{expected}: {err}");
+    }
+}
+
 /// Flags, variables, file.
 type Given<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str);
 
-/// Flags, variables, file, and the lines that the refusal must have.
+/// Flags, variables, file, and lines of the expected error.
 type Case<'a> = (&'a [&'a str], &'a [(&'a str, &'a str)], &'a str, &'a [&'a str]);
 
 const REFUSED: &[Case<'_>] = &[
@@ -141,7 +186,7 @@ const REFUSED: &[Case<'_>] = &[
         &["--port", "65536"],
         &[],
         "",
-        &["--client-port=65536: client.port must be a whole number in 0 ..= 65535"],
+        &["--client-port=65536: client.port must be a whole number, 0 to 65535"],
     ),
     (&["--raft-port", "6001x"], &[], "", &["--raft-port=6001x: raft.port must be"]),
     (&["--admin-port", ""], &[], "", &["--admin-port=: admin.port must be"]),
@@ -150,9 +195,8 @@ const REFUSED: &[Case<'_>] = &[
         &["--raft-host", "1.2.3.4:6001"],
         &[],
         "",
-        &[
-            "--raft-host=1.2.3.4:6001: raft.host must be a host name or an IP address without a port",
-        ],
+        &["--raft-host=1.2.3.4:6001: raft.host must be a host name or an IP address without a \
+             port"],
     ),
     (
         &["--client-advertise", "here"],
@@ -164,7 +208,7 @@ const REFUSED: &[Case<'_>] = &[
         &["--client-advertise", "0.0.0.0:1"],
         &[],
         "",
-        &["--client-advertise: client.advertise must name an address that clients can connect to"],
+        &["--client-advertise: client.advertise must be an address that clients can connect to"],
     ),
     (&["--log-format", "xml"], &[], "", &["--log-format=xml: log.format must be text or json"]),
     (&["--data-dir", ""], &[], "", &["--data-dir=: node.data-dir must be a path"]),
@@ -184,32 +228,31 @@ const REFUSED: &[Case<'_>] = &[
         &["--join", "a:1"],
         &[("WALRUS_PEERS", "a:1,b:2")],
         "",
-        &["WALRUS_PEERS: cluster.peers is given and so is cluster.join (a:1)"],
+        &["WALRUS_PEERS: cluster.peers and cluster.join (a:1) are both set"],
     ),
     (
         &[],
         &[],
         "cluster:\n  peers: [a:1, b:2, a:1]\n",
-        &["w.yaml:2: cluster.peers names a:1 twice: name every node once"],
+        &["w.yaml:2: cluster.peers contains a:1 twice: list every node once"],
     ),
     (
         &["--join", "a:1", "--raft-host", "0.0.0.0", "--raft-port", "0"],
         &[],
         "",
         &[
-            "raft.advertise-host must name an address that other nodes can connect to, for \
-             cluster.join is given, and 0.0.0.0 is none",
-            "--raft-port: raft.port is 0, and cluster.join is given: other nodes must find this \
-             one at the same port",
+            "raft.advertise-host must be an address that other nodes can connect to, because \
+             cluster.join is set, and 0.0.0.0 is a wildcard",
+            "--raft-port: raft.port is 0, but cluster.join is set: use a fixed port",
         ],
     ),
     (
         &["--await-bootstrap", "--join", "a:1"],
         &[],
         "",
-        &["--await-bootstrap: cluster.await-bootstrap waits to be told what cluster.join"],
+        &["--await-bootstrap: cluster.await-bootstrap contradicts cluster.join"],
     ),
-    (&["--port", "6001"], &[], "", &["raft.port is 6001 and so is client.port"]),
+    (&["--port", "6001"], &[], "", &["raft.port is 6001, and client.port uses the same port"]),
     (
         &[],
         &[("WALRUS_MAX_SEGMENT_ENTRIES", "0")],
@@ -220,7 +263,7 @@ const REFUSED: &[Case<'_>] = &[
         &[],
         &[("WALRUS_MAX_SEGMENT_BYTES", "1e9")],
         "",
-        &["WALRUS_MAX_SEGMENT_BYTES=1e9: segments.bytes-max must be bytes in 1024"],
+        &["WALRUS_MAX_SEGMENT_BYTES=1e9: segments.bytes-max must be a number of bytes, 1024 to"],
     ),
     (
         &[],
@@ -238,7 +281,7 @@ const REFUSED: &[Case<'_>] = &[
         &[],
         &[("WALRUS_MONITOR_CHECK_MS", "9")],
         "",
-        &["WALRUS_MONITOR_CHECK_MS=9: segments.check-ms must be milliseconds in 10 ..="],
+        &["WALRUS_MONITOR_CHECK_MS=9: segments.check-ms must be a number of milliseconds, 10 to"],
     ),
     (
         &[],
@@ -256,31 +299,31 @@ const REFUSED: &[Case<'_>] = &[
         &[],
         &[],
         "storage:\n  wal-ring-bytes: 1MiB\n",
-        &["w.yaml:2: storage.wal-ring-bytes: 1MiB: must be bytes in 67108864 ..="],
+        &["w.yaml:2: storage.wal-ring-bytes: 1MiB: must be a number of bytes, 67108864 to"],
     ),
     (
         &[],
         &[],
         "\nclient:\n  prot: 1\n",
-        &["w.yaml:3: client.prot is no setting; did you mean client.port?"],
+        &["w.yaml:3: client.prot is not a setting; did you mean client.port?"],
     ),
     (
         &[],
         &[],
         "topics:\n  zzz: 1\n",
-        &["w.yaml:2: topics.zzz is no setting; topics has topics.auto-create, "],
+        &["w.yaml:2: topics.zzz is not a setting; topics has topics.auto-create, "],
     ),
     (
         &[],
         &[],
         "num.partitions: 3\n",
-        &["w.yaml:1: num.partitions is no setting; did you mean topics.partitions?"],
+        &["w.yaml:1: num.partitions is not a setting; did you mean topics.partitions?"],
     ),
     (
         &[],
         &[],
         "zoo:\n  lion: 1\n",
-        &["w.yaml:2: zoo.lion is no setting; the sections are node, cluster, client"],
+        &["w.yaml:2: zoo.lion is not a setting; the sections are node, cluster, client"],
     ),
     (
         &[],
@@ -294,18 +337,17 @@ const REFUSED: &[Case<'_>] = &[
     (
         &[],
         &[],
-        "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16MiB\ntopics:\n  message-bytes-max: 16MiB\n",
-        &[
-            "w.yaml:5: topics.message-bytes-max is 16777216 and must be at most 4194304, which is half a file of the WAL ring",
-        ],
+        "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16MiB\ntopics:\n  message-bytes-max: \
+         16MiB\n",
+        &["w.yaml:5: topics.message-bytes-max is 16777216 and must be at most 4194304, which is \
+             half of a file of the write-ahead log"],
     ),
     (
         &[],
         &[],
         "storage:\n  hot-tail-bytes: 1GiB\n",
-        &[
-            "w.yaml:2: storage.hot-tail-bytes is 1073741824 and must be at most half of storage.wal-ring-bytes",
-        ],
+        &["w.yaml:2: storage.hot-tail-bytes is 1073741824 and must be at most half of \
+             storage.wal-ring-bytes"],
     ),
     (
         &[],
@@ -323,9 +365,9 @@ const REFUSED: &[Case<'_>] = &[
         &[],
         &[],
         "topics:\n  durability: os\n",
-        &["w.yaml:2: topics.durability is os, which is not built yet"],
+        &["w.yaml:2: topics.durability is os, which is not available yet"],
     ),
-    // Everything that is wrong is told at once.
+    // All errors are reported at once.
     (
         &["--port", "x"],
         &[("RUST_LOG", "=")],
@@ -341,7 +383,7 @@ fn every_bad_value_is_refused_with_its_name_and_place_before_anything_is_touched
         if !file.is_empty() {
             args.extend(["--config", "w.yaml"]);
         }
-        let (code, out, err) = Run { args: &args, env, file: Some(file) }.go();
+        let (code, out, err) = Run { args: &args, env, file: Some(file.as_bytes()) }.go();
         assert_eq!((code, out.as_str()), (2, ""), "{args:?} {env:?} {file:?}: {err}");
         for line in *expected {
             assert!(err.contains(line), "{args:?} {env:?} {file:?} wants {line:?}:\n{err}");
@@ -391,5 +433,24 @@ fn a_variable_that_nobody_reads_is_told() {
     let env = [("WALRUS_RETENTION_BYTE", "1")];
     let (code, _, err) = Run { args: &["config", "print"], env: &env, file: None }.go();
     assert_eq!(code, 0);
-    assert!(err.contains("WALRUS_RETENTION_BYTE is set and means nothing to walrusd"), "{err}");
+    assert!(err.contains("WALRUS_RETENTION_BYTE is set and has no effect"), "{err}");
+}
+
+#[test]
+fn a_variable_that_somebody_else_reads_causes_no_warning() {
+    let env = [
+        ("WALRUS_ENDPOINTS", "node1:7071"),
+        ("WALRUS_CONTEXT", "home"),
+        ("WALRUS_HOST", "localhost"),
+        // Kubernetes sets these for a service named walrus.
+        ("WALRUS_SERVICE_HOST", "10.0.0.1"),
+        ("WALRUS_SERVICE_PORT_CLIENTS", "9091"),
+        ("WALRUS_PORT", "tcp://10.0.0.1:9091"),
+        ("WALRUS_PORT_9091_TCP_ADDR", "10.0.0.1"),
+    ];
+    let (code, _, err) = Run { args: &["config", "print"], env: &env, file: None }.go();
+    assert_eq!((code, err.as_str()), (0, ""));
+    let (_, _, err) =
+        Run { args: &["config", "print"], env: &[("WALRUS_PORT", "1")], file: None }.go();
+    assert!(err.contains("WALRUS_PORT is set and has no effect"), "{err}");
 }

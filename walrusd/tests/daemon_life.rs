@@ -1,5 +1,5 @@
-//! A life of `walrusd` on the real binary: it starts, tells how it stands, keeps others off its
-//! folder, and stops as it was asked to.
+//! Starts and stops the real binary: its output, health checks, the lock of the data directory,
+//! signals.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
@@ -15,9 +15,9 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-/// Far more than anything here takes: a test that waits longer is stuck.
+/// Much longer than any step takes. A test that waits longer hangs.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running node; killed when the test ends before it does.
@@ -39,7 +39,7 @@ fn command(root: &Path, args: &[&str]) -> Command {
 }
 
 impl Node {
-    /// Starts and waits until it serves.
+    /// Starts the node and waits until it is ready.
     #[track_caller]
     fn start(root: &Path, args: &[&str]) -> Self {
         let mut child = command(root, args).spawn().unwrap();
@@ -49,7 +49,7 @@ impl Node {
             let mut banner = String::new();
             while !banner.contains("\n  memory ") && out.read_line(&mut banner).unwrap() > 0 {}
             tell.send(banner).unwrap();
-            // Whoever goes on writing must not fail for want of a reader.
+            // Reads the rest too, so that the process can write.
             std::io::copy(&mut out, &mut std::io::sink()).unwrap();
         });
         let banner = told.recv_timeout(PATIENCE).unwrap();
@@ -65,9 +65,25 @@ impl Node {
 
     /// Status line, headers and body of an answer.
     fn ask(&self, method: &str, path: &str) -> (u16, String, String) {
+        self.ask_for(method, path, "*/*")
+    }
+
+    fn ask_for(&self, method: &str, path: &str, accept: &str) -> (u16, String, String) {
+        self.send(method, path, &format!("Accept: {accept}"), "")
+    }
+
+    fn post_json(&self, path: &str, body: &Value) -> (u16, Value) {
+        let body = body.to_string();
+        let head = format!("Content-Type: application/json\r\nContent-Length: {}", body.len());
+        let (code, _, body) = self.send("POST", path, &head, &body);
+        (code, serde_json::from_str(&body).unwrap())
+    }
+
+    fn send(&self, method: &str, path: &str, head: &str, body: &str) -> (u16, String, String) {
         let mut stream = TcpStream::connect(self.admin).unwrap();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        write!(stream, "{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
+        let head = format!("Host: localhost\r\n{head}\r\nConnection: close");
+        write!(stream, "{method} {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").unwrap();
         let mut text = String::new();
         stream.read_to_string(&mut text).unwrap();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
@@ -85,7 +101,7 @@ impl Node {
         kill_process(pid, signal).unwrap();
     }
 
-    /// Waits for the end: exit code and what stood on standard error.
+    /// Waits for the end and returns the exit status and standard error.
     fn end(mut self) -> (i32, String) {
         let mut err = String::new();
         self.child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
@@ -95,7 +111,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // It may have ended already, and that is as good.
+        // It may have ended already.
         self.child.kill().ok();
         self.child.wait().ok();
     }
@@ -118,7 +134,7 @@ fn a_node_without_settings_says_what_it_is_and_stops_when_asked() {
         node.signal(signal);
         let (code, err) = node.end();
         assert_eq!(code, 0, "{err}");
-        assert!(err.contains("asked to stop"), "{err}");
+        assert!(err.contains("stop signal received"), "{err}");
     }
     let run = fs::read_to_string(root.path().join("node_1/run.json")).unwrap();
     assert!(run.contains("\"clean\": true") && run.contains("\"incarnation\": 2"), "{run}");
@@ -134,10 +150,14 @@ fn a_node_tells_how_it_stands() {
     }
     let (code, head, body) = node.ask("GET", "/metrics");
     assert_eq!(code, 200);
-    assert!(head.contains("content-type: application/openmetrics-text"), "{head}");
-    for line in ["walrus_state{state=\"ready\"} 1", "walrus_connections 0", "# EOF"] {
+    assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
+    for line in ["walrus_state{state=\"ready\"} 1", "walrus_connections 0"] {
         assert!(body.lines().any(|one| one == line), "no {line} in {body}");
     }
+    let openmetrics = "application/openmetrics-text; version=1.0.0";
+    let (_, head, body) = node.ask_for("GET", "/metrics", openmetrics);
+    assert!(head.contains(&format!("content-type: {openmetrics}")), "{head}");
+    assert!(body.ends_with("\n# EOF\n"), "{body}");
     for name in ["process_resident_memory_bytes", "process_cpu_seconds_total", "process_open_fds"] {
         assert!(body.contains(&format!("\n{name} ")), "no {name} in {body}");
     }
@@ -163,9 +183,9 @@ fn a_second_process_on_the_folder_is_refused_with_the_pid_of_the_first() {
     let err = String::from_utf8(second.stderr).unwrap();
     assert_eq!(second.status.code(), Some(1), "{err}");
     assert!(err.contains(&format!("(pid {})", first.child.id())), "{err}");
-    assert!(err.contains("\n  next: stop that one"), "{err}");
+    assert!(err.contains("\n  next: stop that process"), "{err}");
     assert_eq!(first.get_json("/readyz").0, 200, "the first goes on");
-    // Another node has a folder of its own beside it.
+    // Another node has another folder in the same data directory.
     let other = Node::start(root.path(), &["--node-id", "2"]);
     assert!(other.banner.contains("node n2 of "), "{}", other.banner);
 }
@@ -180,8 +200,8 @@ fn a_folder_that_is_not_this_node_s_is_refused() {
     fs::create_dir_all(root.path().join("node_2/user_data/data_plane")).unwrap();
     fs::write(root.path().join("not-a-folder"), "x").unwrap();
     for (below, args, expected) in [
-        ("", &[][..], "belongs to node n7, and this node is n1"),
-        ("", &["--node-id", "2"], "holds \"user_data\" but no identity.json"),
+        ("", &[][..], "belongs to n7, but this node is n1"),
+        ("", &["--node-id", "2"], "has \"user_data\" but no identity.json"),
         ("not-a-folder", &[], "cannot make the folder"),
     ] {
         let root = root.path().join(below);
@@ -217,7 +237,7 @@ fn a_port_that_is_taken_is_named() {
         .unwrap();
     let err = String::from_utf8(refused.stderr).unwrap();
     assert_eq!(refused.status.code(), Some(1), "{err}");
-    assert!(err.contains(&format!("cannot listen for operators on 127.0.0.1:{port}")), "{err}");
+    assert!(err.contains(&format!("cannot open the admin port on 127.0.0.1:{port}")), "{err}");
 }
 
 #[test]
@@ -233,7 +253,7 @@ fn a_log_file_is_appended_to_and_one_that_cannot_be_opened_is_named() {
 
     let refused = command(root.path(), &["--log-file", "/nowhere/w.log"]).output().unwrap();
     let err = String::from_utf8(refused.stderr).unwrap();
-    assert!(err.contains("\"/nowhere/w.log\" cannot be opened"), "{err}");
+    assert!(err.contains("cannot open the log file \"/nowhere/w.log\""), "{err}");
     assert_eq!(refused.status.code(), Some(1));
 }
 
@@ -265,12 +285,36 @@ fn a_second_signal_ends_a_node_that_still_drains() {
         thread::yield_now();
     }
     let (code, body) = node.get_json("/readyz");
-    assert_eq!(
-        (code, &body["reason"]),
-        (503, &Value::from("draining: the node was asked to stop"))
-    );
+    assert_eq!((code, &body["reason"]), (503, &Value::from("draining: the node is stopping")));
     assert_eq!(node.get_json("/healthz").0, 200, "a node that drains is healthy");
     node.signal(Signal::TERM);
     let (code, err) = node.end();
     assert_eq!(code, 130, "{err}");
+}
+
+#[test]
+fn a_test_makes_the_disk_full_and_its_next_flush_fail() {
+    let root = tempfile::tempdir().unwrap();
+    let node = Node::start(root.path(), &["--enable-test-hooks"]);
+    let (code, body) = node.post_json("/test/fault", &json!({"disk": {"full": 1}}));
+    assert_eq!((code, &body["error"]["code"]), (400, &Value::from("bad_request")), "{body}");
+    let sent = json!({"disk": {"full": true}, "clock": {"ahead_s": 7}, "expires_ms": 60_000});
+    let (code, body) = node.post_json("/test/fault", &sent);
+    assert_eq!((code, &body["disk"]["full"]), (200, &Value::from(true)), "{body}");
+    let begun = std::time::Instant::now();
+    while !node.ask("GET", "/metrics").2.contains("\nwalrus_disk_full 1\n") {
+        assert!(begun.elapsed() < PATIENCE, "the disk is never full");
+        thread::sleep(Duration::from_millis(50));
+    }
+    assert_eq!(node.get_json("/test/fault").1["clock"]["ahead_s"], 7);
+    let (_, body) = node.post_json("/test/fault", &json!({"disk": {"fail_next_flush": true}}));
+    assert_eq!(body["disk"]["full"], false, "each request replaces all faults: {body}");
+    let clients = node.banner.lines().find_map(|line| line.trim().strip_prefix("clients   "));
+    let clients: SocketAddr = clients.unwrap().parse().unwrap();
+    let mut client = TcpStream::connect(("127.0.0.1", clients.port())).unwrap();
+    // Creates a topic with the text protocol, which flushes the metadata log.
+    client.write_all(b"\x0a\0\0\0REGISTER t").unwrap();
+    let (code, err) = node.end();
+    assert_eq!(code, 1, "{err}");
+    assert!(err.contains("a test made this flush fail"), "{err}");
 }

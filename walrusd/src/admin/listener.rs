@@ -1,7 +1,7 @@
-//! Connections of the admin port, bounded in number and in patience.
+//! Limits the connections of the admin port and the time that they may stay silent.
 //!
-//! A connection that was given no answer for [`SILENT_MAX`] is closed, whatever bytes trickle in:
-//! so clients that send a byte a second cannot keep others out for long.
+//! A connection is closed if the node sent nothing on it for [`SILENT_MAX`], even if bytes arrive.
+//! So slow clients cannot block the port for long.
 
 use std::{
     future::Future as _,
@@ -13,64 +13,132 @@ use std::{
     time::Duration,
 };
 
+use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Instant, Sleep, sleep},
+    time::{Instant, Sleep, sleep, timeout},
 };
+use walrus_frontend::login::Identity;
+use walrus_metadata::security::PrincipalRules;
+use walrus_tls::{Acceptor, FIRST_BYTE, Stream};
 
-/// Connections at once; the next one waits in the system's queue.
+use super::caller::Caller;
+
+/// Further connections wait in the system's queue.
 const CONNECTIONS_MAX: usize = 128;
-/// Longest time without an answer.
+/// The longest time without a response.
 const SILENT_MAX: Duration = Duration::from_secs(30);
-/// After a failure to accept, which is mostly a lack of descriptors, this long nothing is tried.
+/// The pause after a failed accept, which mostly means that no file descriptors are left.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
-/// Hands out connections while there is room.
+/// The longest time for a TLS handshake.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+
+/// Accepts connections up to the limit, with TLS if there is a certificate.
 pub(super) struct Bounded {
     listener: TcpListener,
+    encryption: Option<Encryption>,
+    /// Connections in their handshake. Others are accepted meanwhile.
+    begun: FuturesUnordered<BoxFuture<'static, Option<(Connection, Caller)>>>,
     room: Arc<Semaphore>,
     silent_max: Duration,
 }
 
+/// How connections are encrypted.
+#[derive(Debug, Clone)]
+pub(super) struct Encryption {
+    pub(super) acceptor: Arc<Acceptor>,
+    /// From the name in a certificate to the user.
+    pub(super) rules: PrincipalRules,
+}
+
+impl Encryption {
+    /// The connection after its handshake, and what the client's certificate proves. `None` if it
+    /// failed. A client without TLS is refused later, in HTTP, so that it can read why.
+    async fn begin(self, stream: TcpStream) -> Option<(Stream, Option<Identity>)> {
+        let mut first = [0];
+        if !matches!(stream.peek(&mut first).await, Ok(1)) {
+            return None;
+        }
+        if first != [FIRST_BYTE] {
+            return Some((stream.into(), None));
+        }
+        match self.acceptor.accept(stream).await {
+            Ok((stream, shown)) => {
+                Some((stream, shown.and_then(|one| Identity::of_certificate(&one, &self.rules))))
+            }
+            Err(error) => {
+                tracing::debug!(%error, "a TLS handshake at the admin port failed");
+                None
+            }
+        }
+    }
+}
+
 impl Bounded {
-    pub(super) fn new(listener: TcpListener) -> Self {
+    pub(super) fn new(listener: TcpListener, encryption: Option<Encryption>) -> Self {
         let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, room, silent_max: SILENT_MAX }
+        let begun = FuturesUnordered::new();
+        Self { listener, encryption, begun, room, silent_max: SILENT_MAX }
+    }
+
+    /// Begins the handshake of a connection.
+    fn begin(&self, (stream, address): (TcpStream, SocketAddr), room: OwnedSemaphorePermit) {
+        let (encryption, silent_max) = (self.encryption.clone(), self.silent_max);
+        self.begun.push(Box::pin(async move {
+            let local = stream.local_addr().ok()?;
+            let (stream, certificate) = match encryption {
+                Some(encryption) => {
+                    timeout(HANDSHAKE_MAX, encryption.begin(stream)).await.ok()??
+                }
+                None => (stream.into(), None),
+            };
+            let is_encrypted = stream.is_encrypted();
+            let patience = Box::pin(sleep(silent_max));
+            let connection = Connection { stream, patience, silent_max, _room: room };
+            Some((connection, Caller { address, local, is_encrypted, certificate }))
+        }));
     }
 }
 
 impl axum::serve::Listener for Bounded {
     type Io = Connection;
-    type Addr = SocketAddr;
+    type Addr = Caller;
 
-    async fn accept(&mut self) -> (Connection, SocketAddr) {
+    async fn accept(&mut self) -> (Connection, Caller) {
         loop {
-            let room = Arc::clone(&self.room).acquire_owned().await;
-            let room = room.expect("the semaphore is never closed");
-            match self.listener.accept().await {
-                Ok((stream, peer)) => {
-                    let silent_max = self.silent_max;
-                    let patience = Box::pin(sleep(silent_max));
-                    return (Connection { stream, patience, silent_max, _room: room }, peer);
-                }
+            let accepted = async {
+                let room = Arc::clone(&self.room).acquire_owned().await;
+                let room = room.expect("the semaphore is never closed");
+                (self.listener.accept().await, room)
+            };
+            let (accepted, room) = tokio::select! {
+                Some(begun) = self.begun.next() => match begun {
+                    Some(connection) => return connection,
+                    None => continue,
+                },
+                accepted = accepted => accepted,
+            };
+            match accepted {
+                Ok(accepted) => self.begin(accepted, room),
                 Err(error) => {
-                    tracing::warn!(%error, "accepting on the admin port failed");
+                    tracing::warn!(%error, "cannot accept a connection on the admin port");
                     tokio::time::sleep(ACCEPT_RETRY).await;
                 }
             }
         }
     }
 
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
+    fn local_addr(&self) -> io::Result<Caller> {
+        let local = self.listener.local_addr()?;
+        Ok(Caller { address: local, local, is_encrypted: false, certificate: None })
     }
 }
 
-/// One client of the admin port.
 pub(super) struct Connection {
-    stream: TcpStream,
+    stream: Stream,
     patience: Pin<Box<Sleep>>,
     silent_max: Duration,
     _room: OwnedSemaphorePermit,
@@ -126,7 +194,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let mut bounded =
-            Bounded { silent_max: Duration::from_millis(50), ..Bounded::new(listener) };
+            Bounded { silent_max: Duration::from_millis(50), ..Bounded::new(listener, None) };
         let mut client = TcpStream::connect(address).await.unwrap();
         let (mut connection, _) = bounded.accept().await;
         // Bytes are always there to be read, and yet reading ends.

@@ -1,19 +1,25 @@
 //! The admin port: health, readiness, metrics and the admin API (`/v1`) over HTTP.
 //!
-//! Plain HTTP/1.1, bound to loopback unless told otherwise: whoever reaches it may change the
-//! cluster. The port opens first and closes last, so that whoever watches the node sees it start,
-//! drain and fail. Owns no facts: [`Health`] is set by whoever runs the node, `metrics::Facts` are
-//! asked for, and `/v1` asks the broker.
-//! Read next: `health.rs`, then `routes.rs`, then `v1/mod.rs`.
+//! HTTP/1.1. With `--tls-dir` it is encrypted and needs a login; without, it listens on loopback
+//! unless configured. `guard.rs` checks every request, `caller.rs` finds out who sends it. The port
+//! opens first and closes last, so that clients can observe how the node starts, stops or fails.
+//! [`Health`] is set by the code that runs the node; metrics and `/v1` read the state of the
+//! broker.
+//! Read next: `../health.rs`, then `routes.rs`, then `v1/mod.rs`.
 
-mod forming;
-mod health;
+mod bootstrap;
+mod caller;
+mod guard;
 mod hooks;
 mod listener;
 mod routes;
 mod server;
+mod sources;
 mod v1;
 
-pub use forming::{Forming, Told};
-pub use health::{Health, State};
+pub use bootstrap::{BootstrapChoice, BootstrapSignal};
+pub use guard::Policy;
+pub use hooks::Hooks;
 pub use server::{AdminError, AdminServer};
+
+pub use crate::health::{Health, State};

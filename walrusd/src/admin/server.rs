@@ -1,4 +1,4 @@
-//! Opens the admin port and serves it until the node has stopped.
+//! Starts and stops the admin port.
 
 use std::{
     io,
@@ -7,41 +7,39 @@ use std::{
 };
 
 use tokio::{sync::watch, task::JoinHandle};
+use walrus_broker::counters::Metrics;
+use walrus_config::{AdminConfig, HostPort};
+use walrus_frontend::net::listener;
+use walrus_tls::Acceptor;
 
 use super::{
-    Forming, Health,
-    listener::Bounded,
-    routes::{self, Sources},
+    BootstrapSignal, Health, Hooks, Policy,
+    caller::Caller,
+    listener::{Bounded, Encryption},
+    routes,
+    sources::Sources,
 };
-use crate::{
-    broker::Broker,
-    config::{AdminConfig, HostPort},
-    metrics::{Facts, Metrics},
-    net::listener,
-    shutdown::Tasks,
-};
+use crate::{metrics::Facts, operator::Operator};
 
-/// Clients that may wait to be accepted.
+/// Connections that may wait for an accept.
 const BACKLOG: i32 = 128;
 
-/// Why the admin port did not open.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot listen for operators on {at}: {error}\n  \
-     next: give --admin-host and --admin-port an address of this machine that is free"
+    "cannot open the admin port on {at}: {error}\n  \
+     next: set --admin-host and --admin-port to a free address of this machine"
 )]
 pub struct AdminError {
     at: HostPort,
     error: io::Error,
 }
 
-/// The admin port, open.
 #[derive(Debug)]
 pub struct AdminServer {
     address: SocketAddr,
     facts: Arc<OnceLock<Arc<dyn Facts>>>,
-    broker: Arc<OnceLock<Weak<Broker>>>,
-    forming: Forming,
+    operator: Arc<OnceLock<Weak<Operator>>>,
+    bootstrap: BootstrapSignal,
     stop: watch::Sender<bool>,
     served: JoinHandle<io::Result<()>>,
 }
@@ -53,67 +51,68 @@ impl std::fmt::Debug for dyn Facts {
 }
 
 impl AdminServer {
-    /// Opens the port and answers from now on. With `hooks` tests may do harm to these tasks.
+    /// Opens the port. With `hooks` there are routes for fault injection.
     ///
     /// # Errors
-    /// The address cannot be had.
+    /// The address is not available.
     pub fn start(
-        config: &AdminConfig,
+        (config, policy): (&AdminConfig, Policy),
+        acceptor: Option<Arc<Acceptor>>,
         health: Health,
         metrics: Metrics,
-        hooks: Option<Tasks>,
+        hooks: Option<Hooks>,
     ) -> Result<Self, AdminError> {
         let at = config.listen();
-        if !config.host.is_loopback() {
-            tracing::warn!(%at, "the admin port is open to other machines and not protected");
-        }
-        // The first address that the host has.
+        // The first address of the host name counts.
         let bound = at.resolve().and_then(|address| listener::listen(address, BACKLOG));
         let listener = bound.map_err(|error| AdminError { at: at.clone(), error })?;
         let address = listener.local_addr().map_err(|error| AdminError { at, error })?;
-        let (facts, broker, forming) = (Arc::default(), Arc::default(), Forming::default());
+        let (facts, operator, bootstrap) =
+            (Arc::default(), Arc::default(), BootstrapSignal::default());
         let sources = Sources {
             health,
             metrics,
             facts: Arc::clone(&facts),
-            broker: Arc::clone(&broker),
-            forming: forming.clone(),
-            hub: super::v1::Hub::default(),
+            operator: Arc::clone(&operator),
+            bootstrap: bootstrap.clone(),
             address,
         };
-        let router = routes::router(sources, hooks);
+        let encryption =
+            acceptor.map(|acceptor| Encryption { acceptor, rules: policy.principal_rules.clone() });
+        let router = routes::router(sources, Arc::new(policy), hooks);
+        let router = router.into_make_service_with_connect_info::<Caller>();
         let stop = watch::Sender::new(false);
         let mut stopping = stop.subscribe();
-        let served =
-            axum::serve(Bounded::new(listener), router).with_graceful_shutdown(async move {
-                // An error means that the server was dropped, which is a reason to stop as well.
+        let served = axum::serve(Bounded::new(listener, encryption), router)
+            .with_graceful_shutdown(async move {
+                // An error means that the server was dropped, which also ends the port.
                 drop(stopping.wait_for(|stop| *stop).await);
             });
         let served = tokio::spawn(async move { served.await });
-        Ok(Self { address, facts, broker, forming, stop, served })
+        Ok(Self { address, facts, operator, bootstrap, stop, served })
     }
 
-    /// Where it listens, with the port that was chosen.
+    /// The address, with the port that the system chose.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// From now on `/metrics` tells these facts too. The first ones stand.
+    /// Adds the metrics of the running node. Later calls are ignored.
     pub fn plug(&self, facts: Arc<dyn Facts>) {
         drop(self.facts.set(facts));
     }
 
-    /// From now on `/v1` answers for this broker, for as long as there is one. The first stands.
-    pub fn serve(&self, broker: &Arc<Broker>) {
-        drop(self.broker.set(Arc::downgrade(broker)));
+    /// Lets `/v1` serve requests for this node. Later calls are ignored.
+    pub fn serve(&self, operator: &Arc<Operator>) {
+        drop(self.operator.set(Arc::downgrade(operator)));
     }
 
-    /// Where a node that is in no cluster waits until an operator tells it what to form.
-    pub fn forming(&self) -> Forming {
-        self.forming.clone()
+    /// The signal that a node with `--await-bootstrap` waits for.
+    pub fn bootstrap(&self) -> BootstrapSignal {
+        self.bootstrap.clone()
     }
 
-    /// Closes the port; answers that are under way are sent, but not waited for beyond `within`.
+    /// Closes the port. Waits for responses in progress, `within` at most.
     pub async fn stop(self, within: std::time::Duration) {
         self.stop.send_replace(true);
         let abort = self.served.abort_handle();
@@ -138,11 +137,18 @@ mod tests {
     use super::*;
     use crate::metrics::NodeFacts;
 
+    /// A port without TLS.
+    fn start(config: &AdminConfig, health: Health) -> AdminServer {
+        let parts = (config, Policy::default());
+        AdminServer::start(parts, None, health, Metrics::default(), None).unwrap()
+    }
+
     /// Code and body of an answer.
     async fn get(at: SocketAddr, path: &str) -> (u16, String) {
         let mut stream = TcpStream::connect(at).await.unwrap();
-        let ask = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        stream.write_all(ask.as_bytes()).await.unwrap();
+        let request =
+            format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.unwrap();
         let mut text = String::new();
         stream.read_to_string(&mut text).await.unwrap();
         let (head, body) = text.split_once("\r\n\r\n").unwrap();
@@ -153,14 +159,14 @@ mod tests {
     async fn health_and_readiness_follow_the_node_from_its_start_to_its_failure() {
         let health = Health::new("reading the log");
         let config = AdminConfig { port: 0, ..AdminConfig::default() };
-        let admin = AdminServer::start(&config, health.clone(), Metrics::default(), None).unwrap();
+        let admin = start(&config, health.clone());
         let at = admin.address();
-        let check = async |healthz: u16, readyz: u16, says: &str| {
+        let check = async |healthz: u16, readyz: u16, reason: &str| {
             let (code, body) = get(at, "/healthz").await;
             assert_eq!(code, healthz, "{body}");
             let (code, body) = get(at, "/readyz").await;
             assert_eq!(code, readyz, "{body}");
-            assert!(body.contains(says), "{says}: {body}");
+            assert!(body.contains(reason), "{reason}: {body}");
         };
         check(200, 503, "starting: reading the log").await;
         health.ready();
@@ -178,7 +184,7 @@ mod tests {
     async fn facts_are_told_from_the_moment_they_are_plugged_in() {
         let health = Health::new("reading the log");
         let config = AdminConfig { port: 0, ..AdminConfig::default() };
-        let admin = AdminServer::start(&config, health, Metrics::default(), None).unwrap();
+        let admin = start(&config, health);
         assert!(!get(admin.address(), "/metrics").await.1.contains("walrus_topics"));
         admin.plug(Arc::new(|| NodeFacts { topics: Some(5), ..NodeFacts::default() }));
         assert!(get(admin.address(), "/metrics").await.1.contains("\nwalrus_topics 5\n"));

@@ -1,6 +1,6 @@
-//! The facts of which events are made, taken of the metadata. Pure.
+//! Collects the input of events from the metadata. Pure.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, sync::Arc};
 
 use walrus_admin::{
     event::{
@@ -10,22 +10,25 @@ use walrus_admin::{
     node::NodeState,
     operation::{self, OperationState},
 };
+use walrus_broker::controller::monitor;
+use walrus_controller::retention::{self, Keep, Why};
 use walrus_metadata::{
     Difference, Leader, Metadata, Node, Open, Operation, Outcome, Partition, Topic,
 };
-use walrus_types::{Epoch, NodeId, OperationId, TimestampMs, TopicPartition};
+use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition};
 
-use crate::operations::shown;
+use crate::operations::documents;
 
-/// Openings of segments that a first view tells of, the newest.
+/// Segments in the events for the past, at most. The newest are taken.
 const PAST_MAX: usize = 1_000;
 
-/// All that is another in `new` than in `old`, by what `diff` found.
+/// The events for `differences` between `old` and `new`. `keeps` returns the retention limits of a
+/// topic.
 pub(super) fn between(
-    old: &Metadata,
-    new: &Metadata,
+    (old, new): (&Metadata, &Metadata),
     differences: Vec<Difference>,
     seen: Seen,
+    keeps: &dyn Fn(&Arc<Topic>) -> Keep,
 ) -> Vec<Event> {
     let mut out = Vec::new();
     for difference in differences {
@@ -35,8 +38,11 @@ pub(super) fn between(
                 let (old, new) = (old.cluster_configs(), new.cluster_configs());
                 settings(seen, ("cluster", None, None), old, new, &mut out);
             }
+            // The audit log has these changes, with who made them.
+            Difference::Security => {}
             Difference::Operation(id) => {
-                let shown = |of: &Metadata| of.operations().get(&id).map(|one| told(of, id, one));
+                let shown =
+                    |of: &Metadata| of.operations().get(&id).map(|one| document(of, id, one));
                 let Some(now) = shown(new) else { continue };
                 operation(seen, shown(old).as_ref(), &now, &mut out);
             }
@@ -54,20 +60,22 @@ pub(super) fn between(
                 let of = (&*is.name, None, Some(&*is.name));
                 settings(seen, of, was.configs(), is.configs(), &mut out);
             }
-            Difference::Partition(place) => of_partition((old, new), place, seen, &mut out),
+            Difference::Partition(place) => {
+                of_partition((old, new), place, seen, keeps, &mut out);
+            }
         }
     }
     out
 }
 
-/// An operation, as far as its events go.
-fn told(metadata: &Metadata, id: OperationId, known: &Operation) -> operation::Operation {
-    let (verb, subject) = shown::named(metadata, &known.work);
+/// An operation with the fields that events need.
+fn document(metadata: &Metadata, id: OperationId, known: &Operation) -> operation::Operation {
+    let (verb, subject) = documents::named(metadata, &known.work);
     let (state, now) = match known.end.as_ref().map(|end| &end.outcome) {
         None => (OperationState::Running, String::new()),
         Some(Outcome::Done) => (OperationState::Done, String::new()),
         Some(Outcome::Cancelled { by }) => {
-            (OperationState::Cancelled, format!("taken back by {by}"))
+            (OperationState::Cancelled, format!("cancelled by {by}"))
         }
         Some(Outcome::Failed { why }) => (OperationState::Failed, why.clone()),
     };
@@ -94,18 +102,18 @@ fn name<'a>(topic: &'a Topic, id: &'a str) -> TopicName<'a> {
 }
 
 fn facts(metadata: &Metadata, id: NodeId, of: &Node) -> NodeFacts {
-    let leader = Leader { node: id, incarnation: of.incarnation };
+    let leader = Leader { node: id, broker_epoch: of.broker_epoch };
     let mut leads = metadata.leases().filter(|(one, _)| *one == leader);
     NodeFacts {
         state: state(of.state),
         drains: of.drains,
-        incarnation: of.incarnation,
+        incarnation: of.broker_epoch,
         fenced_at: (of.fences.count > 0).then_some(of.fences.last),
         leads: leads.next().map_or(0, |(_, count)| u64::from(count)),
     }
 }
 
-/// A node's state, as the API has it.
+/// The state of a node for the API.
 pub(crate) const fn state(state: walrus_metadata::NodeState) -> NodeState {
     match state {
         walrus_metadata::NodeState::Active => NodeState::Active,
@@ -128,33 +136,46 @@ fn of_partition(
     (old, new): (&Metadata, &Metadata),
     place: TopicPartition,
     seen: Seen,
+    keeps: &dyn Fn(&Arc<Topic>) -> Keep,
     out: &mut Vec<Event>,
 ) {
     let (Some(of), Some(is)) = (new.topic(place.topic), new.partition(place)) else { return };
     let id = of.id.to_string();
     let name = name(of, &id);
     let Some(was) = old.partition(place) else {
-        // The last of those that are new tells of them all.
+        // One event covers all new partitions of a topic: the last one creates it.
         let before = old.topic(place.topic).map(|old| old.partitions().len());
         let count = of.partitions().len();
         let is_last = usize::try_from(place.partition.0).is_ok_and(|index| index + 1 == count);
         if before.is_some() && is_last {
             topic(seen, name, (before, Some(count)), out);
         }
-        // What was rolled since it was made has left its first segment behind.
+        // The partition may have been rolled since it was created.
         let first = (of.first_epoch, is.open().leader.node);
         let steps = since(is, of.first_epoch);
         return rolls(seen, (name, place.partition), first, steps, out);
     };
     let (epoch, leader) = (was.open().key.epoch, was.open().leader.node);
     rolls(seen, (name, place.partition), (epoch, leader), since(is, epoch), out);
-    log_start(seen, (name, place.partition), (was.log_start(), is.log_start()), out);
+    let moved = (was.log_start(), is.log_start());
+    let why = (moved.0 < moved.1).then(|| why_pruned(was, moved.1, &keeps(of), seen.at_ms));
+    log_start(seen, (name, place.partition), moved, why.flatten().as_deref(), out);
 }
 
-/// The segments that were opened after that epoch, oldest first.
+/// The retention limit that deleted the last segment before `log_start`. `None` if no limit did: a
+/// client deleted the records.
+fn why_pruned(was: &Partition, log_start: Offset, keep: &Keep, now: TimestampMs) -> Option<String> {
+    let sealed = monitor::sealed_of(was);
+    let decision = retention::judge(&sealed, None, was.log_start(), keep, now);
+    let taken = sealed.iter().zip(&decision.drop).take_while(|(one, _)| one.end <= log_start);
+    let (_, (_, why)) = taken.last()?;
+    (!matches!(why, Why::BelowLogStart { .. })).then(|| why.to_string())
+}
+
+/// The segments of a partition with a greater leader epoch, oldest first.
 fn since(chain: &Partition, epoch: Epoch) -> Vec<Step> {
     let mut steps = Vec::new();
-    // From the end: what is new is short, and a chain may be long.
+    // From the end, because a partition may have very many segments and few are new.
     let mut before = chain.open().key.base;
     while let Some((key, sealed)) = chain.sealed().last_where(|key| key.base < before) {
         if key.epoch <= epoch {
@@ -186,8 +207,8 @@ fn step(open: &Open) -> Step {
     }
 }
 
-/// What a first view tells of the past, oldest first: fences that hold, and when the newest
-/// segments were opened. The rest has no time in the metadata.
+/// Events for the past, oldest first: nodes that are fenced, and the newest segments. The metadata
+/// has no time for other changes.
 pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
     let seen = Seen { version: metadata.applied(), at_ms: now };
     let mut out = Vec::new();
@@ -203,14 +224,13 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
             node(seen, *id, Some(&was), Some(&is), &mut out);
         }
     }
-    let mut newest: Vec<(TopicPartition, &std::sync::Arc<Partition>)> =
-        metadata.partitions().collect();
+    let mut newest: Vec<(TopicPartition, &Arc<Partition>)> = metadata.partitions().collect();
     newest.sort_by_key(|(_, chain)| Reverse(chain.open().opened_at));
     for (place, chain) in newest.into_iter().take(PAST_MAX) {
         let Some(of) = metadata.topic(place.topic) else { continue };
         let open = chain.open();
         let id = of.id.to_string();
-        // How many rolls led here nobody knows any more.
+        // The number of previous rolls is not known any more.
         let leader = chain.sealed().last().map_or(open.leader.node, |(_, sealed)| sealed.leader);
         let before = (Epoch(open.key.epoch.0 - 1), leader);
         rolls(seen, (name(of, &id), place.partition), before, [step(open)], &mut out);

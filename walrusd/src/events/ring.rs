@@ -1,30 +1,29 @@
-//! The newest events, and from which version on all are there. Pure.
+//! The newest events, and the metadata version from which on they are complete. Pure.
 
 use std::{collections::VecDeque, sync::Arc};
 
 use walrus_admin::event::Event;
 
-/// Events in the order of their versions; the oldest go when there is no room.
+/// Events ordered by metadata version. The oldest are dropped when the ring is full.
 #[derive(Debug)]
 pub(super) struct Ring {
     events: VecDeque<Arc<Event>>,
     max: usize,
-    /// All events of greater versions are here.
+    /// All events of greater versions are in the ring.
     since: u64,
-    /// Up to which version it was told what changed.
+    /// Events are derived up to this metadata version.
     through: u64,
 }
 
-/// Some of them.
+/// A page of events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
-    /// They.
     pub events: Vec<Arc<Event>>,
-    /// Whether some that were asked for are kept no longer.
+    /// Requested events are missing because the ring dropped them.
     pub truncated: bool,
-    /// Up to which version all is here that is kept and was asked for.
+    /// The page is complete up to this metadata version.
     pub through: u64,
-    /// Whether there is more behind that.
+    /// There are further events.
     pub is_more: bool,
 }
 
@@ -33,15 +32,15 @@ impl Ring {
         Self { events: VecDeque::new(), max, since: 0, through: 0 }
     }
 
-    /// Begins with what a first view tells of the past: nothing is known of what led there.
+    /// Starts with the events for the past, which may be incomplete.
     pub(super) fn begin(&mut self, events: Vec<Event>, version: u64) {
         self.since = version;
         self.take(events, version);
     }
 
-    /// What a view of that version tells. Versions never fall.
+    /// Adds the events of a metadata version. Versions never decrease.
     pub(super) fn take(&mut self, events: Vec<Event>, version: u64) {
-        assert!(version >= self.through, "told up to {}, then of {version}", self.through);
+        assert!(version >= self.through, "version {version} after {}", self.through);
         self.through = version;
         for event in events {
             if self.events.len() == self.max
@@ -53,8 +52,8 @@ impl Ring {
         }
     }
 
-    /// Events of greater versions than `after`, `limit` of them and the rest of the last one's
-    /// version; without `after` the newest `limit`.
+    /// The events after `after`: `limit` events, and further ones of the same version as the last.
+    /// Without `after` the newest `limit`.
     pub(super) fn page(&self, after: Option<u64>, limit: usize) -> Page {
         let Some(after) = after else {
             let from = self.events.len().saturating_sub(limit);
@@ -117,7 +116,7 @@ mod tests {
     fn what_is_kept_no_longer_is_said_to_be_missing() {
         let mut ring = Ring::new(3);
         ring.begin(events(5, 1), 5);
-        // Of what was before its first view the ring knows nothing for sure.
+        // Events before the first version may be incomplete.
         for (after, truncated) in [(0, true), (4, true), (5, false), (7, false)] {
             assert_eq!(ring.page(Some(after), 10).truncated, truncated, "after {after}");
         }

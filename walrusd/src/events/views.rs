@@ -1,8 +1,8 @@
-//! Versions of the metadata that were, so that what changed since can be told.
+//! Past metadata versions, to compute changes for clients.
 //!
-//! Somebody who knows a version is told what changed since the newest one here that is not newer:
-//! that is all that they do not know, and perhaps a little that they do. So a version that another
-//! node told can be gone on from at this one.
+//! A client that has a metadata version receives the changes since the newest remembered version
+//! that is not greater. These include everything that the client lacks, and perhaps some that it
+//! has. So a client can continue with a version that it received from another node.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -10,12 +10,12 @@ use parking_lot::Mutex;
 use walrus_metadata::Metadata;
 use walrus_types::UptimeMs;
 
-/// Versions that are remembered. Who knows only an older one is told everything.
+/// Remembered versions, at most. A client with an older one receives a complete snapshot.
 const VIEWS_MAX: usize = 64;
-/// One is remembered so often at most, and each that was told beside it.
+/// The least interval between remembered versions, apart from those that were sent to a client.
 const EVERY_MS: u64 = 1_000;
 
-/// Versions by their numbers, the newest last. They share what did not change between them.
+/// Versions ordered by number. They share unchanged data.
 #[derive(Debug, Default)]
 pub struct Views(Mutex<Remembered>);
 
@@ -26,20 +26,20 @@ struct Remembered {
 }
 
 impl Views {
-    /// The newest remembered one that is not newer than `version`, of which somebody is to be told
-    /// what changed up to `now`. `None` of versions that are older than all, or newer than `now`.
+    /// The newest remembered version that is not greater than `version`. `None` if `version` is
+    /// older than all of them, or greater than `now`.
     pub fn not_after(&self, version: u64, now: &Metadata) -> Option<Arc<Metadata>> {
         let kept = self.0.lock();
         let mut known = kept.views.iter().rev().filter(|_| version <= now.applied());
         known.find(|view| view.applied() <= version).cloned()
     }
 
-    /// Remembers a version that is told to somebody.
-    pub fn told(&self, view: &Arc<Metadata>) {
+    /// Remembers a version that was sent to a client.
+    pub fn sent(&self, view: &Arc<Metadata>) {
         self.0.lock().take(view);
     }
 
-    /// Remembers a version that this node came to, if it is a while since the last.
+    /// Remembers a version that this node applied, if the last one is old enough.
     pub fn passed(&self, view: &Arc<Metadata>, now: UptimeMs) {
         let mut kept = self.0.lock();
         if kept.passed_at.is_none_or(|at| now.since(at) >= EVERY_MS) {
@@ -88,9 +88,9 @@ mod tests {
         let (views, all) = (Views::default(), versions(9));
         let now = &all[8];
         assert_eq!(found(&views, 5, now), None, "nothing is remembered");
-        // Looks at older versions may end later.
+        // Older views may arrive later.
         for at in [3, 7, 5, 7] {
-            views.told(&all[at - 1]);
+            views.sent(&all[at - 1]);
         }
         for (version, expected) in
             [(2, None), (3, Some(3)), (4, Some(3)), (5, Some(5)), (6, Some(5)), (9, Some(7))]
@@ -116,8 +116,8 @@ mod tests {
     fn as_many_versions_are_remembered_as_there_is_room_for() {
         let (views, all) = (Views::default(), versions(VIEWS_MAX + 1));
         for view in &all {
-            views.told(view);
-            views.told(view);
+            views.sent(view);
+            views.sent(view);
         }
         let now = &all[VIEWS_MAX];
         assert_eq!(found(&views, 1, now), None, "it went");

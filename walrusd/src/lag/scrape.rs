@@ -1,42 +1,42 @@
-//! Lag as Prometheus is told it, by the node that coordinates the group.
+//! The lag of the groups that this node coordinates, for `/metrics`.
 
 use std::sync::Arc;
 
 use walrus_admin::group::{GroupStatus, PartitionLag, ReadState};
 
 use crate::{
-    broker::Broker,
     metrics::{LagFacts, PlaceLag},
+    operator::Operator,
 };
 
-/// Partitions of groups that one scrape tells of, in the order of names: each makes four series, and a
-/// fifth where it is at risk. How many are left out is told.
+/// Partitions of groups in a scrape, at most, ordered by name. Each has four series, and a fifth if
+/// records are at risk. The number of further ones is a metric too.
 pub const SCRAPED_MAX: usize = 5_000;
 
-/// What a scrape is told; `None` while this node does not know.
-pub async fn scraped(broker: &Arc<Broker>) -> Option<LagFacts> {
-    match super::board(broker).await {
-        Ok(board) => Some(facts(&board)),
+/// `None` while the groups are not loaded.
+pub async fn scraped(operator: &Arc<Operator>) -> Option<LagFacts> {
+    match super::statuses(operator).await {
+        Ok(statuses) => Some(facts(&statuses)),
         Err(why) => {
-            tracing::debug!(why, "a scrape is told nothing of groups");
+            tracing::debug!(%why, "metrics lack the lag of consumer groups");
             None
         }
     }
 }
 
-fn facts(board: &[GroupStatus]) -> LagFacts {
+fn facts(statuses: &[GroupStatus]) -> LagFacts {
     let all = || {
-        let places = board.iter().flat_map(|one| one.items.iter().map(move |lag| (one, lag)));
+        let places = statuses.iter().flat_map(|one| one.items.iter().map(move |lag| (one, lag)));
         places.filter(|(_, lag)| lag.state != ReadState::Unknown)
     };
     let over = all().count().saturating_sub(SCRAPED_MAX);
-    // What was not even looked at.
+    // Partitions that were not measured.
     let unseen = |one: &GroupStatus| {
         let seen = u64::try_from(one.items.len()).unwrap_or(u64::MAX);
         one.group.partitions.saturating_sub(seen)
     };
-    let unseen: u64 = board.iter().map(unseen).sum();
-    let unknown = board.iter().map(|one| one.group.unknown).sum();
+    let unseen: u64 = statuses.iter().map(unseen).sum();
+    let unknown = statuses.iter().map(|one| one.group.unknown).sum();
     let place = |(group, lag): (&GroupStatus, &PartitionLag)| PlaceLag {
         group: group.group.group.clone(),
         topic: lag.topic.clone(),
@@ -48,7 +48,7 @@ fn facts(board: &[GroupStatus]) -> LagFacts {
         risk_ms: lag.risk.as_ref().map(|risk| risk.in_ms),
     };
     LagFacts {
-        groups: u64::try_from(board.len()).unwrap_or(u64::MAX),
+        groups: u64::try_from(statuses.len()).unwrap_or(u64::MAX),
         places: all().take(SCRAPED_MAX).map(place).collect(),
         left_out: u64::try_from(over).unwrap_or(u64::MAX).saturating_add(unseen),
         unknown,
@@ -61,7 +61,7 @@ mod tests {
 
     use super::*;
 
-    /// A group with so many partitions, of which the last is not known.
+    /// A group whose lag in the last partition is unknown.
     fn group(name: &str, partitions: usize) -> GroupStatus {
         let item = |partition: usize| {
             let state = if partition + 1 == partitions { "unknown" } else { "behind" };

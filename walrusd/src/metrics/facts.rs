@@ -1,12 +1,11 @@
-//! What other parts know, as a scrape asks for it.
+//! The state of the node's parts, for a scrape.
 
 use walrus_storage::wal::WalStats;
 use walrus_types::{NodeId, PartitionIndex};
 
-/// Whoever can tell how the node stands. Called once for each scrape, off the hot path; it must
-/// not block on I/O for longer than a file system takes to tell its free space.
+/// Reads the state of the node. Called once for each scrape. It may block for a query of the file
+/// system's free space, but not for longer I/O.
 pub trait Facts: Send + Sync + 'static {
-    /// How the node stands now.
     fn read(&self) -> NodeFacts;
 }
 
@@ -16,85 +15,83 @@ impl<F: Fn() -> NodeFacts + Send + Sync + 'static> Facts for F {
     }
 }
 
-/// How a node stands. What is `None` is not told at all.
+/// The state of a node. Metrics whose value is `None` are left out.
 #[derive(Debug, Clone, Default)]
 pub struct NodeFacts {
-    /// The WAL of records.
+    /// The write-ahead log of records.
     pub records_wal: Option<WalStats>,
-    /// The WAL of Raft's log.
+    /// The write-ahead log of the metadata.
     pub raft_wal: Option<WalStats>,
-    /// Batches in memory that their segment files do not have yet.
+    /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,
-    /// The bound of that.
+    /// The limit of `hot_tail_bytes`.
     pub hot_tail_bytes_max: Option<u64>,
-    /// Free on the disk of the data folder.
+    /// Free space on the disk of the data directory.
     pub disk_free_bytes: Option<u64>,
-    /// What of it producers never get.
+    /// Free space below which produce requests are rejected.
     pub disk_reserve_bytes: Option<u64>,
-    /// Whether producers are refused for that.
+    /// Whether produce requests are rejected because the reserve is reached.
     pub disk_full: Option<bool>,
-    /// Memory of requests under way.
+    /// Whether time-based retention is paused because the clock jumped ahead.
+    pub retention_paused: Option<bool>,
+    /// Days until the certificate for clients expires.
+    pub certificate_days: Option<u64>,
+    /// Requests that the rules denied, or would have.
+    pub denied: Option<u64>,
+    /// Events that the audit log lacks.
+    pub audit_dropped: Option<u64>,
+    /// Memory of requests in progress.
     pub request_bytes: Option<u64>,
-    /// Topics in the metadata.
     pub topics: Option<u64>,
-    /// Partitions in the metadata.
     pub partitions: Option<u64>,
-    /// Segments in all chains.
+    /// Segments of all partitions.
     pub segments: Option<u64>,
-    /// Segment files that are open.
     pub open_segment_files: Option<u64>,
-    /// Raft.
     pub raft: Option<RaftFacts>,
-    /// The cluster.
     pub cluster: Option<ClusterFacts>,
-    /// Each partition that this node leads.
+    /// The partitions that this node leads.
     pub led: Vec<PartitionFacts>,
     /// The groups that this node coordinates.
     pub lags: Option<LagFacts>,
 }
 
-/// What groups have to read.
+/// The lag of consumer groups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LagFacts {
-    /// How many groups there are.
     pub groups: u64,
-    /// Where they stand, as many as a scrape tells.
+    /// Partitions with their lag, up to a limit.
     pub places: Vec<PlaceLag>,
-    /// Partitions of groups that are not among those.
+    /// Partitions that `places` leaves out because of the limit.
     pub left_out: u64,
-    /// Partitions of groups of which not everything is known.
+    /// Partitions whose lag is not fully known.
     pub unknown: u64,
 }
 
-/// What a group has to read of a partition. What is `None` is not known, or not so.
+/// The lag of a group in one partition. Unknown values are `None`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlaceLag {
-    /// The group.
     pub group: String,
-    /// The topic's name.
     pub topic: String,
-    /// The partition's number.
     pub partition: PartitionIndex,
-    /// Records to be read.
+    /// Records that are not read yet.
     pub records: Option<u64>,
-    /// Bytes of their batches.
+    /// Bytes of the batches that are not read yet.
     pub bytes: Option<u64>,
-    /// Age of the next one, in milliseconds.
+    /// The age of the next record, in milliseconds.
     pub age_ms: Option<u64>,
-    /// Records that were deleted unread.
+    /// Records that were deleted before the group read them.
     pub lost_records: u64,
-    /// When the first unread record will be deleted, in milliseconds, where it is not read before.
+    /// Milliseconds until retention deletes a record that the group will not have read by then.
     pub risk_ms: Option<u64>,
 }
 
-/// How Raft stands, as this node sees it.
+/// The metadata quorum as this node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RaftFacts {
-    /// Who leads, where that is known.
+    /// The leader (the active controller), if known.
     pub leader: Option<NodeId>,
-    /// Whether this node does.
+    /// Whether this node is the leader.
     pub is_leader: bool,
-    /// The term.
     pub term: u64,
     /// The last committed entry; 0 for none.
     pub commit_index: u64,
@@ -102,24 +99,21 @@ pub struct RaftFacts {
     pub applied_index: u64,
 }
 
-/// How large the cluster is.
+/// The size of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterFacts {
-    /// Nodes that were not removed.
+    /// Voters that are needed for a majority.
     pub size: u64,
     /// Voters that must agree.
     pub quorum: u64,
 }
 
-/// One partition that this node leads.
+/// A partition that this node leads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionFacts {
-    /// Its topic's name.
     pub topic: String,
-    /// Its number.
     pub partition: PartitionIndex,
-    /// Replicas that are in sync.
     pub in_sync: u64,
-    /// Whether that is enough for acks=all.
+    /// Whether there are at least `min.insync.replicas`.
     pub has_min_in_sync: bool,
 }

@@ -1,57 +1,63 @@
-//! The controller carries operations on, step by step, and says when they have ended.
+//! The controller carries out operations step by step and ends them.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use tracing::{info, warn};
 use walrus_admin::ApiError;
+use walrus_broker::clock::Steady;
 use walrus_metadata::{Command, EndOperation, Operation, Outcome, Reply};
 use walrus_types::{Epoch, NodeId, Offset, OperationId, SegmentId, TopicPartition, UptimeMs};
 
 use super::{
     Look, plan,
+    progress::{Next, progress},
     refusal::{membership_unchanged, not_begun, not_proposed, unexpected},
     removal,
-    stand::{Next, stand},
 };
-use crate::broker::Broker;
+use crate::operator::Operator;
 
-/// How often operations are looked at while some run. Each look counts all segments when the
-/// metadata has changed.
+/// The interval of checks while operations run. Each check counts all segments if the metadata has
+/// changed.
 const TICK: Duration = Duration::from_millis(250);
-/// How long a voter has to lead before it is asked again.
-const ASK_AGAIN_MS: u64 = 2_000;
+/// The delay before a transfer of the controller role is requested again.
+const REQUEST_AGAIN_MS: u64 = 2_000;
 
-/// When which operation last had a voter asked to lead.
-type Asked = BTreeMap<OperationId, UptimeMs>;
+/// The last request for a transfer, by operation.
+type Requested = BTreeMap<OperationId, UptimeMs>;
 
-/// Carries on whatever runs while this node is the controller, until the broker stops.
-pub async fn run(broker: Arc<Broker>) {
+/// Carries out running operations while this node is the controller, until the broker stops.
+pub async fn run(operator: Arc<Operator>) {
     tokio::select! {
-        () = drive(&broker) => {}
-        () = broker.draining() => {}
+        () = drive(&operator) => {}
+        () = operator.draining() => {}
     }
 }
 
-async fn drive(broker: &Arc<Broker>) {
-    let mut views = broker.raft.watch();
-    let mut asked = Asked::new();
+async fn drive(operator: &Arc<Operator>) {
+    let mut views = operator.raft.watch();
+    let mut requested = Requested::new();
+    let mut steady = operator.clock.steady();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
         let running = metadata.operations().iter().filter(|(_, known)| known.is_running());
         let running: Vec<(OperationId, Arc<Operation>)> =
             running.map(|(id, known)| (*id, Arc::clone(known))).collect();
-        asked.retain(|id, _| running.iter().any(|(known, _)| known == id));
+        requested.retain(|id, _| running.iter().any(|(known, _)| known == id));
         if running.is_empty() {
             match views.changed().await {
-                Ok(()) => continue,
+                Ok(()) => {
+                    steady = operator.clock.steady();
+                    continue;
+                }
                 Err(_the_group_stopped) => return,
             }
         }
-        if broker.controller.is_controller() {
+        if operator.controller.is_controller() {
             for (id, operation) in &running {
-                if let Err(why) = carry_on(broker, (*id, operation), &mut asked).await {
-                    warn!(operation = %id, %why, "an operation cannot go on yet");
+                if let Err(why) = carry_on(operator, (*id, operation, steady), &mut requested).await
+                {
+                    warn!(operation = %id, %why, "the next step of the operation failed; trying again");
                 }
             }
         }
@@ -60,42 +66,42 @@ async fn drive(broker: &Arc<Broker>) {
 }
 
 async fn carry_on(
-    broker: &Arc<Broker>,
-    (id, operation): (OperationId, &Operation),
-    asked: &mut Asked,
+    operator: &Arc<Operator>,
+    (id, operation, steady): (OperationId, &Operation, Steady),
+    requested: &mut Requested,
 ) -> Result<(), ApiError> {
-    let look = Look::take(broker).await?;
-    let now = stand(operation, look.facts(), broker.clock.now());
+    let look = Look::take(operator).await?;
+    let now = progress(operation, look.facts(), steady.now());
     match now.next {
         Next::Wait => Ok(()),
-        Next::End(outcome) => end(broker, id, outcome).await,
+        Next::End(outcome) => end(operator, id, outcome).await,
         Next::Remove(node) => {
-            info!(operation = %id, %node, "nothing needs the node any more: it is taken out");
-            removal::remove(broker, node).await
+            info!(operation = %id, %node, "no data depends on the node any more: removing it");
+            removal::remove(operator, node).await
         }
         Next::HandOver(to) => {
-            let uptime = broker.clock.uptime();
-            let is_due = asked.get(&id).is_none_or(|at| uptime.since(*at) >= ASK_AGAIN_MS);
+            let uptime = operator.clock.uptime();
+            let is_due = requested.get(&id).is_none_or(|at| uptime.since(*at) >= REQUEST_AGAIN_MS);
             if is_due {
-                asked.insert(id, uptime);
-                hand_over(broker, &look, to).await?;
+                requested.insert(id, uptime);
+                hand_over(operator, &look, to).await?;
             }
             Ok(())
         }
         Next::SealUnsafe { partition, epoch, end } => {
-            seal_unsafe(broker, id, &look, (partition, epoch, end)).await
+            seal_unsafe(operator, id, &look, (partition, epoch, end)).await
         }
     }
 }
 
-async fn end(broker: &Broker, id: OperationId, outcome: Outcome) -> Result<(), ApiError> {
-    let end = EndOperation { id, outcome: outcome.clone(), at: broker.clock.now() };
-    match broker.raft.propose(&Command::EndOperation(end)).await {
+async fn end(operator: &Operator, id: OperationId, outcome: Outcome) -> Result<(), ApiError> {
+    let end = EndOperation { id, outcome: outcome.clone(), at: operator.clock.now() };
+    match operator.raft.propose(&Command::EndOperation(end)).await {
         Ok(Reply::Operation(Ok(_))) => {
-            info!(operation = %id, ?outcome, "an operation has ended");
+            info!(operation = %id, ?outcome, "operation ended");
             Ok(())
         }
-        // Somebody was first.
+        // Another controller was faster.
         Ok(Reply::Operation(Err(walrus_metadata::OperationRefusal::Ended { .. }))) => Ok(()),
         Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
         Ok(other) => Err(unexpected(&other)),
@@ -103,16 +109,16 @@ async fn end(broker: &Broker, id: OperationId, outcome: Outcome) -> Result<(), A
     }
 }
 
-async fn hand_over(broker: &Broker, look: &Look, to: NodeId) -> Result<(), ApiError> {
+async fn hand_over(operator: &Operator, look: &Look, to: NodeId) -> Result<(), ApiError> {
     let member = plan::may_lead(look.facts(), to)?;
-    info!(%to, "the metadata group is handed over");
-    let asked = broker.raft.group().transfer(member.id).await;
-    asked.map_err(|why| membership_unchanged(&why))
+    info!(%to, "transferring the controller role");
+    let transfer = operator.raft.quorum().transfer(member.id).await;
+    transfer.map_err(|why| membership_unchanged(&why))
 }
 
-/// Only to the end that was told; with another one nobody agreed to it.
+/// Seals only at the offset that the plan showed, because the operator agreed to no other.
 async fn seal_unsafe(
-    broker: &Arc<Broker>,
+    operator: &Arc<Operator>,
     id: OperationId,
     look: &Look,
     (partition, epoch, end): (TopicPartition, Epoch, Offset),
@@ -120,14 +126,14 @@ async fn seal_unsafe(
     let Some(chain) = look.metadata.partition(partition) else { return Ok(()) };
     let base = chain.open().key.base;
     let segment = SegmentId { partition, base, epoch };
-    // It is being sealed, or a controller that has just begun has yet to see that it cannot be.
-    let Some(known) = broker.controller.unsafe_plan(segment) else { return Ok(()) };
+    // The segment is being sealed, or a new controller does not know yet that it cannot be.
+    let Some(known) = operator.controller.unsafe_plan(segment) else { return Ok(()) };
     let moved_to = if known.end == end {
-        warn!(operation = %id, %segment, %end, "an operator seals unsafely");
-        match broker.controller.seal_unsafe(known).await {
+        warn!(operation = %id, %segment, %end, "sealing a segment by force, as an operator requested: acknowledged records may be lost");
+        match operator.controller.seal_unsafe(known).await {
             Ok(()) => None,
-            Err(walrus_replication::seal::UnsafeRefusal::Changed { end, .. }) => Some(end),
-            // Who was missing has come back: it is being sealed, with nothing lost then.
+            Err(walrus_controller::seal::UnsafeRefusal::Changed { end, .. }) => Some(end),
+            // A missing replica has returned: the segment is sealed normally, without loss.
             Err(_not_needed) => None,
         }
     } else {
@@ -136,8 +142,10 @@ async fn seal_unsafe(
     match moved_to {
         None => Ok(()),
         Some(now) => {
-            let why = format!("it was to end at {end}, and now would at {now}: look at a new plan");
-            self::end(broker, id, Outcome::Failed { why }).await
+            let why = format!(
+                "the segment would now end at offset {now} instead of {end}: make a new plan with --dry-run"
+            );
+            self::end(operator, id, Outcome::Failed { why }).await
         }
     }
 }

@@ -1,5 +1,5 @@
-//! What a change of a node comes to: what happens, what an operator may not want, what stands
-//! against it. Pure, so that a dry run and the change itself say the same.
+//! The effects of draining, undraining or removing a node, and the reasons against it. Pure, so
+//! that a dry run and the change agree.
 
 use walrus_admin::{
     ApiError, Code,
@@ -7,38 +7,36 @@ use walrus_admin::{
     node::{Change, Holding},
 };
 use walrus_metadata::{Metadata, Node, NodeState};
-use walrus_raft::{Member, RaftId};
+use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::NodeId;
 
 use super::census::Census;
 
-/// What is known when a change is judged.
+/// The state that a plan is based on.
 #[derive(Debug, Clone, Copy)]
 pub struct Facts<'a> {
-    /// The cluster.
     pub metadata: &'a Metadata,
-    /// What was counted in it.
+    /// Its replica counts.
     pub census: &'a Census,
-    /// The metadata group.
-    pub members: &'a [Member],
-    /// Who leads it.
+    /// The nodes of the metadata quorum.
+    pub members: &'a [QuorumMember],
+    /// The leader of the metadata quorum.
     pub leader: Option<RaftId>,
 }
 
-/// What a change comes to.
+/// The effects of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Plan {
-    /// Whether there is anything to change.
     pub changes: bool,
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
     pub refusals: Vec<ApiError>,
 }
 
-/// Judges a change.
+/// Plans a change.
 ///
 /// # Errors
-/// There is no such node.
+/// The node does not exist.
 pub fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
     let node = facts.metadata.node(id).ok_or_else(|| no_such_node(id))?;
     let mut plan = Plan::default();
@@ -50,23 +48,23 @@ pub fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiErr
     Ok(plan)
 }
 
-/// It is not there.
 pub fn no_such_node(id: NodeId) -> ApiError {
     let error = ApiError::new(Code::NotFound, format!("there is no node {id} in this cluster"));
     error.hint("walrusctl node list")
 }
 
-/// Why the `open` segments of a node cannot go elsewhere, if they cannot.
+/// The reason why the `open` segments of a node cannot move to other nodes, if there is one.
 pub fn nowhere_to_go(facts: Facts<'_>, id: NodeId, open: u64) -> Option<ApiError> {
     if active_beside(facts.metadata, id) > 0 {
         return None;
     }
-    let what = format!("{id} is the only active node: its {} could go nowhere", segments(open));
+    let what =
+        format!("{id} is the only active node: there is no other one for its {}", segments(open));
     let error = ApiError::new(Code::LastNode, what);
     Some(error.hint("start another node first: walrusd --join HOST:PEERPORT"))
 }
 
-/// Topics that want more copies than there are active nodes beside `id`.
+/// Topics with a greater replication factor than there are active nodes without `id`.
 pub fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
     let others = active_beside(metadata, id);
     u64::try_from(topics_wanting_more(metadata, others)).unwrap_or(u64::MAX)
@@ -77,7 +75,7 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         return;
     }
     if node.drains {
-        plan.effects.push(format!("{id} is draining already"));
+        plan.effects.push(format!("{id} is already draining"));
         return;
     }
     let others = active_beside(facts.metadata, id);
@@ -87,16 +85,16 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         return;
     }
     plan.changes = true;
-    plan.effects.push(format!("{id} is given no leases and no new segments"));
+    plan.effects.push(format!("{id} gets no new partitions and no new replicas"));
     plan.effects.push(format!(
-        "its {} and its place in {} go to other nodes as these roll over",
-        leases(leads),
+        "{} that it leads and its replicas of {} move to other nodes as the segments are rolled",
+        partitions(leads),
         segments(open)
     ));
     let short = topics_wanting_more(facts.metadata, others);
     if short > 0 {
         plan.warnings.push(format!(
-            "with {} left the next segments of {} have fewer copies than asked for",
+            "with {} left, new segments of {} get fewer replicas than the replication factor",
             count(others, "active node"),
             count(short, "topic")
         ));
@@ -108,14 +106,14 @@ fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
         return;
     }
     if !node.drains {
-        plan.effects.push(format!("{id} does not drain"));
+        plan.effects.push(format!("{id} is not draining"));
         return;
     }
     plan.changes = true;
     plan.effects.push(match node.state {
-        NodeState::Fenced => format!("{id} takes part again once it is started again"),
+        NodeState::Fenced => format!("{id} becomes active when it is started again"),
         NodeState::Active | NodeState::Draining | NodeState::Removed => {
-            format!("{id} takes part again: it is given leases and new segments")
+            format!("{id} becomes active: it gets partitions and replicas again")
         }
     });
 }
@@ -125,20 +123,20 @@ fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
     if node.state == NodeState::Removed {
         plan.changes = member.is_some();
         plan.effects.push(match member {
-            Some(_) => format!("{id} was removed; its place in the metadata group ends"),
-            None => format!("{id} was removed already"),
+            Some(_) => format!("{id} was removed and now leaves the metadata quorum"),
+            None => format!("{id} is already removed"),
         });
         return;
     }
     plan.changes = true;
     plan.effects.push(format!(
-        "{id} and its disk ({}) leave the cluster for good: the folder cannot come back",
+        "{id} leaves the cluster for good: its data directory (storage {}) cannot join again",
         node.storage
     ));
     let sealed = facts.census.holding(id).sealed;
     if sealed > 0 {
         plan.effects.push(format!(
-            "its copies of {sealed} sealed segments are given up once others have enough"
+            "its replicas of {sealed} sealed segments are dropped when other nodes have enough"
         ));
     }
     plan.refusals.extend(not_the_last(facts, id));
@@ -150,66 +148,69 @@ fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
     }
 }
 
-/// Whether another node would be there.
+/// Whether there is another live node.
 fn not_the_last(facts: Facts<'_>, id: NodeId) -> Option<ApiError> {
     let there =
         |(other, node): (&NodeId, &std::sync::Arc<Node>)| *other != id && node.state.serves();
     if facts.metadata.nodes().iter().any(there) {
         return None;
     }
-    let what = format!("{id} is the only node that serves: without it there is no cluster");
+    let what = format!("{id} is the only live node: without it there is no cluster");
     let error = ApiError::new(Code::LastNode, what);
     Some(error.hint("start another node first: walrusd --join HOST:PEERPORT"))
 }
 
-/// Whether no segment needs it.
+/// The reasons why data still depends on the node.
 fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
     let mut found = Vec::new();
     let holding = facts.census.holding(id);
     let Holding { leads, open, sealed, sole, needed } = holding;
     if node.state == NodeState::Active {
-        let error = ApiError::new(Code::NotDrained, format!("{id} takes part in the cluster"));
+        let error = ApiError::new(Code::NotDrained, format!("{id} is active"));
         found.push(error.hint(format!("drain it first: walrusctl node drain {} --wait", id.0)));
     }
     if sole > 0 && !node.state.serves() {
-        let what =
-            format!("{id} is fenced, and of {sole} segments no other node that serves has a copy");
+        let what = format!("{id} is fenced and has the only replica of {sole} segments");
         let error = ApiError::new(Code::LastCopy, what);
-        found
-            .push(error.hint(format!("start walrusd of {id} again, so that others can copy them")));
+        found.push(
+            error.hint(format!("start walrusd on {id} again, so that other nodes can copy them")),
+        );
     }
     if !holding.is_free() {
-        let alone = if sole > 0 { format!(", and {sole} are on it alone") } else { String::new() };
+        let alone = if sole > 0 { format!(", and {sole} have none") } else { String::new() };
         let what = format!(
-            "{id} leads {leads} open segments and is a member of {open} open and {sealed} sealed \
-             ones; of {needed} of these others have too few copies{alone}"
+            "{id} leads {leads} partitions and has replicas of {open} open and {sealed} sealed \
+             segments; {needed} of these have too few replicas on other nodes{alone}"
         );
         let error = ApiError::new(Code::Needed, what);
         found.push(
-            error.hint("wait until others have them; walrusctl node list tells how many are left"),
+            error.hint("wait until they are copied; walrusctl node list shows how many are left"),
         );
     }
     found
 }
 
-/// Whether the metadata group can lose its vote, and can decide that.
-fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &Member, plan: &mut Plan) {
-    let serves = |member: &&Member| {
+/// Checks that the metadata quorum keeps a majority without the node.
+fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut Plan) {
+    let serves = |member: &&QuorumMember| {
         facts
             .metadata
             .node(member.peer.node)
             .is_some_and(|node| node.state.serves() && RaftId::from(node.storage) == member.id)
     };
-    let voters: Vec<&Member> = facts.members.iter().filter(|member| member.votes).collect();
+    let voters: Vec<&QuorumMember> = facts.members.iter().filter(|member| member.votes).collect();
     let live = voters.iter().copied().filter(serves).count();
     let after = voters.len() - 1;
     let live_after = voters.iter().copied().filter(|m| m.id != leaving.id).filter(serves).count();
     let quorum = |voters: usize| voters / 2 + 1;
-    plan.effects.push(format!("its vote ends: {} become {after}", count(voters.len(), "voter")));
+    plan.effects.push(format!(
+        "the metadata quorum shrinks from {} to {after}",
+        count(voters.len(), "voter")
+    ));
     if live < quorum(voters.len()) || live_after < quorum(after) {
         let what = format!(
-            "the metadata group would lose its quorum: {live_after} of {after} voters that stay are \
-             there, {} must be",
+            "the metadata quorum would lose its majority: {live_after} of the {after} remaining voters \
+             run, {} are needed",
             quorum(after)
         );
         let error = ApiError::new(Code::Quorum, what);
@@ -217,13 +218,13 @@ fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &Member, plan: &mut Plan)
             .push(error.hint("start the missing nodes, or add one: walrusctl raft status"));
     } else if after < 3 {
         plan.warnings.push(format!(
-            "{} remain: the metadata group bears no failure until there are 3",
+            "with {} the metadata quorum tolerates no failure: it needs 3 for that",
             count(after, "voter")
         ));
     }
     if facts.leader == Some(leaving.id) {
-        let error = ApiError::new(Code::LeadsRaft, format!("{id} leads the metadata group"));
-        plan.refusals.push(error.hint("hand that over first: walrusctl raft transfer NODE"));
+        let error = ApiError::new(Code::LeadsRaft, format!("{id} is the active controller"));
+        plan.refusals.push(error.hint("transfer that role first: walrusctl raft transfer NODE"));
     }
 }
 
@@ -232,7 +233,7 @@ fn removed(id: NodeId, node: &Node, plan: &mut Plan) -> bool {
     if is_removed {
         let error = ApiError::new(Code::Changed, format!("{id} was removed from this cluster"));
         plan.refusals
-            .push(error.hint("an empty disk may join under its id: walrusd --join HOST:PEERPORT"));
+            .push(error.hint("a node with an empty data directory can join with its id: walrusd --join HOST:PEERPORT"));
     }
     is_removed
 }
@@ -250,8 +251,8 @@ fn segments(number: u64) -> String {
     count(usize::try_from(number).unwrap_or(usize::MAX), "open segment")
 }
 
-fn leases(number: u64) -> String {
-    count(usize::try_from(number).unwrap_or(usize::MAX), "lease")
+fn partitions(number: u64) -> String {
+    count(usize::try_from(number).unwrap_or(usize::MAX), "partition")
 }
 
 #[cfg(test)]

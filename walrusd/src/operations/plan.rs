@@ -1,5 +1,5 @@
-//! What a thing that is asked for would come to: what happens, what an operator may not want, what
-//! stands against it, and the work that carries it out. Pure.
+//! Plans a change: its effects, warnings, reasons against it, and the work that carries it out.
+//! Pure.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +7,14 @@ use walrus_admin::{
     ApiError, Code,
     health::count,
     node::{Change, Holding},
-    plan::{Impact, Place, Wanted, Which},
+    plan::{Impact, TopicOrPartition, Wanted, Which},
 };
+use walrus_controller::seal::UnsafePlan;
 use walrus_metadata::{
     Metadata, NodeState, OperationRefusal, Rollover, Target, Topic, Work,
     limits::OPERATION_TARGETS_MAX,
 };
-use walrus_raft::{Member, RaftId};
-use walrus_replication::seal::UnsafePlan;
+use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 
 use super::{
@@ -23,43 +23,40 @@ use super::{
     refusal,
 };
 
-/// A voter that lacks more of the log is not asked to lead.
+/// A voter that lacks more entries cannot become the controller.
 const LAG_MAX: u64 = 1_000;
 
-/// What is known when something is judged.
+/// The state that a plan is based on.
 #[derive(Debug, Clone, Copy)]
 pub struct Known<'a> {
-    /// The cluster.
     pub facts: Facts<'a>,
-    /// Connections of clients to the node that is changed, where it said.
+    /// Client connections to the node that is changed, if known.
     pub clients: Option<u64>,
-    /// What an unsafe seal of the segment would do, where one is waited for.
+    /// The effects of a forced seal, if the segment can be sealed by force.
     pub unsafe_plan: Option<&'a UnsafePlan>,
 }
 
-/// What something that is asked for comes to.
+/// A plan without its id and times.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Judged {
-    /// Whether there is anything to change.
     pub changes: bool,
-    /// What happens.
     pub effects: Vec<String>,
-    /// What an operator may not want.
+    /// Effects that an operator may not want.
     pub warnings: Vec<String>,
-    /// What stands against it.
+    /// Reasons why the plan cannot run.
     pub refusals: Vec<ApiError>,
-    /// The same in numbers.
+    /// The effects in numbers.
     pub impact: Impact,
-    /// What carries it out.
+    /// The work that carries the plan out; `None` if there is none.
     pub work: Option<Work>,
-    /// How many segments that moves, rolls or copies.
+    /// Segments that are moved, rolled or copied.
     pub segments: u64,
 }
 
-/// Judges what is asked for.
+/// Plans a change.
 ///
 /// # Errors
-/// It names what is not there.
+/// The node, topic or partition does not exist.
 pub fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiError> {
     let voters = known.facts.members.iter().filter(|member| member.votes).count();
     let mut judged = match wanted {
@@ -77,7 +74,7 @@ pub fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiError> {
     Ok(beside(known.facts.metadata, judged))
 }
 
-/// What is under way may stand against it.
+/// Adds a reason against the plan if a running operation conflicts with it.
 fn beside(metadata: &Metadata, mut judged: Judged) -> Judged {
     let Some(work) = &judged.work else { return judged };
     let mut running = metadata.operations().iter().filter(|(_, known)| known.is_running());
@@ -107,7 +104,7 @@ fn drain(known: Known<'_>, id: NodeId) -> Result<Judged, ApiError> {
     let mut judged = of_node(node_change::plan(known.facts, id, Change::Drain)?, Work::Drain(id));
     let Holding { leads, open, .. } = known.facts.census.holding(id);
     if !judged.changes && judged.refusals.is_empty() && leads + open > 0 {
-        // It drains already, and is not empty: the operation follows it.
+        // The node is already draining, but not drained: the operation reports its progress.
         (judged.changes, judged.work) = (true, Some(Work::Drain(id)));
     }
     let impact = Impact {
@@ -125,14 +122,14 @@ fn undrain(known: Known<'_>, id: NodeId) -> Result<Judged, ApiError> {
         of_node(node_change::plan(known.facts, id, Change::Undrain)?, Work::Undrain(id));
     for (operation, running) in known.facts.metadata.operations() {
         if running.is_running() && running.work.node() == Some(id) {
-            judged.effects.push(format!("operation {operation} on it is cancelled"));
+            judged.effects.push(format!("operation {operation} on this node is cancelled"));
         }
     }
     judged.impact.clients = known.clients;
     Ok(judged)
 }
 
-/// The steps that come first are the operation's own: they do not stand against it.
+/// The preceding steps are part of the operation, so they are not reasons against it.
 fn remove(known: Known<'_>, id: NodeId, voters: usize) -> Result<Judged, ApiError> {
     let facts = known.facts;
     let node = facts.metadata.node(id).ok_or_else(|| node_change::no_such_node(id))?;
@@ -155,7 +152,7 @@ fn remove(known: Known<'_>, id: NodeId, voters: usize) -> Result<Judged, ApiErro
         ));
     }
     if steps.iter().any(|step| step.code == Code::LeadsRaft) {
-        first.push("another voter leads the metadata group in its place".to_owned());
+        first.push("another voter becomes the active controller".to_owned());
     }
     let votes =
         facts.members.iter().any(|member| member.votes && member.id == RaftId::from(node.storage));
@@ -189,10 +186,12 @@ fn rollover(facts: Facts<'_>, which: &Which, per_minute: u32) -> Result<Judged, 
         Which::These(places) => these(metadata, places)?,
     };
     if found.len() > OPERATION_TARGETS_MAX {
-        let what =
-            format!("{} are more than {OPERATION_TARGETS_MAX} at once", partitions(found.len()));
+        let what = format!(
+            "{} exceed the limit of {OPERATION_TARGETS_MAX} in one rollover",
+            partitions(found.len())
+        );
         let error = ApiError::new(Code::BadRequest, what);
-        return Err(error.hint("name topics, or --node: some at a time"));
+        return Err(error.hint("name topics or a --node to roll fewer at a time"));
     }
     let mut judged = Judged::default();
     let mut leaders: BTreeMap<NodeId, usize> = BTreeMap::new();
@@ -201,7 +200,7 @@ fn rollover(facts: Facts<'_>, which: &Which, per_minute: u32) -> Result<Judged, 
         let Some(chain) = metadata.partition(partition) else { continue };
         let open = chain.open();
         *leaders.entry(open.leader.node).or_default() += 1;
-        left_open += usize::from(!metadata.may_lead(open.leader));
+        left_open += usize::from(!metadata.is_led(chain));
         targets.push(Target { partition, epoch: open.key.epoch });
     }
     let total = targets.len();
@@ -210,18 +209,18 @@ fn rollover(facts: Facts<'_>, which: &Which, per_minute: u32) -> Result<Judged, 
         leaders.iter().map(|(node, number)| format!("{node} leads {number}")).collect();
     judged.changes = total > 0;
     if total == 0 {
-        judged.effects.push("there is no partition to be rolled over".to_owned());
+        judged.effects.push("there are no partitions to roll".to_owned());
         return Ok(judged);
     }
     let takes_s = (whole(total) * 60).div_ceil(u64::from(per_minute));
     judged.effects.push(format!(
-        "rolls over {} ({}) in about {takes_s} s: each open segment is sealed and the next one opened",
+        "rolls {} ({}) in about {takes_s} s: seals each open segment and opens a new one",
         partitions(total),
         led.join(", ")
     ));
     if left_open > 0 {
         judged.warnings.push(format!(
-            "{} have no leader in service: they are rolled over when the controller has sealed them",
+            "{} have no live leader: the controller rolls them when it can seal their segments",
             partitions(left_open)
         ));
     }
@@ -236,8 +235,11 @@ fn partitions(number: usize) -> String {
     count(number, "partition")
 }
 
-/// What was named, each once.
-fn these(metadata: &Metadata, places: &[Place]) -> Result<Vec<TopicPartition>, ApiError> {
+/// The named partitions without duplicates.
+fn these(
+    metadata: &Metadata,
+    places: &[TopicOrPartition],
+) -> Result<Vec<TopicPartition>, ApiError> {
     let mut found = std::collections::BTreeSet::new();
     for place in places {
         let topic = topic_of(metadata, &place.topic)?;
@@ -253,14 +255,14 @@ fn these(metadata: &Metadata, places: &[Place]) -> Result<Vec<TopicPartition>, A
     Ok(found.into_iter().collect())
 }
 
-fn no_such_partition(place: &Place) -> ApiError {
+fn no_such_partition(place: &TopicOrPartition) -> ApiError {
     ApiError::new(Code::NotFound, format!("{place}: the topic has no such partition"))
 }
 
 fn topic_of<'a>(metadata: &'a Metadata, name: &str) -> Result<&'a Topic, ApiError> {
     metadata.topic_named(name).map(AsRef::as_ref).ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no topic {name:?}"))
-            .hint("topics are listed by any Kafka client, as kcat -L")
+            .hint("list topics with any Kafka client, like kcat -L")
     })
 }
 
@@ -270,12 +272,12 @@ fn transfer(facts: Facts<'_>, to: NodeId) -> Result<Judged, ApiError> {
         facts.members.iter().find(|member| member.id == leader).map(|member| member.peer.node)
     });
     if leads == Some(to) {
-        judged.effects.push(format!("{to} leads the metadata group already"));
+        judged.effects.push(format!("{to} is already the active controller"));
         return Ok(judged);
     }
-    let now = leads.map_or_else(String::new, |node| format!(" after {node}"));
-    judged.effects.push(format!("{to} leads the metadata group, and is the controller,{now}"));
-    judged.effects.push("changes of the metadata wait while it takes over".to_owned());
+    let now = leads.map_or_else(String::new, |node| format!(" instead of {node}"));
+    judged.effects.push(format!("{to} becomes the active controller{now}"));
+    judged.effects.push("metadata changes wait during the transfer".to_owned());
     judged.refusals.extend(may_lead(facts, to).err());
     judged.changes = true;
     judged.segments = 1;
@@ -283,27 +285,28 @@ fn transfer(facts: Facts<'_>, to: NodeId) -> Result<Judged, ApiError> {
     Ok(judged)
 }
 
-/// The member of the metadata group that would lead, if it can.
+/// The voter that can become the controller.
 ///
 /// # Errors
-/// Why it cannot.
-pub fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a Member, ApiError> {
+/// It cannot.
+pub fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a QuorumMember, ApiError> {
     let node = facts.metadata.node(to);
     let member = facts.members.iter().find(|member| {
         member.peer.node == to && node.is_none_or(|node| RaftId::from(node.storage) == member.id)
     });
     let Some(member) = member else {
-        let what = format!("{to} is not in the metadata group");
+        let what = format!("{to} is not in the metadata quorum");
         return Err(ApiError::new(Code::NotFound, what).hint("walrusctl raft status"));
     };
     if !member.votes {
-        let what = format!("{to} has no vote in the metadata group");
+        let what = format!("{to} is not a voter of the metadata quorum");
         let error = ApiError::new(Code::NotAVoter, what);
-        return Err(error.hint("it is given one when it has caught up: walrusctl raft status"));
+        return Err(error.hint("it becomes a voter when it has caught up: walrusctl raft status"));
     }
     if node.is_none_or(|node| !node.state.serves()) {
-        let error = ApiError::new(Code::Lags, format!("{to} is fenced: it would not lead"));
-        return Err(error.hint(format!("start walrusd of {to} again")));
+        let error =
+            ApiError::new(Code::Lags, format!("{to} is fenced and cannot become the controller"));
+        return Err(error.hint(format!("start walrusd on {to} again")));
     }
     if let Some(lag) = member.lag_entries.filter(|lag| *lag > LAG_MAX) {
         let what = format!("{to} lacks {lag} entries of the metadata log");
@@ -314,34 +317,42 @@ pub fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a Member, ApiError
 
 fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<Judged, ApiError> {
     let metadata = known.facts.metadata;
-    let place = Place { topic: topic.to_owned(), partition: Some(index) };
+    let place = TopicOrPartition { topic: topic.to_owned(), partition: Some(index) };
     let id = topic_of(metadata, topic)?.id;
     let partition = TopicPartition { topic: id, partition: index };
     let chain = metadata.partition(partition).ok_or_else(|| no_such_partition(&place))?;
     let mut judged = Judged::default();
     let open = chain.open();
-    if metadata.may_lead(open.leader) {
-        let what = format!("{place} is led by {}, which is in service", open.leader.node);
+    if metadata.is_led(chain) {
+        let what = format!("{place} has a live leader: {}", open.leader.node);
         let error = ApiError::new(Code::NotBlocked, what);
-        let hint = format!("nothing has to be given up: walrusctl segment chain {place}");
+        let hint = format!("no records have to be given up: walrusctl segment chain {place}");
         judged.refusals.push(error.hint(hint));
         return Ok(judged);
     }
     let Some(UnsafePlan { blocked, end, seen }) = known.unsafe_plan else {
-        let what = format!("{place} is being sealed, and waits for no votes so far");
+        let what = format!("{place} is being sealed normally: no replicas are missing so far");
         let error = ApiError::new(Code::NotBlocked, what);
-        judged.refusals.push(error.hint("ask again in a few seconds"));
+        judged.refusals.push(error.hint("try again in a few seconds"));
         return Ok(judged);
     };
     judged.changes = true;
-    judged.effects.push(format!("epoch {} of {place} ends at {end}", blocked.segment.epoch));
-    judged.effects.push(format!("it is sealed with {} of {} votes", blocked.have, blocked.need));
+    judged.effects.push(format!(
+        "the segment of {place} with leader epoch {} ends at offset {end}",
+        blocked.segment.epoch
+    ));
+    judged.effects.push(format!(
+        "it is sealed with {} of {} replicas that a normal seal needs",
+        blocked.have, blocked.need
+    ));
     judged.warnings.push(match seen {
-        Some(seen) => format!("{} records from {end} on are lost for good", seen.0 - end.0),
-        None => format!("what was acknowledged past {end} is lost for good: nobody knows how much"),
+        Some(seen) => format!("{} records from offset {end} on are lost for good", seen.0 - end.0),
+        None => format!(
+            "acknowledged records from offset {end} on are lost for good; their number is unknown"
+        ),
     });
     for (member, why) in &blocked.missing {
-        judged.warnings.push(format!("{}: {why}; with it nothing would be lost", member.node));
+        judged.warnings.push(format!("{}: {why}; if it returns, no records are lost", member.node));
     }
     judged.segments = 1;
     judged.impact.segments_roll = 1;

@@ -1,4 +1,4 @@
-//! The plans that were told: for some minutes, so many at most, in the controller's memory alone.
+//! The plans that this node made as the controller. They are kept in memory for some minutes.
 
 use std::collections::VecDeque;
 
@@ -6,27 +6,24 @@ use walrus_admin::plan::Plan;
 use walrus_metadata::Work;
 use walrus_types::{PlanId, TimestampMs};
 
-/// Plans that are kept. Past it the oldest is forgotten. One that names very many partitions takes a
+/// Kept plans, at most. The oldest one is dropped first. A plan with very many partitions needs a
 /// megabyte.
 const PLANS_MAX: usize = 64;
 
-/// A plan, and what carries it out; nothing where there is nothing to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kept {
-    /// As it was told.
     pub plan: Plan,
-    /// What is begun.
+    /// The work that carries the plan out; `None` if there is nothing to do.
     pub work: Option<Work>,
-    /// How many segments that moves, rolls or copies.
+    /// Segments that are moved, rolled or copied.
     pub segments: u64,
 }
 
-/// They, the newest last.
+/// Newest last.
 #[derive(Debug, Default)]
 pub struct Plans(VecDeque<Kept>);
 
 impl Plans {
-    /// Keeps a plan.
     pub fn keep(&mut self, kept: Kept, now: TimestampMs) {
         self.0.retain(|known| known.plan.expires_at_ms > now);
         if self.0.len() == PLANS_MAX {
@@ -35,7 +32,7 @@ impl Plans {
         self.0.push_back(kept);
     }
 
-    /// A plan that was not expired at `now`.
+    /// A plan, unless it has expired at `now`.
     pub fn of(&self, id: PlanId, now: TimestampMs) -> Option<&Kept> {
         self.0.iter().find(|kept| kept.plan.id == id && kept.plan.expires_at_ms > now)
     }

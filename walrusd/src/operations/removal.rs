@@ -1,4 +1,4 @@
-//! Takes a node out of the cluster that nothing needs any more.
+//! Removes a node from the cluster when no data depends on it.
 
 use std::sync::Arc;
 
@@ -11,35 +11,35 @@ use super::{
     Look, census, node_change,
     refusal::{membership_unchanged, not_proposed, unexpected},
 };
-use crate::broker::Broker;
+use crate::operator::Operator;
 
-/// Changes of members that one command carries.
+/// Replica changes in one command, at most.
 const SETS_MAX: usize = 1_000;
 
-/// Removes a node against which nothing spoke. To take it out of the metadata group is for the
-/// leader of that.
+/// Removes a node whose plan has no reasons against it. Only the leader of the metadata quorum can
+/// do this.
 ///
 /// # Errors
-/// What stands against it by now; it may have been done in part, and the same again ends it.
-pub async fn remove(broker: &Broker, id: NodeId) -> Result<(), ApiError> {
-    // In this order: a node that is out of the group and not removed would hear of nothing. Broken
-    // off in between, the same again ends it.
-    let member = set_removed(broker, id).await?;
-    let expelled = broker.raft.group().expel(member).await;
+/// Something changed since the plan. The removal may be half done; a repetition completes it.
+pub async fn remove(operator: &Operator, id: NodeId) -> Result<(), ApiError> {
+    // In this order, because a node that has left the quorum would not learn that it was removed.
+    // If this is interrupted in between, a repetition completes it.
+    let member = set_removed(operator, id).await?;
+    let expelled = operator.raft.quorum().remove(member).await;
     expelled.map_err(|why| membership_unchanged(&why))
 }
 
-/// Says in the metadata that a node is removed; answers which member of the metadata group it is.
-async fn set_removed(broker: &Broker, id: NodeId) -> Result<RaftId, ApiError> {
-    let metadata = broker.metadata();
+/// Marks a node as removed in the metadata. Returns its id in the metadata quorum.
+async fn set_removed(operator: &Operator, id: NodeId) -> Result<RaftId, ApiError> {
+    let metadata = operator.metadata();
     let node = metadata.node(id).ok_or_else(|| node_change::no_such_node(id))?;
-    // What was judged is this life: with another one the judgement proves nothing.
-    let expected = Some(node.incarnation);
+    // The plan was made for this broker epoch. After a restart of the node it proves nothing.
+    let expected = Some(node.broker_epoch);
     let command =
         Command::SetNodeState(SetNodeState { node: id, expected, change: NodeChange::Remove });
-    tracing::info!(node = %id, "a node is removed");
-    give_up_copies(broker, id).await?;
-    match broker.raft.propose(&command).await {
+    tracing::info!(node = %id, "removing a node");
+    give_up_copies(operator, id).await?;
+    match operator.raft.propose(&command).await {
         Ok(Reply::NodeStateSet(Ok(_state))) => Ok(RaftId::from(node.storage)),
         Ok(Reply::NodeStateSet(Err(refused))) => Err(not_set(id, &refused)),
         Ok(other) => Err(unexpected(&other)),
@@ -47,50 +47,51 @@ async fn set_removed(broker: &Broker, id: NodeId) -> Result<RaftId, ApiError> {
     }
 }
 
-/// Removes a node against which nothing speaks. Whoever leads the metadata group takes it out of
-/// that by itself.
+/// Removes a node if there is no reason against it. The leader of the metadata quorum removes it
+/// from there by itself.
 ///
 /// # Errors
-/// What stands against it, as for an operator who removes it; `NotFound` when it is gone already.
-pub async fn unregister(broker: &Arc<Broker>, id: NodeId) -> Result<(), ApiError> {
-    let look = Look::take(broker).await?;
+/// A reason against the removal, as in a plan; `NotFound` if the node is already removed.
+pub async fn unregister(operator: &Arc<Operator>, id: NodeId) -> Result<(), ApiError> {
+    let look = Look::take(operator).await?;
     let planned = node_change::plan(look.facts(), id, Change::Remove)?;
     if let Some(first) = planned.refusals.into_iter().next() {
         return Err(first);
     }
-    let state = broker.metadata().node(id).map(|node| node.state);
+    let state = operator.metadata().node(id).map(|node| node.state);
     if state == Some(walrus_metadata::NodeState::Removed) {
-        return Err(ApiError::new(Code::NotFound, format!("{id} was removed already")));
+        return Err(ApiError::new(Code::NotFound, format!("{id} is already removed")));
     }
-    set_removed(broker, id).await.map(drop)
+    set_removed(operator, id).await.map(drop)
 }
 
-/// Takes a node off the sealed segments that others have enough copies of. What is left names it
-/// still, and metadata refuses to remove it.
-async fn give_up_copies(broker: &Broker, id: NodeId) -> Result<(), ApiError> {
+/// Drops a node's replicas of sealed segments of which other nodes have enough. The metadata
+/// refuses to remove the node while others remain.
+async fn give_up_copies(operator: &Operator, id: NodeId) -> Result<(), ApiError> {
     loop {
-        let sets = census::spare(&broker.metadata(), id, SETS_MAX);
+        let sets = census::spare(&operator.metadata(), id, SETS_MAX);
         if sets.is_empty() {
             return Ok(());
         }
-        match broker.raft.propose(&Command::SetMembers(sets)).await {
-            Ok(Reply::MembersSet(each)) if each.iter().any(Result::is_ok) => {}
-            // All of them have other members by now.
-            Ok(Reply::MembersSet(_)) => return Ok(()),
+        match operator.raft.propose(&Command::SetReplicas(sets)).await {
+            Ok(Reply::ReplicasSet(each)) if each.iter().any(Result::is_ok) => {}
+            // Another change was faster for all of them.
+            Ok(Reply::ReplicasSet(_)) => return Ok(()),
             Ok(other) => return Err(unexpected(&other)),
             Err(why) => return Err(not_proposed(&why)),
         }
     }
 }
 
-/// The metadata changed between the judgement and the command.
+/// The metadata changed between the plan and the command.
 fn not_set(id: NodeId, refused: &walrus_metadata::NodeStateRefusal) -> ApiError {
     use walrus_metadata::NodeStateRefusal as Why;
     let code = match refused {
         Why::UnknownNode { .. } => Code::NotFound,
-        Why::OtherIncarnation { .. } | Why::Removed => Code::Changed,
+        Why::OtherBrokerEpoch { .. } | Why::Removed => Code::Changed,
         Why::Active => Code::NotDrained,
         Why::Needed(_) => Code::Needed,
     };
-    ApiError::new(code, format!("{id}: {refused}")).hint("look again: walrusctl node list")
+    ApiError::new(code, format!("{id}: {refused}"))
+        .hint("check the node again: walrusctl node list")
 }

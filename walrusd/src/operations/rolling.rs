@@ -1,5 +1,6 @@
-//! Every node rolls over what it leads of the rollovers that run. The pace is in the operation: the
-//! first targets are due when it begins, the others one after the other, by each node's own clock.
+//! Each node rolls the partitions that it leads for running rollovers. The operation contains the
+//! schedule: the first partitions are due at its start, the others one after the other, by each
+//! node's own clock.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,33 +11,37 @@ use walrus_metadata::{Metadata, Operation, Target, Work};
 use walrus_replication::RollReason;
 use walrus_types::TimestampMs;
 
-use crate::broker::Broker;
+use crate::operator::Operator;
 
-/// How often what is due is looked for while rollovers run.
+/// The interval of checks while rollovers run.
 const TICK: Duration = Duration::from_millis(50);
-/// Partitions that are loaded and begun at a time.
+/// Partitions that are loaded and rolled in parallel.
 const BEGIN_MAX: usize = 64;
 
-/// Rolls over what is due, until the broker stops.
-pub async fn run(broker: Arc<Broker>) {
+/// Rolls partitions when they are due, until the broker stops.
+pub async fn run(operator: Arc<Operator>) {
     tokio::select! {
-        () = roll(&broker) => {}
-        () = broker.draining() => {}
+        () = roll(&operator) => {}
+        () = operator.draining() => {}
     }
 }
 
-async fn roll(broker: &Arc<Broker>) {
-    let mut views = broker.raft.watch();
+async fn roll(operator: &Arc<Operator>) {
+    let mut views = operator.raft.watch();
+    let mut steady = operator.clock.steady();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
-        let due = due(&metadata, broker.identity.node, broker.clock.now());
-        let begun = stream::iter(due).map(|target| begin(broker, target));
+        let due = due(&metadata, operator.identity.node, steady.now());
+        let begun = stream::iter(due).map(|target| begin(operator, target));
         begun.buffer_unordered(BEGIN_MAX).collect::<()>().await;
         if metadata.operations().iter().any(|(_, known)| running(known).is_some()) {
-            // What is due next is so by the clock alone.
+            // The next partitions become due by time, without a change of the metadata.
             sleep(TICK).await;
-        } else if views.changed().await.is_err() {
-            return;
+        } else {
+            if views.changed().await.is_err() {
+                return;
+            }
+            steady = operator.clock.steady();
         }
     }
 }
@@ -53,7 +58,7 @@ fn running(operation: &Operation) -> Option<&walrus_metadata::Rollover> {
     }
 }
 
-/// The targets that are due and open still, of those that `node` leads.
+/// The partitions of running rollovers that are due, led by `node` and not rolled yet.
 fn due(metadata: &Metadata, node: walrus_types::NodeId, now: TimestampMs) -> Vec<Target> {
     let mut found = Vec::new();
     for (_, operation) in metadata.operations() {
@@ -71,16 +76,16 @@ fn due(metadata: &Metadata, node: walrus_types::NodeId, now: TimestampMs) -> Vec
     found
 }
 
-async fn begin(broker: &Arc<Broker>, target: Target) {
+async fn begin(operator: &Arc<Operator>, target: Target) {
     let id = target.partition;
-    let Some(topic) = broker.topic_by_id(id.topic) else { return };
-    match broker.partition(&topic, id.partition.0).await {
+    let Some(topic) = operator.topic_by_id(id.topic) else { return };
+    match operator.partition(&topic, id.partition.0).await {
         Ok(partition) if partition.marks().epoch == target.epoch && !partition.is_rolling() => {
-            // It is asked again as long as the epoch is open.
-            let _begun = partition.begin_roll(RollReason::Operator, broker.clock.uptime());
+            // Another check follows while the epoch is open.
+            let _begun = partition.begin_roll(RollReason::Operator, operator.clock.uptime());
         }
         Ok(_under_way_or_past) => {}
-        Err(why) => debug!(partition = %id, %why, "cannot be rolled over yet"),
+        Err(why) => debug!(partition = %id, %why, "cannot roll this partition yet"),
     }
 }
 
@@ -114,7 +119,7 @@ mod tests {
             let due = due(&world.metadata, NodeId(node), TimestampMs(ms));
             due.iter().map(|one| one.partition.topic.0.as_u128()).collect::<Vec<_>>()
         };
-        // One a second, the first at once; a clock that is behind begins no sooner.
+        // One per second, the first at once. A clock that is behind delays nothing.
         for (node, ms, expected) in [
             (1, 10_000, &[1][..]),
             (1, 0, &[1]),

@@ -1,4 +1,4 @@
-//! How `/v1` reads requests and writes answers: documents, refusals, bodies with a bound.
+//! Reads requests and writes responses of `/v1`.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,30 +10,30 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::de::DeserializeOwned;
-use walrus_admin::{ApiError, Code, Document, ErrorDocument, Kind};
+use walrus_admin::{ApiError, Code, Document, ErrorDocument, Kind, unescape};
 use walrus_metadata::{Address, Metadata};
 use walrus_types::NodeId;
 
-use super::super::routes::Sources;
-use crate::broker::Broker;
+use super::super::sources::Sources;
+use crate::operator::Operator;
 
-/// The longest body: a rollover of a whole page of topics with the longest names.
+/// The size limit of a request body. A rollover of 1,000 topics with the longest names fits.
 const BODY_BYTES_MAX: usize = 512 << 10;
 
-/// What a handler answers.
-pub(super) type Answer<T> = Result<Told<T>, Refused>;
+/// The result of a handler.
+pub(super) type Answer<T> = Result<Reply<T>, Refused>;
 
-/// A document.
+/// A document in its envelope.
 #[derive(Debug)]
-pub(super) struct Told<T>(pub(super) T);
+pub(super) struct Reply<T>(pub(super) T);
 
-impl<T: Kind + serde::Serialize> IntoResponse for Told<T> {
+impl<T: Kind + serde::Serialize> IntoResponse for Reply<T> {
     fn into_response(self) -> Response {
         Json(Document::of(&self.0)).into_response()
     }
 }
 
-/// A refusal.
+/// An error response.
 #[derive(Debug)]
 pub(in crate::admin) struct Refused(pub(in crate::admin) ApiError);
 
@@ -49,14 +49,14 @@ impl IntoResponse for Refused {
     }
 }
 
-/// The answer to what is refused, with what there is instead.
+/// An error response. `routes` lists the routes if the path does not exist.
 pub(in crate::admin) fn refusal(error: ApiError, routes: Vec<String>) -> Response {
     let status = StatusCode::from_u16(error.code.status()).unwrap_or_default();
     (status, Json(ErrorDocument { error, routes })).into_response()
 }
 
-/// The broker, while it serves.
-pub(super) struct Live(pub(super) Arc<Broker>);
+/// The running node, as an argument of handlers.
+pub(super) struct Live(pub(super) Arc<Operator>);
 
 impl FromRequestParts<Sources> for Live {
     type Rejection = Refused;
@@ -66,62 +66,65 @@ impl FromRequestParts<Sources> for Live {
     }
 }
 
-/// The broker, or why there is none to ask.
-pub(super) fn live(sources: &Sources) -> Result<Arc<Broker>, ApiError> {
-    let Some(broker) = sources.broker.get() else {
+/// The running node, or the reason why it does not serve yet or any more.
+pub(super) fn live(sources: &Sources) -> Result<Arc<Operator>, ApiError> {
+    let Some(operator) = sources.operator.get() else {
         let reason = sources.health.state().reason();
-        return Err(if sources.forming.is_awaited() {
-            ApiError::new(Code::NoCluster, "this node is in no cluster: it waits to be told")
-                .hint("walrusctl cluster bootstrap, or walrusctl cluster join HOST:PEERPORT")
+        return Err(if sources.bootstrap.is_awaited() {
+            ApiError::new(Code::NoCluster, "this node has no cluster yet and waits for a command")
+                .hint("run walrusctl cluster bootstrap, or walrusctl cluster join HOST:PEERPORT")
         } else {
-            let why = reason.unwrap_or_else(|| "the node starts".into());
-            ApiError::new(Code::Starting, why).hint("ask again in a moment, or ask another node")
+            let why = reason.unwrap_or_else(|| "the node is starting".into());
+            ApiError::new(Code::Starting, why).hint("try again in a moment, or use another node")
         });
     };
-    match broker.upgrade().filter(|broker| !broker.is_draining()) {
-        Some(broker) => Ok(broker),
-        None => Err(ApiError::new(Code::Stopping, "the node stops").hint("ask another node")),
+    match operator.upgrade().filter(|operator| !operator.is_draining()) {
+        Some(operator) => Ok(operator),
+        None => Err(ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")),
     }
 }
 
-/// A JSON body of bounded length that no page in a browser has sent.
+/// A JSON body of limited size. Requests of web pages are rejected.
 #[derive(Debug)]
-pub(super) struct Sent<T>(pub(super) T);
+pub(in crate::admin) struct Sent<T>(pub(in crate::admin) T);
 
 impl<T: DeserializeOwned> FromRequest<Sources> for Sent<T> {
     type Rejection = Refused;
 
     async fn from_request(request: Request, _sources: &Sources) -> Result<Self, Refused> {
         let headers = request.headers();
-        // Browsers name where a page came from with every POST. Whoever else asks does not, and a
-        // page that got past the address must not drive a cluster.
+        // Browsers send the origin of a page with every POST; other clients do not. A web page must
+        // not control a cluster, even if it can reach the port.
         if headers.contains_key(header::ORIGIN) {
-            let why = "a page in a browser may not change a cluster";
+            let why = "requests of web pages cannot change the cluster";
             return Err(ApiError::new(Code::Forbidden, why).hint("use walrusctl").into());
         }
         if !is_json(headers) {
-            let error =
-                ApiError::new(Code::UnsupportedMediaType, "the body is not said to be JSON");
+            let error = ApiError::new(
+                Code::UnsupportedMediaType,
+                "the request body is not declared as JSON",
+            );
             return Err(error.hint("send content-type: application/json").into());
         }
         let told_length = headers
             .get(header::CONTENT_LENGTH)
             .and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
         let bytes = to_bytes(request.into_body(), BODY_BYTES_MAX).await.map_err(|why| {
-            // A body that ends early fails here too; only its announced length tells the two apart.
+            // Incomplete bodies fail here too. Only their declared length distinguishes them.
             match told_length {
-                Some(length) if length <= BODY_BYTES_MAX => {
-                    ApiError::new(Code::BadRequest, format!("the body did not come: {why}"))
-                }
+                Some(length) if length <= BODY_BYTES_MAX => ApiError::new(
+                    Code::BadRequest,
+                    format!("the request body is incomplete: {why}"),
+                ),
                 Some(_) | None => ApiError::new(
                     Code::TooLarge,
-                    format!("the body is longer than {BODY_BYTES_MAX} bytes"),
+                    format!("the request body exceeds {BODY_BYTES_MAX} bytes"),
                 ),
             }
         })?;
         let body = serde_json::from_slice(&bytes);
         let body = body.map_err(|why| {
-            ApiError::new(Code::BadRequest, format!("the body is not what is asked for: {why}"))
+            ApiError::new(Code::BadRequest, format!("invalid request body: {why}"))
         })?;
         Ok(Self(body))
     }
@@ -133,50 +136,52 @@ fn is_json(headers: &HeaderMap) -> bool {
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case("application/json"))
 }
 
-/// The parameters behind the `?`, all of them known. Names and numbers need no escapes, so none
-/// are read.
+/// Decodes the query parameters. Unknown ones are an error.
 pub(super) fn parameters<'a>(
     uri: &'a Uri,
     known: &[&str],
-) -> Result<BTreeMap<&'a str, &'a str>, ApiError> {
+) -> Result<BTreeMap<&'a str, String>, ApiError> {
     let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
     let mut found = BTreeMap::new();
     for pair in pairs {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         if !known.contains(&name) {
-            let why = format!("there is no parameter {name:?}: known are {}", known.join(", "));
+            let why = format!("unknown parameter {name:?}; known parameters: {}", known.join(", "));
             return Err(ApiError::new(Code::BadRequest, why));
         }
+        let value = unescape(value).ok_or_else(|| {
+            let why = format!("{name}: {value:?} has an invalid % escape");
+            ApiError::new(Code::BadRequest, why)
+        })?;
         found.insert(name, value);
     }
     Ok(found)
 }
 
-/// One of them as what it should be.
+/// Parses a parameter, if it is given.
 pub(super) fn parameter<T: std::str::FromStr>(
-    all: &BTreeMap<&str, &str>,
+    all: &BTreeMap<&str, String>,
     name: &str,
 ) -> Result<Option<T>, ApiError> {
     let Some(given) = all.get(name) else { return Ok(None) };
     match given.parse() {
         Ok(value) => Ok(Some(value)),
-        Err(_) => Err(ApiError::new(Code::BadRequest, format!("{given:?} is no {name}"))),
+        Err(_) => Err(ApiError::new(Code::BadRequest, format!("{name}: invalid value {given:?}"))),
     }
 }
 
-/// A node by the text that names it.
 pub(super) fn node_id(given: &str) -> Result<NodeId, ApiError> {
     given.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{why}")))
 }
 
-/// As host:port.
+/// The address as host:port.
 pub(super) fn shown(at: &Address) -> String {
     let Address { host, port } = at;
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// Where a node's admin port is, as far as its registration tells. One that listens on every
-/// address is looked for where its peers find it.
+/// The address of a node's admin port, from its registration. A wildcard address is replaced by the
+/// host of the peer port.
 pub(super) fn admin_address(
     sources: &Sources,
     me: NodeId,
@@ -188,7 +193,33 @@ pub(super) fn admin_address(
     let is_wildcard =
         |host: &str| host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified());
     let host = if is_wildcard(host) { &node.addresses.peer.host } else { host };
-    // The system chose the port, and only the node itself knows which.
+    // The system chose the port, and only the node itself knows it.
     let port = if *port == 0 && id == me { sources.address.port() } else { *port };
     shown(&Address { host: host.clone(), port })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_value_of_a_query_may_be_escaped() {
+        let read = |query: &str| {
+            let uri: Uri = format!("/v1/partitions?{query}").parse().unwrap();
+            let found = parameters(&uri, &["after"]);
+            found.map(|found| found.get("after").cloned()).map_err(|why| why.message)
+        };
+        for (query, expected) in [
+            ("", Ok(None)),
+            ("after", Ok(Some(""))),
+            ("after=orders/3", Ok(Some("orders/3"))),
+            ("after=orders%2F3", Ok(Some("orders/3"))),
+            ("after=a%25b+c", Ok(Some("a%b+c"))),
+            ("after=%2", Err("after: \"%2\" has an invalid % escape")),
+            ("before=1", Err("unknown parameter \"before\"; known parameters: after")),
+        ] {
+            let expected = expected.map(|value| value.map(str::to_owned)).map_err(str::to_owned);
+            assert_eq!(read(query), expected, "{query}");
+        }
+    }
 }

@@ -1,19 +1,18 @@
-//! What changed since a version that a console knows: it is told that, and no more.
+//! The differences between two metadata versions, for snapshots with `since`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_metadata::{Difference, Leader, Metadata};
 use walrus_types::{NodeId, PartitionIndex, TopicId, TopicPartition};
 
-/// What is another than before.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changed {
-    /// Topics of which something is another, and which of their partitions.
+    /// Changed topics with their changed partitions.
     pub(super) topics: BTreeMap<TopicId, BTreeSet<PartitionIndex>>,
-    /// Whether an operation began or ended.
+    /// Whether an operation started or ended.
     pub(super) operations: bool,
-    /// Names of topics that were deleted, be it that they were made since as well, and of those
-    /// that are told whole: in between there may have been another of that name.
+    /// Names of deleted topics, and of new ones that are sent completely. Another topic of the same
+    /// name may have existed in between.
     pub(super) gone: BTreeSet<String>,
 }
 
@@ -23,7 +22,7 @@ impl Changed {
     }
 }
 
-/// What changed from `old` to `now`, and in between; `None` where that may be anything.
+/// The changes from `old` to `now`. `None` if `now` does not know enough about the time in between.
 pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
     let mut changed = Changed::default();
     let freed = now.names_freed(old)?;
@@ -32,13 +31,15 @@ pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
     for difference in now.diff(old) {
         match difference {
             Difference::Node(id) => drop(nodes.insert(id)),
-            // What any topic keeps.
+            // The cluster's retention settings apply to every topic.
             Difference::ClusterConfigs => {
                 for topic in now.topics() {
                     changed.topics.entry(topic.id).or_default();
                 }
             }
             Difference::Operation(_) => changed.operations = true,
+            // Snapshots have neither users nor rules.
+            Difference::Security => {}
             Difference::TopicAdded(id) => {
                 changed.topics.entry(id).or_default();
                 changed.gone.extend(now.topic(id).map(|topic| topic.name.to_string()));
@@ -51,9 +52,11 @@ pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
         }
     }
     if !nodes.is_empty() {
-        // Whether their leaders serve.
+        // The change may affect whether the leaders of partitions serve.
         let differs = |leader: Leader| {
-            nodes.contains(&leader.node) && now.may_lead(leader) != old.may_lead(leader)
+            let serves = |of: &Metadata| of.node(leader.node).is_some_and(|n| n.state.serves());
+            nodes.contains(&leader.node)
+                && (now.may_lead(leader) != old.may_lead(leader) || serves(now) != serves(old))
         };
         for (place, _) in now.led_by(differs) {
             changed.partition(place);

@@ -1,109 +1,133 @@
-//! The cluster and the node that answers; telling a node what to form.
+//! The state of the cluster and of this node; creating and joining a cluster.
 
 use std::sync::Arc;
 
-use axum::extract::State as Extract;
+use axum::{extract::State as Extract, http::Uri};
 use walrus_admin::{
     ApiError, Code,
     cluster::{
-        BootstrapRequest, ClusterStatus, FormAnswer, Group, Identity, JoinRequest, SelfStatus,
+        BootstrapRequest, ClusterStatus, FormAnswer, Identity, JoinRequest, MetadataQuorum,
+        SelfStatus,
     },
+    features::{ClusterFeatures, FinishRequest},
     health::{ClusterHealth, NodeCheck, judge},
 };
+use walrus_broker::gc;
+use walrus_config::HostPort;
+use walrus_metadata::FeatureLevel;
 
 use super::{
-    answer::{Answer, Live, Sent, Told, admin_address, live},
+    answer::{Answer, Live, Reply, Sent, admin_address, live, parameters},
     nodes, raft,
 };
 use crate::{
-    admin::{forming, routes::Sources},
-    broker::Broker,
-    config::HostPort,
+    admin::{bootstrap, sources::Sources},
+    features,
     operations::{census_of, refusal::broken_off},
+    operator::Operator,
 };
 
 pub(super) async fn myself(Extract(sources): Extract<Sources>) -> Answer<SelfStatus> {
-    Ok(Told(of_self(&sources, live(&sources).ok().as_deref())))
+    Ok(Reply(of_self(&sources, live(&sources).ok().as_deref())))
 }
 
-fn of_self(sources: &Sources, broker: Option<&Broker>) -> SelfStatus {
+fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
     let state = sources.health.state();
     SelfStatus {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         state: state.name().to_owned(),
         reason: state.reason(),
-        awaits_bootstrap: sources.forming.is_awaited(),
-        identity: broker.map(|broker| Identity {
-            node: broker.identity.node,
-            storage: broker.identity.storage,
-            cluster: broker.identity.cluster.to_string(),
-            incarnation: broker.identity.incarnation,
+        awaits_bootstrap: sources.bootstrap.is_awaited(),
+        identity: operator.map(|operator| Identity {
+            node: operator.identity.node,
+            storage: operator.identity.storage,
+            cluster: operator.identity.cluster.to_string(),
+            incarnation: operator.identity.broker_epoch,
         }),
-        disk_full: broker.is_some_and(|broker| broker.store.stats().disk_full),
+        disk_full: operator.is_some_and(|operator| operator.store.stats().disk_full),
+        feature_level: FeatureLevel::NEWEST.0,
+        retention_pause: operator.and_then(|operator| gc::pause(operator)),
+        certificate_days: operator.and_then(|operator| operator.certificate_days()),
+        certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
     }
 }
 
 pub(super) async fn status(
     Extract(sources): Extract<Sources>,
-    Live(broker): Live,
+    Live(operator): Live,
 ) -> Answer<ClusterStatus> {
-    Ok(Told(look(sources, broker).await?))
+    Ok(Reply(look(sources, operator).await?))
 }
 
-/// As this node knows it: of the others it has what the metadata says. Who wants to know how they
-/// stand asks each of them, as `walrusctl cluster health` does.
+/// Health as this node knows it: the other nodes are judged by the metadata. `walrusctl cluster
+/// health` asks every node.
 pub(super) async fn health(
     Extract(sources): Extract<Sources>,
-    Live(broker): Live,
+    Live(operator): Live,
 ) -> Answer<ClusterHealth> {
-    let me = broker.identity.node;
+    let me = operator.identity.node;
     let myself = NodeCheck {
         node: me,
-        admin: admin_address(&sources, me, &broker.metadata(), me),
-        answer: Some(of_self(&sources, Some(&broker))),
+        admin: admin_address(&sources, me, &operator.metadata(), me),
+        answer: Some(of_self(&sources, Some(&operator))),
         error: None,
+        relayed: None,
     };
-    let status = look(sources, broker).await?;
-    Ok(Told(judge(&status, vec![myself])))
+    let status = look(sources, operator).await?;
+    Ok(Reply(judge(&status, vec![myself])))
 }
 
-/// Counts on a thread of its own: the segments of a large cluster are many.
-async fn look(sources: Sources, broker: Arc<Broker>) -> Result<ClusterStatus, ApiError> {
-    let counted = tokio::task::spawn_blocking(move || of_cluster(&sources, &broker)).await;
+/// Runs on a thread of its own, because large clusters have many segments to count.
+async fn look(sources: Sources, operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
+    let counted = tokio::task::spawn_blocking(move || of_cluster(&sources, &operator)).await;
     counted.map_err(|why| broken_off(&why))
 }
 
-fn of_cluster(sources: &Sources, broker: &Broker) -> ClusterStatus {
-    let metadata = broker.metadata();
-    let group = raft::group(broker);
-    let census = census_of(broker, &metadata);
+fn of_cluster(sources: &Sources, operator: &Operator) -> ClusterStatus {
+    let metadata = operator.metadata();
+    let group = raft::group(operator);
+    let census = census_of(operator, &metadata);
     let size = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     ClusterStatus {
-        cluster: broker.identity.cluster.to_string(),
-        answered_by: broker.identity.node,
+        cluster: operator.identity.cluster.to_string(),
+        answered_by: operator.identity.node,
         metadata_version: metadata.applied(),
         topics: size(metadata.topics_total()),
         partitions: size(metadata.partitions_total()),
         segments: census.segments,
-        nodes: nodes::all(sources, broker, &metadata, &census),
-        group: Group {
+        affected: census.affected.clone(),
+        nodes: nodes::all(sources, operator, &metadata, &census),
+        group: MetadataQuorum {
             leader: group.leader,
             term: group.term,
             voters: group.voters,
             quorum: group.quorum,
         },
+        feature_level: metadata.features().level().0,
     }
+}
+
+pub(super) async fn features(Live(operator): Live, uri: Uri) -> Answer<ClusterFeatures> {
+    parameters(&uri, &[])?;
+    Ok(Reply(features::look(&operator).await))
+}
+
+pub(super) async fn finish_upgrade(
+    Live(operator): Live,
+    Sent(FinishRequest { dry_run }): Sent<FinishRequest>,
+) -> Answer<ClusterFeatures> {
+    Ok(Reply(features::finish(&operator, None, dry_run).await?))
 }
 
 pub(super) async fn bootstrap(
     Extract(sources): Extract<Sources>,
     Sent(BootstrapRequest {}): Sent<BootstrapRequest>,
 ) -> Answer<FormAnswer> {
-    if let Ok(broker) = live(&sources) {
-        let cluster = Some(broker.identity.cluster.to_string());
-        return Ok(Told(FormAnswer { told: false, cluster }));
+    if let Ok(operator) = live(&sources) {
+        let cluster = Some(operator.identity.cluster.to_string());
+        return Ok(Reply(FormAnswer { told: false, cluster }));
     }
-    tell(&sources, forming::Told::Found)
+    choose(&sources, bootstrap::BootstrapChoice::Found)
 }
 
 pub(super) async fn join(
@@ -114,25 +138,25 @@ pub(super) async fn join(
         ApiError::new(Code::BadRequest, format!("{peer:?}: {why}"))
             .hint("give the peer port of a node of the cluster, like node1:6001")
     })?;
-    if let Ok(broker) = live(&sources) {
-        let (node, cluster) = (broker.identity.node, broker.identity.cluster);
-        let what = format!("{node} is in cluster {cluster} already and stays there");
+    if let Ok(operator) = live(&sources) {
+        let (node, cluster) = (operator.identity.node, operator.identity.cluster);
+        let what = format!("{node} already belongs to cluster {cluster}");
         let next = format!(
-            "to join another cluster start it with an empty folder: walrusd --data-dir DIR --join {at}"
+            "to join another cluster, start it with an empty data directory: walrusd --data-dir DIR --join {at}"
         );
         return Err(ApiError::new(Code::InCluster, what).hint(next).into());
     }
-    tell(&sources, forming::Told::Join(at))
+    choose(&sources, bootstrap::BootstrapChoice::Join(at))
 }
 
-fn tell(sources: &Sources, told: forming::Told) -> Answer<FormAnswer> {
-    if sources.forming.tell(told) {
-        return Ok(Told(FormAnswer { told: true, cluster: None }));
+fn choose(sources: &Sources, choice: bootstrap::BootstrapChoice) -> Answer<FormAnswer> {
+    if sources.bootstrap.choose(choice) {
+        return Ok(Reply(FormAnswer { told: true, cluster: None }));
     }
-    let reason = sources.health.state().reason().unwrap_or_else(|| "the node starts".into());
+    let reason = sources.health.state().reason().unwrap_or_else(|| "the node is starting".into());
     let error =
-        ApiError::new(Code::Starting, format!("the node does not wait to be told: {reason}"));
+        ApiError::new(Code::Starting, format!("the node does not wait for this command: {reason}"));
     Err(error
-        .hint("only one that was started with --await-bootstrap does; look at GET /v1/self")
+        .hint("only a node that was started with --await-bootstrap does; see GET /v1/self")
         .into())
 }

@@ -1,52 +1,70 @@
-//! What goes, and what stands in its way: of every node, as it said last.
+//! Segment deletion on every node, and resuming time-based retention.
 
 use axum::http::Uri;
+use tracing::info;
 use walrus_admin::{
-    gc::{GcStatus, NodeGc},
-    snapshot::Vitals,
+    event::Severity,
+    gc::{GcStatus, NodeGc, ResumeRequest, Resumed},
+    snapshot::NodeStats,
 };
+use walrus_broker::{gc, node_events};
 use walrus_metadata::NodeState;
 use walrus_types::NodeId;
 
-use super::answer::{Answer, Live, Told, parameters};
-use crate::{broker::Broker, operations::refusal::broken_off, vitals};
+use super::answer::{Answer, Live, Reply, Sent, parameters};
+use crate::{node_stats, operations::refusal::broken_off, operator::Operator};
 
-pub(super) async fn status(Live(broker): Live, uri: Uri) -> Answer<GcStatus> {
+pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
-    vitals::gather(&broker).await;
-    // The own disk is asked for its free space.
+    node_stats::gather(&operator).await;
+    // Reads the free space of this node's disk, which may block.
     let look = tokio::task::spawn_blocking(move || {
-        let metadata = broker.metadata();
+        let metadata = operator.metadata();
         let known = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         GcStatus {
-            answered_by: broker.identity.node,
-            at_ms: broker.clock.now(),
-            items: known.map(|(id, _)| of(&broker, *id)).collect(),
+            answered_by: operator.identity.node,
+            at_ms: operator.clock.now(),
+            items: known.map(|(id, _)| of(&operator, *id)).collect(),
         }
     });
-    Ok(Told(look.await.map_err(|why| broken_off(&why))?))
+    Ok(Reply(look.await.map_err(|why| broken_off(&why))?))
 }
 
-fn of(broker: &Broker, node: NodeId) -> NodeGc {
-    if node == broker.identity.node {
-        return said(node, Some(&vitals::of_self(broker)), Some(0), None);
+/// An operator confirms that this node's clock is right.
+pub(super) async fn resume(
+    Live(operator): Live,
+    Sent(ResumeRequest {}): Sent<ResumeRequest>,
+) -> Answer<Resumed> {
+    let pause = gc::pause(&operator);
+    if operator.time.confirm().is_some() {
+        let message = "an operator confirmed its clock: time-based retention continues".to_owned();
+        info!("{message}");
+        node_events::add_own(&operator, Severity::Info, message);
     }
-    let heard = broker.vitals.of(node);
-    let age = heard.said.as_ref().map(|(_, at)| broker.clock.uptime().since(*at));
-    said(node, heard.said.as_ref().map(|(vitals, _)| &**vitals), age, heard.silent)
+    Ok(Reply(Resumed { node: operator.identity.node, pause }))
 }
 
-fn said(
+fn of(operator: &Operator, node: NodeId) -> NodeGc {
+    if node == operator.identity.node {
+        return entry(node, Some(&node_stats::of_self(operator)), Some(0), None);
+    }
+    let cached = operator.node_stats.of(node);
+    let age = cached.stats.as_ref().map(|(_, at)| operator.clock.uptime().since(*at));
+    let stats = cached.stats.as_ref().map(|(stats, _)| &**stats);
+    entry(node, stats, age, cached.error.map(Into::into))
+}
+
+fn entry(
     node: NodeId,
-    vitals: Option<&Vitals>,
+    stats: Option<&NodeStats>,
     age_ms: Option<u64>,
     silent: Option<String>,
 ) -> NodeGc {
     NodeGc {
         node,
-        gc: vitals.and_then(|vitals| vitals.gc.clone()),
-        disk: vitals.and_then(|vitals| vitals.disk),
-        disk_full: vitals.is_some_and(|vitals| vitals.store.disk_full),
+        gc: stats.and_then(|stats| stats.gc.clone()),
+        disk: stats.and_then(|stats| stats.disk),
+        disk_full: stats.is_some_and(|stats| stats.store.disk_full),
         age_ms,
         silent,
     }

@@ -1,5 +1,4 @@
-//! Consumer groups and what they have to read. Any node answers for all: it asks those that
-//! coordinate them.
+//! Consumer groups with their lag. The node that receives the request asks the coordinators.
 
 use axum::{
     extract::{Path, rejection::PathRejection},
@@ -8,34 +7,33 @@ use axum::{
 use walrus_admin::{
     ApiError, Code,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus},
-    unescape,
 };
 
-use super::answer::{Answer, Live, Told, parameter, parameters};
-use crate::lag::{self, Untold};
+use super::answer::{Answer, Live, Reply, parameter, parameters};
+use crate::lag::{self, NoStatus};
 
-pub(super) async fn list(Live(broker): Live, uri: Uri) -> Answer<GroupList> {
+pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<GroupList> {
     let given = parameters(&uri, &["after", "limit"])?;
     let limit = parameter(&given, "limit")?.unwrap_or(GROUPS_PAGE_MAX).clamp(1, GROUPS_PAGE_MAX);
-    let name = |escaped: &&str| {
-        let wrong = || ApiError::new(Code::BadRequest, format!("{escaped:?} is no escaped name"));
-        unescape(escaped).ok_or_else(wrong)
-    };
-    let after = given.get("after").map(name).transpose()?;
-    Ok(Told(lag::list(&broker, after.as_deref(), limit).await))
+    let after = given.get("after").map(String::as_str);
+    Ok(Reply(lag::list(&operator, after, limit).await))
 }
 
 pub(super) async fn one(
-    Live(broker): Live,
+    Live(operator): Live,
     name: Result<Path<String>, PathRejection>,
     uri: Uri,
 ) -> Answer<GroupStatus> {
     let Path(name) = name.map_err(|why| ApiError::new(Code::BadRequest, why.body_text()))?;
     parameters(&uri, &[])?;
-    let found = lag::group(&broker, &name).await.map_err(|why| match why {
-        Untold::NoSuchGroup => ApiError::new(Code::NotFound, format!("there is no group {name:?}"))
-            .hint("walrusctl group list"),
-        Untold::NotNow(why) => ApiError::new(Code::Unavailable, why).hint("ask again in a moment"),
+    let found = lag::group(&operator, &name).await.map_err(|why| match why {
+        NoStatus::NoSuchGroup => {
+            ApiError::new(Code::NotFound, format!("there is no group {name:?}"))
+                .hint("walrusctl group list")
+        }
+        NoStatus::Unavailable(why) => {
+            ApiError::new(Code::Unavailable, why).hint("try again in a moment")
+        }
     })?;
-    Ok(Told(found))
+    Ok(Reply(found))
 }

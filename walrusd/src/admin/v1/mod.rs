@@ -1,32 +1,21 @@
-//! `/v1`: what an operator asks a node, and has it do.
+//! `/v1`: the admin API. Each route is described in `openapi/routes.rs`, which becomes
+//! `GET /v1/openapi.json`.
 //!
-//! | path | what |
+//! | file | routes |
 //! |---|---|
-//! | `GET /v1/self` | the node that answers, at any time |
-//! | `GET /v1/self/vitals` | what only that node knows of itself |
-//! | `GET /v1/snapshot` | the whole cluster at one moment, for consoles; `?since=VERSION` leaves out what is as it was then |
-//! | `GET /v1/events` | what changed; `after`, `limit` |
-//! | `GET /v1/stream` | snapshots, events and vitals as they come, as server-sent events |
-//! | `GET /v1/openapi.json` | all of this for programs; see `openapi/` for what a new route needs |
-//! | `GET /v1/cluster`, `/v1/cluster/health` | the cluster as this node's metadata has it, and what that comes to |
-//! | `POST /v1/cluster/bootstrap`, `/v1/cluster/join` | tells a node that waits what to form |
-//! | `GET /v1/nodes` | the nodes, and what each is needed for |
-//! | `GET /v1/partitions` | `topic`, `leader`, `after`, `limit`: partitions, a page at a time |
-//! | `GET /v1/topics/{topic}/partitions/{partition}/segments` | a chain; `before`, `limit` |
-//! | `GET /v1/groups` | consumer groups and what they have to read; `after`, `limit` |
-//! | `GET /v1/groups/{group}` | one of them: its members, its lag in each partition |
-//! | `GET /v1/clients` | who is connected; `node`, `after`, `limit` |
-//! | `GET /v1/gc` | what is unlinked, what waits for it, and who holds it |
-//! | `GET /v1/raft` | the metadata group |
-//! | `POST /v1/plans` | says what a drain, an undrain, a removal, a rollover, another leader of the metadata group or an unsafe seal would come to |
-//! | `GET /v1/plans/{plan}`, `POST /v1/plans/{plan}/run` | such a plan; carries it out |
-//! | `GET /v1/operations`, `/v1/operations/{operation}` | what is carried out, and was of late |
-//! | `POST /v1/operations/{operation}/cancel` | takes it back |
+//! | `cluster.rs` | `/v1/self`, `/v1/cluster` with health, features, upgrade, bootstrap and join |
+//! | `snapshot.rs` | `/v1/snapshot`, `/v1/self/vitals` |
+//! | `events.rs`, `stream/` | `/v1/events`, `/v1/stream` |
+//! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
+//! | `groups.rs`, `clients.rs` | `/v1/groups`, `/v1/clients` |
+//! | `operations.rs` | `/v1/plans`, `/v1/operations` |
+//! | `playbooks/` | `/v1/playbooks` |
+//! | `users.rs`, `rules.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules` |
 //!
-//! Any node answers everything. Reads come from its own metadata; of groups only their coordinators
-//! know, of clients the nodes that serve them and of plans only the controller, so the node that is asked asks them. Every change of a
-//! cluster is a plan first, and may be asked for twice. The models are `walrus-admin`'s. Read next:
-//! `operations.rs` for changes, `crate::operations` for what they come to, `answer.rs` for the form.
+//! Any node answers all requests. Most read its own metadata. For data that only other nodes have
+//! (groups, clients, plans), it asks them. Each change of the cluster starts with a plan and can be
+//! repeated safely. The documents are those of `walrus-admin`. Read next: `answer.rs` for the form
+//! of requests and responses, `crate::operations` for changes.
 
 mod answer;
 mod changes;
@@ -39,20 +28,24 @@ mod nodes;
 mod openapi;
 mod operations;
 mod partitions;
+mod playbooks;
 mod raft;
+mod rules;
 mod snapshot;
 mod stream;
+mod users;
 
 use axum::{
-    Router,
-    routing::{get, post},
+    Extension, Router,
+    routing::{get, post, put},
 };
 
-pub(super) use self::{answer::refusal, stream::Hub};
-use super::routes::Sources;
+pub(super) use self::answer::{Refused, Sent, refusal};
+use self::{playbooks::Playbooks, stream::Hub};
+use super::sources::Sources;
 
-/// What there is, for whoever asks for something else.
-pub(super) const ROUTES: [&str; 24] = [
+/// All routes, for the error response of unknown paths.
+pub(super) const ROUTES: [&str; 39] = [
     "GET /v1/self",
     "GET /v1/self/vitals",
     "GET /v1/snapshot",
@@ -61,6 +54,8 @@ pub(super) const ROUTES: [&str; 24] = [
     "GET /v1/openapi.json",
     "GET /v1/cluster",
     "GET /v1/cluster/health",
+    "GET /v1/cluster/features",
+    "POST /v1/cluster/upgrade/finish",
     "POST /v1/cluster/bootstrap",
     "POST /v1/cluster/join",
     "GET /v1/nodes",
@@ -70,6 +65,7 @@ pub(super) const ROUTES: [&str; 24] = [
     "GET /v1/groups/{group}",
     "GET /v1/clients",
     "GET /v1/gc",
+    "POST /v1/gc/resume",
     "GET /v1/raft",
     "POST /v1/plans",
     "GET /v1/plans/{plan}",
@@ -77,6 +73,18 @@ pub(super) const ROUTES: [&str; 24] = [
     "GET /v1/operations",
     "GET /v1/operations/{operation}",
     "POST /v1/operations/{operation}/cancel",
+    "GET /v1/playbooks",
+    "PUT /v1/playbooks/{run}",
+    "POST /v1/playbooks/{run}/stop",
+    "GET /v1/users",
+    "PUT /v1/users/{user}",
+    "POST /v1/users/{user}/delete",
+    "GET /v1/rules",
+    "POST /v1/rules",
+    "POST /v1/rules/test",
+    "GET /v1/tokens",
+    "PUT /v1/tokens/{token}",
+    "POST /v1/tokens/{token}/delete",
 ];
 
 pub(super) fn router() -> Router<Sources> {
@@ -89,6 +97,8 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/openapi.json", get(openapi::description))
         .route("/v1/cluster", get(cluster::status))
         .route("/v1/cluster/health", get(cluster::health))
+        .route("/v1/cluster/features", get(cluster::features))
+        .route("/v1/cluster/upgrade/finish", post(cluster::finish_upgrade))
         .route("/v1/cluster/bootstrap", post(cluster::bootstrap))
         .route("/v1/cluster/join", post(cluster::join))
         .route("/v1/nodes", get(nodes::list))
@@ -98,6 +108,7 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/groups/{group}", get(groups::one))
         .route("/v1/clients", get(clients::list))
         .route("/v1/gc", get(gc::status))
+        .route("/v1/gc/resume", post(gc::resume))
         .route("/v1/raft", get(raft::status))
         .route("/v1/plans", post(operations::plan))
         .route("/v1/plans/{plan}", get(operations::planned))
@@ -105,4 +116,17 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/operations", get(operations::list))
         .route("/v1/operations/{operation}", get(operations::one))
         .route("/v1/operations/{operation}/cancel", post(operations::cancel))
+        .route("/v1/playbooks", get(playbooks::list))
+        .route("/v1/playbooks/{run}", put(playbooks::report))
+        .route("/v1/playbooks/{run}/stop", post(playbooks::stop))
+        .route("/v1/users", get(users::list))
+        .route("/v1/users/{user}", put(users::set))
+        .route("/v1/users/{user}/delete", post(users::delete))
+        .route("/v1/rules", get(rules::list).post(rules::alter))
+        .route("/v1/rules/test", post(rules::test))
+        .route("/v1/tokens", get(users::tokens))
+        .route("/v1/tokens/{token}", put(users::set_token))
+        .route("/v1/tokens/{token}/delete", post(users::delete_token))
+        .layer(Extension(Hub::default()))
+        .layer(Extension(Playbooks::default()))
 }

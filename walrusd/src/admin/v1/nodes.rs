@@ -1,4 +1,4 @@
-//! Nodes, and what each is needed for.
+//! Nodes with the replicas that they have.
 
 use std::sync::Arc;
 
@@ -8,33 +8,33 @@ use walrus_metadata::Metadata;
 use walrus_raft::RaftId;
 use walrus_types::NodeId;
 
-use super::answer::{Answer, Live, Told, admin_address, parameters, shown};
+use super::answer::{Answer, Live, Reply, admin_address, parameters, shown};
 use crate::{
-    admin::routes::Sources,
-    broker::Broker,
+    admin::sources::Sources,
     events::node_state as state,
     operations::{Look, census::Census},
+    operator::Operator,
 };
 
 pub(super) async fn list(
     Extract(sources): Extract<Sources>,
-    Live(broker): Live,
+    Live(operator): Live,
     uri: Uri,
 ) -> Answer<NodeList> {
     parameters(&uri, &[])?;
-    let Look { metadata, census, .. } = Look::take(&broker).await?;
-    let items = all(&sources, &broker, &metadata, &census);
-    Ok(Told(NodeList { metadata_version: metadata.applied(), items }))
+    let Look { metadata, census, .. } = Look::take(&operator).await?;
+    let items = all(&sources, &operator, &metadata, &census);
+    Ok(Reply(NodeList { metadata_version: metadata.applied(), items }))
 }
 
-/// Every node, removed ones too.
+/// All nodes, including removed ones.
 pub(super) fn all(
     sources: &Sources,
-    broker: &Broker,
+    operator: &Operator,
     metadata: &Metadata,
     census: &Census,
 ) -> Vec<Node> {
-    let group = broker.raft.group();
+    let group = operator.raft.quorum();
     let (members, leader) = (group.members(), group.leader());
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
@@ -43,12 +43,13 @@ pub(super) fn all(
             state: state(node.state),
             drains: node.drains,
             storage: node.storage,
-            incarnation: node.incarnation,
+            incarnation: node.broker_epoch,
             rack: node.rack.clone(),
             addresses: Addresses {
                 client: shown(&node.addresses.client),
+                listeners: node.listeners().map(|(name, at)| (name.into(), shown(&at))).collect(),
                 peer: shown(&node.addresses.peer),
-                admin: admin_address(sources, broker.identity.node, metadata, *id),
+                admin: admin_address(sources, operator.identity.node, metadata, *id),
             },
             raft: member.map(|member| RaftPart {
                 leads: leader == Some(member.id),

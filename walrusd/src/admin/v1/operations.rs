@@ -1,8 +1,9 @@
-//! Plans, and the operations that carry them out.
+//! Plans, and the long-running operations that carry them out.
 
 use std::{str::FromStr, sync::Arc};
 
 use axum::{
+    Extension,
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
@@ -11,18 +12,19 @@ use walrus_admin::{
     operation::{CancelRequest, Operation, OperationList},
     plan::{Plan, RunRequest, Wanted},
 };
+use walrus_metadata::security::Role;
 use walrus_types::{OperationId, PlanId};
 
-use super::answer::{Answer, Live, Sent, Told, parameters};
+use super::answer::{Answer, Live, Reply, Sent, parameters};
 use crate::{
-    broker::Broker,
+    admin::caller::Who,
     operations::{
-        Look,
-        asked::{self, Question, ask},
-        shown,
+        Look, documents,
+        requests::{self, Question, ask},
     },
+    operator::Operator,
 };
-/// The part of a path that names one.
+/// A path parameter.
 type Named = Result<Path<String>, PathRejection>;
 
 fn id<T: FromStr<Err: std::fmt::Display>>(named: Named) -> Result<T, ApiError> {
@@ -30,74 +32,92 @@ fn id<T: FromStr<Err: std::fmt::Display>>(named: Named) -> Result<T, ApiError> {
     named.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{why}")))
 }
 
-pub(super) async fn plan(Live(broker): Live, Sent(wanted): Sent<Wanted>) -> Answer<Plan> {
-    Ok(Told(told_plan(ask(&broker, Question::Plan(wanted)).await?)?))
+pub(super) async fn plan(Live(operator): Live, Sent(wanted): Sent<Wanted>) -> Answer<Plan> {
+    Ok(Reply(plan_of(ask(&operator, Question::Plan(wanted)).await?)?))
 }
 
-pub(super) async fn planned(Live(broker): Live, named: Named, uri: Uri) -> Answer<Plan> {
+pub(super) async fn planned(Live(operator): Live, named: Named, uri: Uri) -> Answer<Plan> {
     parameters(&uri, &[])?;
     let id: PlanId = id(named)?;
-    Ok(Told(told_plan(ask(&broker, Question::Planned(id)).await?)?))
+    Ok(Reply(plan_of(ask(&operator, Question::Planned(id)).await?)?))
 }
 
-fn told_plan(answer: asked::Answer) -> Result<Plan, ApiError> {
+fn plan_of(answer: requests::Answer) -> Result<Plan, ApiError> {
     match answer {
-        asked::Answer::Plan(plan) => Ok(*plan),
-        asked::Answer::Begun(_) => Err(other()),
+        requests::Answer::Plan(plan) => Ok(*plan),
+        requests::Answer::Begun(_) => Err(other()),
     }
 }
 
 fn other() -> ApiError {
-    ApiError::new(Code::Internal, "the controller answered to something else")
+    ApiError::new(Code::Internal, "the controller sent an unexpected response")
 }
 
 pub(super) async fn run(
-    Live(broker): Live,
+    Live(operator): Live,
     named: Named,
+    Extension(who): Extension<Who>,
     Sent(request): Sent<RunRequest>,
 ) -> Answer<Operation> {
     let id: PlanId = id(named)?;
-    match ask(&broker, Question::Run(id, request)).await? {
-        asked::Answer::Begun(operation) => {
-            // It began at an index that this node may not have applied yet.
-            let mut views = broker.raft.watch();
+    if who.role < Role::Admin {
+        let plan = plan_of(ask(&operator, Question::Planned(id)).await?)?;
+        who.need(role_for(&plan.wanted))?;
+    }
+    let request = RunRequest { actor: who.actor(request.actor), ..request };
+    match ask(&operator, Question::Run(id, request)).await? {
+        requests::Answer::Begun(operation) => {
+            // This node may not have applied the entry that starts the operation yet.
+            let mut views = operator.raft.watch();
             let has_it = views.wait_for(|view| view.applied() >= operation.0).await;
             has_it.map_err(|_stopped| {
-                ApiError::new(Code::Stopping, "the node stops").hint("ask another node")
+                ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")
             })?;
-            Ok(Told(look(&broker, operation).await?))
+            Ok(Reply(look(&operator, operation).await?))
         }
-        asked::Answer::Plan(_) => Err(other().into()),
+        requests::Answer::Plan(_) => Err(other().into()),
     }
 }
 
-pub(super) async fn list(Live(broker): Live, uri: Uri) -> Answer<OperationList> {
-    parameters(&uri, &[])?;
-    let look = Look::take(&broker).await?;
-    let items = shown::all(look.facts(), broker.clock.now());
-    Ok(Told(OperationList { metadata_version: look.metadata.applied(), items }))
+/// The role that may run a plan. What removes a node or gives up records takes an administrator.
+const fn role_for(wanted: &Wanted) -> Role {
+    match wanted {
+        Wanted::Remove { .. } | Wanted::UnsafeSeal { .. } => Role::Admin,
+        Wanted::Drain { .. }
+        | Wanted::Undrain { .. }
+        | Wanted::Rollover { .. }
+        | Wanted::TransferRaft { .. } => Role::Operator,
+    }
 }
 
-pub(super) async fn one(Live(broker): Live, named: Named, uri: Uri) -> Answer<Operation> {
+pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<OperationList> {
     parameters(&uri, &[])?;
-    Ok(Told(look(&broker, id(named)?).await?))
+    let look = Look::take(&operator).await?;
+    let items = documents::all(look.facts(), operator.clock.now());
+    Ok(Reply(OperationList { metadata_version: look.metadata.applied(), items }))
 }
 
-async fn look(broker: &Arc<Broker>, id: OperationId) -> Result<Operation, ApiError> {
-    let look = Look::take(broker).await?;
+pub(super) async fn one(Live(operator): Live, named: Named, uri: Uri) -> Answer<Operation> {
+    parameters(&uri, &[])?;
+    Ok(Reply(look(&operator, id(named)?).await?))
+}
+
+async fn look(operator: &Arc<Operator>, id: OperationId) -> Result<Operation, ApiError> {
+    let look = Look::take(operator).await?;
     let known = look.metadata.operations().get(&id).ok_or_else(|| {
-        let what = format!("there is no operation {id}, or it ended long ago");
+        let what = format!("there is no operation {id}, or it ended too long ago");
         ApiError::new(Code::NotFound, what).hint("walrusctl op list")
     })?;
-    Ok(shown::shown(id, known, look.facts(), broker.clock.now()))
+    Ok(documents::document(id, known, look.facts(), operator.clock.now()))
 }
 
 pub(super) async fn cancel(
-    Live(broker): Live,
+    Live(operator): Live,
     named: Named,
+    Extension(who): Extension<Who>,
     Sent(request): Sent<CancelRequest>,
 ) -> Answer<Operation> {
     let id = id(named)?;
-    asked::cancel(&broker, id, request.actor).await?;
-    Ok(Told(look(&broker, id).await?))
+    requests::cancel(&operator, id, who.actor(request.actor)).await?;
+    Ok(Reply(look(&operator, id).await?))
 }

@@ -1,4 +1,4 @@
-//! Partitions a page at a time, and one partition's chain.
+//! Partitions in pages, and the segments of a partition.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use walrus_admin::{
 use walrus_metadata::{Metadata, Partition, Segment, Topic};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};
 
-use super::answer::{Answer, Live, Told, node_id, parameter, parameters};
-use crate::{operations::refusal::broken_off, vitals};
+use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
+use crate::{node_stats, operations::refusal::broken_off};
 
-/// Which partitions are asked for.
+/// The filters of the request.
 #[derive(Debug, Default)]
 struct Wanted {
     topic: Option<String>,
@@ -25,7 +25,7 @@ struct Wanted {
     limit: usize,
 }
 
-pub(super) async fn list(Live(broker): Live, uri: Uri) -> Answer<PartitionList> {
+pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<PartitionList> {
     let given = parameters(&uri, &["topic", "leader", "after", "limit"])?;
     let after = given.get("after").map(|after| place(after)).transpose()?;
     let wanted = Wanted {
@@ -34,21 +34,22 @@ pub(super) async fn list(Live(broker): Live, uri: Uri) -> Answer<PartitionList> 
         after,
         limit: parameter(&given, "limit")?.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX),
     };
-    let metadata = broker.metadata();
+    let metadata = operator.metadata();
     if let Some(topic) = &wanted.topic {
         topic_of(&metadata, topic)?;
     }
-    // A page may lie behind very many partitions of other leaders.
+    // Runs on a thread of its own, because the filter may skip very many partitions.
     let page = tokio::task::spawn_blocking(move || page(&metadata, &wanted)).await;
-    Ok(Told(page.map_err(|why| broken_off(&why))?))
+    Ok(Reply(page.map_err(|why| broken_off(&why))?))
 }
 
-/// `topic/partition`.
+/// Parses `topic/partition`.
 fn place(given: &str) -> Result<(String, PartitionIndex), ApiError> {
     let parts = given.rsplit_once('/').and_then(|(topic, partition)| {
         Some((topic.to_owned(), PartitionIndex(partition.parse().ok()?)))
     });
-    parts.ok_or_else(|| ApiError::new(Code::BadRequest, format!("{given:?} is no TOPIC/PARTITION")))
+    parts
+        .ok_or_else(|| ApiError::new(Code::BadRequest, format!("{given:?} is not TOPIC/PARTITION")))
 }
 
 fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
@@ -69,7 +70,7 @@ fn page(metadata: &Metadata, wanted: &Wanted) -> PartitionList {
     });
     for (topic, index, chain) in wanted {
         if items.len() == *limit {
-            let last: &partition::Partition = items.last().expect("a page has room for one");
+            let last: &partition::Partition = items.last().expect("the limit is at least 1");
             next = Some(format!("{}/{}", last.topic, last.partition));
             break;
         }
@@ -91,40 +92,40 @@ fn shown(
         epoch: open.key.epoch,
         base: open.key.base,
         leader: open.leader.node,
-        leader_serves: metadata.may_lead(open.leader),
-        members: open.members.iter().map(|member| member.node).collect(),
-        write_quorum: open.w,
+        leader_serves: metadata.is_led(chain),
+        members: open.replicas.iter().map(|member| member.node).collect(),
+        write_quorum: open.write_quorum,
         replicas_target: topic.replicas_target,
         log_start: chain.log_start(),
         segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
     }
 }
 
-/// A topic by its name.
 pub(super) fn topic_of<'a>(metadata: &'a Metadata, name: &str) -> Result<&'a Arc<Topic>, ApiError> {
     metadata.topic_named(name).ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no topic {name:?}"))
-            .hint("topics are listed by any Kafka client, as kcat -L")
+            .hint("list topics with any Kafka client, like kcat -L")
     })
 }
 
-/// The number of a partition by its text.
 pub(super) fn index_of(given: &str) -> Result<PartitionIndex, ApiError> {
     given.parse().map(PartitionIndex).map_err(|_error| {
-        ApiError::new(Code::BadRequest, format!("{given:?} is no partition: give its number"))
+        ApiError::new(Code::BadRequest, format!("{given:?} is not a partition number"))
     })
 }
 
-/// A partition of a topic by its number.
 pub(super) fn partition_of(topic: &Topic, index: PartitionIndex) -> Result<&Partition, ApiError> {
     topic.partition(index).map(|chain| &**chain).ok_or_else(|| {
         let (name, count) = (&topic.name, topic.partitions().len());
-        ApiError::new(Code::NotFound, format!("{name} has {count} partitions, and no {index}"))
+        ApiError::new(
+            Code::NotFound,
+            format!("{name} has no partition {index}: it has {count} partitions"),
+        )
     })
 }
 
 pub(super) async fn chain(
-    Live(broker): Live,
+    Live(operator): Live,
     place: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Answer<Chain> {
@@ -134,21 +135,21 @@ pub(super) async fn chain(
     let before: Option<i32> = parameter(&given, "before")?;
     let limit = parameter(&given, "limit")?.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX);
     let index = index_of(&index)?;
-    let metadata = broker.metadata();
+    let metadata = operator.metadata();
     let topic = topic_of(&metadata, &name)?;
     let chain = partition_of(topic, index)?;
     let id = TopicPartition { topic: topic.id, partition: index };
     let end = match before {
-        None => vitals::open_at(&broker, chain.open().leader.node, id).await,
+        None => node_stats::open_at(&operator, chain.open().leader.node, id).await,
         Some(_) => None,
     };
-    // From the end: of a long chain the newest part is what is asked for.
+    // The newest segments come first, because a partition may have very many.
     let wanted: Vec<Segment<'_>> = chain
         .chain()
         .filter(|segment| before.is_none_or(|before| segment.key().epoch < Epoch(before)))
         .collect();
     let newest = wanted.len().saturating_sub(limit);
-    Ok(Told(Chain {
+    Ok(Reply(Chain {
         metadata_version: metadata.applied(),
         topic: topic.name.to_string(),
         topic_id: topic.id.to_string(),
@@ -165,8 +166,9 @@ pub(super) async fn chain(
     }))
 }
 
-/// A link of the chain; what the leader of the open one says of it is taken if it is of that one.
-fn link(segment: Segment<'_>, open: Option<vitals::Open>) -> partition::Segment {
+/// A segment for the response. `open` is what the leader reports; it is ignored if the partition
+/// was rolled since.
+fn link(segment: Segment<'_>, open: Option<node_stats::Open>) -> partition::Segment {
     let key = segment.key();
     let (bytes, max_timestamp, digest) = match segment {
         Segment::Sealed(_, sealed) => (
@@ -184,7 +186,7 @@ fn link(segment: Segment<'_>, open: Option<vitals::Open>) -> partition::Segment 
         bytes,
         max_timestamp_ms: (max_timestamp != TimestampMs::NONE).then_some(max_timestamp),
         leader: segment.leader(),
-        members: segment.members().iter().map(|member| member.node).collect(),
+        members: segment.replicas().iter().map(|member| member.node).collect(),
         reason: segment.reason().to_string(),
         digest,
     };

@@ -1,33 +1,32 @@
-//! The metadata group, as it stands here.
+//! The metadata quorum as this node sees it.
 
 use axum::http::Uri;
 use serde_json::Value;
-use walrus_admin::raft::{Member, RaftStatus};
+use walrus_admin::raft::{RaftMember, RaftStatus};
 use walrus_metadata::Address;
 use walrus_types::{NodeId, StorageId};
 
-use super::answer::{Answer, Live, Told, parameters, shown};
-use crate::broker::Broker;
+use super::answer::{Answer, Live, Reply, parameters, shown};
+use crate::operator::Operator;
 
-pub(super) async fn status(Live(broker): Live, uri: Uri) -> Answer<RaftStatus> {
+pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<RaftStatus> {
     parameters(&uri, &[])?;
-    Ok(Told(group(&broker)))
+    Ok(Reply(group(&operator)))
 }
 
-/// Who leads, as far as this node knows.
-pub(super) fn leader(group: &walrus_raft::Group) -> Option<NodeId> {
+/// The leader, if this node knows it.
+pub(super) fn leader(group: &walrus_raft::Quorum) -> Option<NodeId> {
     let leader = group.leader()?;
     group.members().into_iter().find(|member| member.id == leader).map(|member| member.peer.node)
 }
 
-/// The group as this node sees it.
-pub(super) fn group(broker: &Broker) -> RaftStatus {
-    let metrics = broker.raft.metrics();
-    let group = broker.raft.group();
-    let members: Vec<Member> = group
+pub(super) fn group(operator: &Operator) -> RaftStatus {
+    let metrics = operator.raft.metrics();
+    let group = operator.raft.quorum();
+    let members: Vec<RaftMember> = group
         .members()
         .into_iter()
-        .map(|member| Member {
+        .map(|member| RaftMember {
             node: member.peer.node,
             storage: StorageId::from(member.id),
             peer: shown(&Address { host: member.peer.host, port: member.peer.port }),
@@ -39,13 +38,13 @@ pub(super) fn group(broker: &Broker) -> RaftStatus {
     let voters = u64::try_from(voters).unwrap_or(u64::MAX);
     let number = |value: &Value| value.as_u64().unwrap_or(0);
     RaftStatus {
-        answered_by: broker.identity.node,
+        answered_by: operator.identity.node,
         state: metrics["state"].as_str().unwrap_or("unknown").to_lowercase(),
         term: number(&metrics["current_term"]),
         leader: leader(&group),
         committed: number(&metrics["cluster_committed"]["index"]),
         last_log: number(&metrics["last_log_index"]),
-        applied: broker.metadata().applied(),
+        applied: operator.metadata().applied(),
         snapshot: number(&metrics["snapshot"]["index"]),
         purged: number(&metrics["purged"]["index"]),
         voters,

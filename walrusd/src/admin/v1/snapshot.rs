@@ -1,71 +1,71 @@
-//! The whole cluster at one moment, for consoles.
+//! Snapshots of the whole cluster, for consoles.
 
 use std::sync::Arc;
 
 use axum::{extract::State as Extract, http::Uri};
 use walrus_admin::{
-    cluster::Group,
+    cluster::MetadataQuorum,
     operation::{Operation, OperationState},
     snapshot::{
-        Keeps, NodeEntry, NodeVitals, OPERATIONS_MAX, PartitionEntry, Snapshot, TopicEntry, Vitals,
-        VitalsList,
+        Keeps, NodeEntry, NodeStats, NodeStatsEntry, NodeStatsList, OPERATIONS_MAX, PartitionEntry,
+        Snapshot, TopicEntry,
     },
 };
+use walrus_broker::controller::monitor;
+use walrus_controller::retention;
+use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};
-use walrus_replication::retention;
 use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
 
 use super::{
-    answer::{Answer, Live, Told, parameter, parameters},
+    answer::{Answer, Live, Reply, parameter, parameters},
     changes::{self, Changed},
     nodes, raft,
 };
 use crate::{
-    admin::routes::Sources,
-    broker::Broker,
-    controller::monitor,
-    groups,
-    operations::{census::Census, census_of, node_change::Facts, refusal::broken_off, shown},
-    vitals,
+    admin::sources::Sources,
+    node_stats,
+    operations::{census::Census, census_of, documents, node_change::Facts, refusal::broken_off},
+    operator::Operator,
 };
 
-pub(super) async fn vitals(Live(broker): Live, uri: Uri) -> Answer<Vitals> {
+pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> {
     parameters(&uri, &[])?;
-    let look = tokio::task::spawn_blocking(move || vitals::of_self(&broker)).await;
-    Ok(Told(look.map_err(|why| broken_off(&why))?))
+    let look = tokio::task::spawn_blocking(move || node_stats::of_self(&operator)).await;
+    Ok(Reply(look.map_err(|why| broken_off(&why))?))
 }
 
 pub(super) async fn snapshot(
     Extract(sources): Extract<Sources>,
-    Live(broker): Live,
+    Live(operator): Live,
     uri: Uri,
 ) -> Answer<Snapshot> {
     let given = parameters(&uri, &["since"])?;
     let known: Option<u64> = parameter(&given, "since")?;
-    vitals::gather(&broker).await;
+    node_stats::gather(&operator).await;
     let look = tokio::task::spawn_blocking(move || {
-        let look = Look::take(&sources, &broker, broker.metadata());
-        let known = known.and_then(|version| look.known(&broker, version));
-        broker.events.views.told(&look.metadata);
-        look.snapshot(&broker, known.as_ref())
+        let look = Look::take(&sources, &operator, operator.metadata());
+        let known = known.and_then(|version| look.known(&operator, version));
+        operator.events.views.sent(&look.metadata);
+        look.snapshot(&operator, known.as_ref())
     });
-    Ok(Told(look.await.map_err(|why| broken_off(&why))?))
+    Ok(Reply(look.await.map_err(|why| broken_off(&why))?))
 }
 
-/// A version of the metadata, with what there is to say beside it at that moment.
+/// One metadata version with the state of the nodes at that moment.
 #[derive(Debug)]
 pub(super) struct Look {
     pub(super) metadata: Arc<Metadata>,
-    /// By the node's uptime.
+    /// In uptime of this node.
     pub(super) at: UptimeMs,
-    pub(super) group: Group,
+    pub(super) group: MetadataQuorum,
     at_ms: TimestampMs,
     nodes: Vec<NodeEntry>,
     census: Arc<Census>,
 }
 
-/// A version that somebody has, and the newest one that is remembered and not newer: what changed
-/// since the one changed since the other.
+/// The metadata version that a client has, and the newest remembered version that is not greater.
+/// The changes since the second one include those since the first.
 #[derive(Debug, Clone)]
 pub(super) struct Known {
     pub(super) version: u64,
@@ -73,26 +73,30 @@ pub(super) struct Known {
 }
 
 impl Look {
-    /// Counts segments and asks the file system: not on a thread that serves clients.
-    pub(super) fn take(sources: &Sources, broker: &Arc<Broker>, metadata: Arc<Metadata>) -> Self {
-        let group = raft::group(broker);
-        let census = census_of(broker, &metadata);
-        let now = broker.clock.uptime();
+    /// Counts segments and queries the file system: do not call it on a thread that serves clients.
+    pub(super) fn take(
+        sources: &Sources,
+        operator: &Arc<Operator>,
+        metadata: Arc<Metadata>,
+    ) -> Self {
+        let group = raft::group(operator);
+        let census = census_of(operator, &metadata);
+        let now = operator.clock.uptime();
         let entry = |node: walrus_admin::node::Node| {
-            if node.node == broker.identity.node {
-                let vitals = Some(vitals::of_self(broker));
+            if node.node == operator.identity.node {
+                let vitals = Some(node_stats::of_self(operator));
                 return NodeEntry { node, vitals, vitals_age_ms: Some(0), silent: None };
             }
-            let heard = broker.vitals.of(node.node);
-            let age = heard.said.as_ref().map(|(_, at)| now.since(*at));
-            let vitals = heard.said.map(|(said, _)| Vitals::clone(&said));
-            NodeEntry { node, vitals, vitals_age_ms: age, silent: heard.silent }
+            let cached = operator.node_stats.of(node.node);
+            let age = cached.stats.as_ref().map(|(_, at)| now.since(*at));
+            let vitals = cached.stats.map(|(stats, _)| NodeStats::clone(&stats));
+            NodeEntry { node, vitals, vitals_age_ms: age, silent: cached.error.map(Into::into) }
         };
-        let nodes = nodes::all(sources, broker, &metadata, &census).into_iter().map(entry);
+        let nodes = nodes::all(sources, operator, &metadata, &census).into_iter().map(entry);
         Self {
             at: now,
-            at_ms: broker.clock.now(),
-            group: Group {
+            at_ms: operator.clock.now(),
+            group: MetadataQuorum {
                 leader: group.leader,
                 term: group.term,
                 voters: group.voters,
@@ -108,30 +112,30 @@ impl Look {
         self.metadata.applied()
     }
 
-    /// Whether something is carried out: how far it is changes without another version.
+    /// Whether an operation runs. Its progress changes without a new metadata version.
     pub(super) fn has_operations(&self) -> bool {
         self.metadata.operations().iter().any(|(_, known)| known.is_running())
     }
 
-    /// What somebody knows who has that version; nothing where it is not remembered well enough.
-    pub(super) fn known(&self, broker: &Broker, version: u64) -> Option<Known> {
-        let view = broker.events.views.not_after(version, &self.metadata)?;
+    /// The version that a client has; `None` if this node does not remember enough about it.
+    pub(super) fn known(&self, operator: &Operator, version: u64) -> Option<Known> {
+        let view = operator.events.views.not_after(version, &self.metadata)?;
         Some(Known { version, view })
     }
 
-    /// All of it, or what changed since a version that is known.
-    pub(super) fn snapshot(&self, broker: &Broker, known: Option<&Known>) -> Snapshot {
+    /// The complete snapshot, or the changes since a known version.
+    pub(super) fn snapshot(&self, operator: &Operator, known: Option<&Known>) -> Snapshot {
         let metadata = &self.metadata;
         let changed = known.and_then(|known| changes::since(metadata, &known.view));
-        let keeps = |topic: &Arc<Topic>| monitor::keep(&broker.view(topic).config);
+        let keeps = |topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
         let topics = topics(metadata, changed.as_ref(), keeps);
         let has_news = changed.as_ref().is_none_or(|changed| changed.operations);
-        let operations = operations(broker, metadata, &self.census, has_news);
+        let operations = operations(operator, metadata, &self.census, has_news);
         Snapshot {
             since: known.filter(|_| changed.is_some()).map(|known| known.version),
             gone: changed.map_or_else(Vec::new, |changed| changed.gone.into_iter().collect()),
-            cluster: broker.identity.cluster.to_string(),
-            answered_by: broker.identity.node,
+            cluster: operator.identity.cluster.to_string(),
+            answered_by: operator.identity.node,
             metadata_version: metadata.applied(),
             at_ms: self.at_ms,
             group: self.group.clone(),
@@ -141,16 +145,16 @@ impl Look {
         }
     }
 
-    /// What nodes say of themselves.
-    pub(super) fn vitals(&self, broker: &Broker) -> VitalsList {
-        let of = |entry: &NodeEntry| NodeVitals {
+    /// The stats of all nodes.
+    pub(super) fn vitals(&self, operator: &Operator) -> NodeStatsList {
+        let of = |entry: &NodeEntry| NodeStatsEntry {
             node: entry.node.node,
             vitals: entry.vitals.clone(),
             vitals_age_ms: entry.vitals_age_ms,
             silent: entry.silent.clone(),
         };
-        VitalsList {
-            answered_by: broker.identity.node,
+        NodeStatsList {
+            answered_by: operator.identity.node,
             metadata_version: self.metadata.applied(),
             at_ms: self.at_ms,
             items: self.nodes.iter().map(of).collect(),
@@ -158,9 +162,10 @@ impl Look {
     }
 }
 
-/// What runs, and what ended last; nothing where whoever asks knows it and nothing runs.
+/// Running operations and the last finished ones. `None` if none runs and the client knows the
+/// finished ones.
 fn operations(
-    broker: &Broker,
+    operator: &Operator,
     metadata: &Metadata,
     census: &Census,
     has_news: bool,
@@ -169,26 +174,28 @@ fn operations(
     if !has_news && !runs {
         return None;
     }
-    let group = broker.raft.group();
+    let group = operator.raft.quorum();
     let (members, leader) = (group.members(), group.leader());
     let facts = Facts { metadata, census, members: &members, leader };
-    let mut told = shown::all(facts, broker.clock.now());
+    let mut operations = documents::all(facts, operator.clock.now());
     let mut ended = 0;
-    told.retain(|one| {
+    operations.retain(|one| {
         ended += usize::from(one.state != OperationState::Running);
         one.state == OperationState::Running || ended <= OPERATIONS_MAX
     });
-    Some(told)
+    Some(operations)
 }
 
-/// All topics or those that changed, by name. `keeps` is what the settings of one keep.
+/// All topics or the changed ones, ordered by name. `keeps` returns the retention limits of a
+/// topic.
 fn topics(
     metadata: &Metadata,
     changed: Option<&Changed>,
     keeps: impl Fn(&Arc<Topic>) -> retention::Keep,
 ) -> Vec<Arc<TopicEntry>> {
     let keep = |topic: &Arc<Topic>| {
-        // What groups need is known by their coordinators alone: retention takes nothing of it.
+        // Only coordinators know which offsets are still needed, so retention does not apply to
+        // their topic.
         let is_kept = *topic.name == *groups::TOPIC;
         if is_kept { retention::Keep::default() } else { keeps(topic) }
     };
@@ -226,9 +233,9 @@ fn topic_of<'a>(
             epoch: open.key.epoch,
             base: open.key.base,
             leader: open.leader.node,
-            leader_serves: metadata.may_lead(open.leader),
-            members: open.members.iter().map(|member| member.node).collect(),
-            write_quorum: open.w,
+            leader_serves: metadata.is_led(chain),
+            members: open.replicas.iter().map(|member| member.node).collect(),
+            write_quorum: open.write_quorum,
             log_start: chain.log_start(),
             segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
             sealed_bytes: chain.sealed().iter().map(|(_, sealed)| sealed.bytes).sum(),
@@ -253,235 +260,4 @@ fn topic_of<'a>(
 }
 
 #[cfg(test)]
-mod tests {
-    use std::{collections::BTreeSet, time::Instant};
-
-    use uuid::Uuid;
-    use walrus_metadata::{
-        Address, Addresses, Command, Coverage, Fence, Leader, Member, NewTopic, Placement, Reason,
-        Register, Roll, SealedAt,
-    };
-    use walrus_types::{
-        ClusterId, Incarnation, NodeId, Offset, StorageId, TopicId, TopicPartition,
-    };
-
-    use super::*;
-    use crate::operations::census::Latest;
-
-    fn uuid(of: i32) -> Uuid {
-        Uuid::from_u128(u128::try_from(of).unwrap())
-    }
-
-    fn placement() -> Placement {
-        let member = |node| Member { node: NodeId(node), storage: StorageId(uuid(node)) };
-        let leader = Leader { node: NodeId(1), incarnation: Incarnation(1) };
-        Placement { leader, members: (1..=3).map(member).collect(), w: 2 }
-    }
-
-    fn apply(metadata: &mut Metadata, command: &Command) {
-        drop(metadata.apply(metadata.applied() + 1, command));
-    }
-
-    fn create(id: i32, name: &str, partitions: i32) -> Command {
-        Command::CreateTopics(vec![NewTopic {
-            id: TopicId(uuid(id)),
-            name: name.to_owned(),
-            replicas_target: 3,
-            partitions: (0..partitions).map(|_| placement()).collect(),
-            configs: vec![],
-            at: TimestampMs(0),
-        }])
-    }
-
-    fn roll(metadata: &Metadata, topic: i32, partitions: std::ops::Range<i32>) -> Command {
-        let roll = |partition| {
-            let topic = TopicId(uuid(topic));
-            let id = TopicPartition { topic, partition: PartitionIndex(partition) };
-            let open = metadata.partition(id).unwrap().open().key;
-            let end = Offset(open.base.0 + 5);
-            Roll {
-                partition: id,
-                expected: open.epoch,
-                sealed: SealedAt { end, bytes: 500, max_timestamp: TimestampMs(7) },
-                coverage: Coverage::Quorum,
-                next: placement(),
-                reason: Reason::Operator,
-                at: TimestampMs(0),
-            }
-        };
-        Command::Roll(partitions.map(roll).collect())
-    }
-
-    /// A cluster of three nodes with so many topics, each of so many partitions of so many sealed
-    /// segments.
-    fn cluster(topics: i32, partitions: i32, sealed: i32) -> Metadata {
-        let mut metadata = Metadata::default();
-        for node in 1..=3 {
-            let door = |port| Address { host: "h".into(), port };
-            apply(
-                &mut metadata,
-                &Command::Register(Register {
-                    node: NodeId(node),
-                    storage: StorageId(uuid(node)),
-                    incarnation: Incarnation(1),
-                    cluster: ClusterId(uuid(99)),
-                    rack: None,
-                    addresses: Addresses {
-                        client: door(9091),
-                        peer: door(6001),
-                        admin: door(7071),
-                    },
-                    at: TimestampMs(0),
-                }),
-            );
-        }
-        for topic in 1..=topics {
-            apply(&mut metadata, &create(topic, &format!("topic-{topic}"), partitions));
-            for _ in 0..sealed {
-                let rolls = roll(&metadata, topic, 0..partitions);
-                apply(&mut metadata, &rolls);
-            }
-        }
-        metadata
-    }
-
-    #[test]
-    fn all_partitions_are_told_by_name_with_what_is_sealed() {
-        let metadata = cluster(100, 100, 10);
-        let began = Instant::now();
-        let census = Latest::default();
-        let census = census.of(&metadata, |_| 2);
-        let counted = began.elapsed();
-        let topics = topics(&metadata, None, |_| retention::Keep::default());
-        let listed = began.elapsed();
-        let bytes = serde_json::to_vec(&topics).unwrap().len();
-        println!(
-            "counted {counted:?}, listed {listed:?}, written {:?}: {bytes} bytes",
-            began.elapsed()
-        );
-
-        assert!(topics.is_sorted_by_key(|topic| topic.topic.clone()));
-        let partitions: Vec<_> = topics.iter().flat_map(|topic| &topic.partitions).collect();
-        assert_eq!(partitions.len(), 10_000);
-        let all = |one: &&PartitionEntry| {
-            (one.segments, one.sealed_bytes, one.oldest_ms) == (11, 5_000, Some(TimestampMs(7)))
-        };
-        assert!(partitions.iter().all(all));
-        assert_eq!((census.segments.total, census.segments.below_target), (110_000, 0));
-        assert_eq!(census.holding(NodeId(2)).sealed, 100_000);
-    }
-
-    fn whole(
-        metadata: &Metadata,
-        changed: Option<&Changed>,
-        since: Option<u64>,
-        gone: BTreeSet<String>,
-    ) -> Snapshot {
-        Snapshot {
-            cluster: "c".into(),
-            answered_by: NodeId(1),
-            metadata_version: metadata.applied(),
-            since,
-            gone: gone.into_iter().collect(),
-            operations: None,
-            at_ms: TimestampMs(0),
-            group: Group { leader: None, term: 1, voters: 3, quorum: 2 },
-            nodes: vec![],
-            topics: topics(metadata, changed, |_| retention::Keep::default()),
-        }
-    }
-
-    #[test]
-    fn what_changed_on_top_of_what_was_known_is_all() {
-        let before = cluster(4, 3, 1);
-        let mut now = before.clone();
-        for command in [
-            roll(&now, 2, 1..3),
-            create(9, "topic-25", 2),
-            Command::DeleteTopics(vec![TopicId(uuid(1)), TopicId(uuid(3))]),
-            create(10, "topic-3", 1),
-        ] {
-            apply(&mut now, &command);
-        }
-        let changed = changes::since(&now, &before).unwrap();
-        let told = whole(&now, Some(&changed), Some(before.applied()), changed.gone.clone());
-        assert_eq!(told.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>(), 5);
-        let known = whole(&before, None, None, BTreeSet::new());
-        let all = whole(&now, None, None, BTreeSet::new());
-        assert_eq!(all.topics.len(), 4);
-        assert_eq!(told.clone().onto(&known), Some(all.clone()));
-        assert_eq!(told.onto(&all), None, "of another version");
-        let unchanged = changes::since(&now, &now).unwrap();
-        assert_eq!(unchanged, Changed::default());
-    }
-
-    #[test]
-    fn segments_are_counted_once_for_all_who_ask_for_a_version() {
-        let (latest, mut metadata) = (Latest::default(), cluster(1, 1, 1));
-        let first = latest.of(&metadata, |_| 2);
-        assert!(Arc::ptr_eq(&first, &latest.of(&metadata, |_| unreachable!("it is known"))));
-        let rolled = roll(&metadata, 1, 0..1);
-        apply(&mut metadata, &rolled);
-        let next = latest.of(&metadata, |_| 2);
-        assert_eq!((first.segments.total, next.segments.total), (2, 3));
-    }
-
-    #[test]
-    fn of_a_node_that_changed_what_it_leads_is_told() {
-        let mut before = cluster(2, 3, 0);
-        let second = Leader { node: NodeId(2), incarnation: Incarnation(1) };
-        let led = Placement { leader: second, ..placement() };
-        let mut command = create(9, "elsewhere", 2);
-        if let Command::CreateTopics(topics) = &mut command {
-            topics[0].partitions[1] = led;
-        }
-        apply(&mut before, &command);
-        let mut now = before.clone();
-        let (node, incarnation) = (second.node, second.incarnation);
-        apply(&mut now, &Command::Fence(Fence { node, incarnation, at: TimestampMs(1) }));
-        let changed = changes::since(&now, &before).unwrap();
-        let told: Vec<_> = changed.topics.into_iter().collect();
-        assert_eq!(told, [(TopicId(uuid(9)), [PartitionIndex(1)].into())]);
-    }
-
-    /// A reader of one node's stream goes on at another, which remembers other versions.
-    #[test]
-    fn what_changed_since_an_earlier_version_goes_on_top_of_any_later_one() {
-        let versions = {
-            let mut metadata = cluster(3, 2, 1);
-            let mut versions = vec![metadata.clone()];
-            for step in 0..7 {
-                let command = match step {
-                    0 => roll(&metadata, 2, 0..1),
-                    1 => Command::DeleteTopics(vec![TopicId(uuid(1))]),
-                    2 => create(10, "topic-1", 1),
-                    3 => Command::Fence(Fence {
-                        node: NodeId(1),
-                        incarnation: Incarnation(1),
-                        at: TimestampMs(1),
-                    }),
-                    4 => create(11, "topic-4", 3),
-                    5 => Command::DeleteTopics(vec![TopicId(uuid(10)), TopicId(uuid(11))]),
-                    _ => create(12, "topic-1", 2),
-                };
-                apply(&mut metadata, &command);
-                versions.push(metadata.clone());
-            }
-            versions
-        };
-        let mut pairs = 0;
-        for (at, now) in versions.iter().enumerate() {
-            for (known_at, known) in versions[..=at].iter().enumerate() {
-                for earlier in &versions[..=known_at] {
-                    let changed = changes::since(now, earlier).unwrap();
-                    let (since, gone) = (Some(known.applied()), changed.gone.clone());
-                    let told = whole(now, Some(&changed), since, gone);
-                    let all = whole(now, None, None, BTreeSet::new());
-                    assert_eq!(told.onto(&whole(known, None, None, BTreeSet::new())), Some(all));
-                    pairs += 1;
-                }
-            }
-        }
-        assert_eq!(pairs, 120);
-    }
-}
+mod tests;

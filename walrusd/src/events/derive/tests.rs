@@ -3,12 +3,10 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 use walrus_admin::event::EventKind;
 use walrus_metadata::{
-    Address, Addresses, Command, ConfigResource, Coverage, Fence, Member, NewTopic, Placement,
-    Reason, Register, Roll, SealedAt, SetConfigs,
+    Address, Addresses, Command, ConfigResource, Coverage, Fence, NewTopic, Placement, Prune,
+    Reason, Register, ReplicaId, Roll, SealedAt, SetConfigs,
 };
-use walrus_types::{
-    ClusterId, Incarnation, Offset, PartitionIndex, StorageId, TopicId, chance::Chance,
-};
+use walrus_types::{BrokerEpoch, ClusterId, PartitionIndex, StorageId, TopicId, chance::Chance};
 
 use super::*;
 
@@ -17,9 +15,9 @@ fn uuid(of: i32) -> Uuid {
 }
 
 fn placement(leader: i32) -> Placement {
-    let member = |node| Member { node: NodeId(node), storage: StorageId(uuid(node)) };
-    let leader = Leader { node: NodeId(leader), incarnation: Incarnation(1) };
-    Placement { leader, members: (1..=3).map(member).collect(), w: 2 }
+    let member = |node| ReplicaId { node: NodeId(node), storage: StorageId(uuid(node)) };
+    let leader = Leader { node: NodeId(leader), broker_epoch: BrokerEpoch(1) };
+    Placement { leader, replicas: (1..=3).map(member).collect(), write_quorum: 2 }
 }
 
 fn register(node: i32, life: u64) -> Command {
@@ -27,7 +25,7 @@ fn register(node: i32, life: u64) -> Command {
     Command::Register(Register {
         node: NodeId(node),
         storage: StorageId(uuid(node)),
-        incarnation: Incarnation(life),
+        broker_epoch: BrokerEpoch(life),
         cluster: ClusterId(uuid(1)),
         rack: None,
         addresses: Addresses { client: door(1), peer: door(2), admin: door(3) },
@@ -73,9 +71,9 @@ fn cluster() -> Metadata {
     metadata
 }
 
-fn told(old: &Metadata, new: &Metadata) -> Vec<Event> {
+fn events_between(old: &Metadata, new: &Metadata) -> Vec<Event> {
     let seen = Seen { version: new.applied(), at_ms: TimestampMs(9_999) };
-    between(old, new, new.diff(old), seen)
+    between((old, new), new.diff(old), seen, &|_| Keep::default())
 }
 
 fn words(events: &[Event]) -> Vec<String> {
@@ -90,33 +88,27 @@ fn each_command_is_told_by_what_it_changed() {
         Command::SetConfigs(vec![SetConfigs { resource, changes }])
     };
     let topic = TopicId(uuid(1));
-    let fence = Fence { node: NodeId(1), incarnation: Incarnation(1), at: TimestampMs(77) };
+    let fence = Fence { node: NodeId(1), broker_epoch: BrokerEpoch(1), at: TimestampMs(77) };
     let cases = [
-        (create(2, 1), vec!["topic-2: made, with 1 partition"]),
+        (create(2, 1), vec!["topic-2: created with 1 partition"]),
         (Command::DeleteTopics(vec![topic]), vec!["topic-1: deleted"]),
         (
             roll(&metadata, 1, 0, 2),
             vec!["topic-1/0: segment 2 at 5 led by n2, before n1 (operator)"],
         ),
-        (
-            configs(ConfigResource::Topic(topic), Some("5")),
-            vec!["topic-1: retention.ms is 5, was not set"],
-        ),
-        (
-            configs(ConfigResource::Cluster, Some("5")),
-            vec!["cluster: retention.ms is 5, was not set"],
-        ),
+        (configs(ConfigResource::Topic(topic), Some("5")), vec!["topic-1: retention.ms set to 5"]),
+        (configs(ConfigResource::Cluster, Some("5")), vec!["cluster: retention.ms set to 5"]),
         (
             Command::Fence(fence),
-            vec!["n1: is fenced, was active; 2 partitions wait for another leader"],
+            vec!["n1: is fenced, was active; 2 partitions wait for a new leader"],
         ),
-        (register(2, 2), vec!["n2: began life 2, active"]),
-        (register(4, 1), vec!["n4: joined, active"]),
+        (register(2, 2), vec!["n2: started with broker epoch 2, active"]),
+        (register(4, 1), vec!["n4: joined the cluster, active"]),
     ];
     for (command, expected) in cases {
         let mut new = metadata.clone();
         apply(&mut new, &command);
-        assert_eq!(words(&told(&metadata, &new)), expected, "{command:?}");
+        assert_eq!(words(&events_between(&metadata, &new)), expected, "{command:?}");
     }
 }
 
@@ -128,7 +120,7 @@ fn several_rolls_between_two_looks_are_one_event_each() {
         let rolls = roll(&new, 1, 0, leader);
         apply(&mut new, &rolls);
     }
-    let events = told(&old, &new);
+    let events = events_between(&old, &new);
     assert_eq!(
         words(&events),
         [
@@ -149,7 +141,7 @@ fn a_first_view_tells_when_the_newest_segments_were_opened_and_who_is_fenced() {
         let rolls = roll(&metadata, 1, 1, 2);
         apply(&mut metadata, &rolls);
     }
-    let fence = Fence { node: NodeId(3), incarnation: Incarnation(1), at: TimestampMs(77) };
+    let fence = Fence { node: NodeId(3), broker_epoch: BrokerEpoch(1), at: TimestampMs(77) };
     apply(&mut metadata, &Command::Fence(fence));
     let events = past(&metadata, TimestampMs(9_999));
     let found: Vec<_> = events.iter().map(|one| (one.id.as_str(), one.at_ms.0)).collect();
@@ -159,6 +151,30 @@ fn a_first_view_tells_when_the_newest_segments_were_opened_and_who_is_fenced() {
     let expected: Vec<_> =
         expected.iter().chain([&newest]).map(|(id, at)| (id.as_str(), *at)).collect();
     assert_eq!(found, expected);
+}
+
+#[test]
+fn a_log_that_begins_later_says_why_retention_took_what_was_before() {
+    const DAY: i64 = 86_400_000;
+    let now = TimestampMs(1_767_435_065_000 + 8 * DAY);
+    let mut before = cluster();
+    let topic = TopicId(uuid(1));
+    let id = TopicPartition { topic, partition: PartitionIndex(0) };
+    let Command::Roll(mut rolls) = roll(&before, 1, 0, 1) else { unreachable!("it is a roll") };
+    rolls[0].sealed.max_timestamp = TimestampMs(1_767_435_065_000);
+    apply(&mut before, &Command::Roll(rolls));
+    let mut after = before.clone();
+    let prune = Prune { partition: id, expected: Epoch(2), log_start: Offset(5) };
+    apply(&mut after, &Command::Prune(vec![prune]));
+    let seen = Seen { version: after.applied(), at_ms: now };
+    for (days, why) in [
+        (7, ": its newest record is from 2026-01-03 10:11:05 UTC, retention.ms is 7 days"),
+        (9, ""),
+    ] {
+        let keeps = |_: &Arc<Topic>| Keep { ms: Some(days * 86_400_000), ..Keep::default() };
+        let events = between((&before, &after), after.diff(&before), seen, &keeps);
+        assert_eq!(words(&events), [format!("topic-1/0: log start offset moved from 0 to 5{why}")]);
+    }
 }
 
 #[test]
@@ -183,7 +199,7 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             while at + 1 < views.len() {
                 let next = at + usize::try_from(chance.between(1, batch_max)).unwrap();
                 let next = next.min(views.len() - 1);
-                events.extend(told(&views[at], &views[next]));
+                events.extend(events_between(&views[at], &views[next]));
                 looks.push(views[next].applied());
                 at = next;
             }
@@ -192,7 +208,7 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
         let (truth, _) = node(1);
         let ((one, looks), (other, _)) = (node(4), node(4));
         let numbered = |event: &&Event| {
-            // What began and ended in one batch is not told: two lives of a node.
+            // A change that is undone within one batch has no event, like two restarts of a node.
             matches!(event.kind, EventKind::Lease | EventKind::Topic)
         };
         let all: BTreeSet<&str> =
@@ -201,9 +217,9 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
         for after in looks {
             let first = one.iter().filter(|event| event.version <= after);
             let then = other.iter().filter(|event| event.version > after);
-            let told: BTreeSet<&str> =
+            let received: BTreeSet<&str> =
                 first.chain(then).filter(numbered).map(|event| event.id.as_str()).collect();
-            assert_eq!(told, all, "seed {seed}, after {after}");
+            assert_eq!(received, all, "seed {seed}, after {after}");
         }
     }
 }

@@ -1,19 +1,20 @@
 use uuid::Uuid;
 use walrus_metadata::{
-    Addresses, Command, Coverage, Fence, Leader, Member as Holder, NewTopic, NodeChange, Placement,
-    Reason, Register, Reply, Roll, SealedAt, SetMembers, SetNodeState,
+    Addresses, Command, Coverage, Fence, Leader, NewTopic, NodeChange, Placement, Reason, Register,
+    ReplicaId, Reply, Roll, SealedAt, SetNodeState, SetReplicas,
 };
 use walrus_raft::RaftPeer;
 use walrus_types::{
-    ClusterId, Incarnation, Offset, PartitionIndex, StorageId, TimestampMs, TopicId, TopicPartition,
+    BrokerEpoch, ClusterId, Offset, PartitionIndex, StorageId, TimestampMs, TopicId, TopicPartition,
 };
 
 use super::{super::census, *};
 
-/// Nodes in their first life, all of them voters, the first leading; and topics of one partition.
+/// Nodes with broker epoch 1 that are all voters, the first one the controller, and topics of one
+/// partition.
 pub(in super::super) struct World {
     pub(in super::super) metadata: Metadata,
-    pub(in super::super) members: Vec<Member>,
+    pub(in super::super) members: Vec<QuorumMember>,
     pub(in super::super) leader: Option<RaftId>,
 }
 
@@ -26,7 +27,7 @@ impl World {
         let mut world = Self { metadata: Metadata::default(), members: vec![], leader: None };
         for node in 1..=nodes {
             world.register(node, node, 1);
-            world.members.push(Member {
+            world.members.push(QuorumMember {
                 id: RaftId::from(storage(node)),
                 peer: RaftPeer { node: NodeId(node), host: "h".into(), port: 6001 },
                 votes: true,
@@ -45,14 +46,14 @@ impl World {
             Reply::Rolled(answers) => answers[0].is_err(),
             Reply::Fenced(answer) => answer.is_err(),
             Reply::NodeStateSet(answer) => answer.is_err(),
-            Reply::MembersSet(answers) => answers.iter().any(Result::is_err),
+            Reply::ReplicasSet(answers) => answers.iter().any(Result::is_err),
             Reply::Operation(answer) => answer.is_err(),
             other => panic!("{other:?}"),
         };
         assert!(!refused, "{command}: {reply:?}");
     }
 
-    /// A topic that wants so many copies and has these members, the first leading.
+    /// Adds a topic with this replication factor and these replicas. The first one leads.
     pub(in super::super) fn topic(mut self, target: u8, members: &[i32]) -> Self {
         let id = u128::try_from(self.metadata.topics_total()).unwrap() + 1;
         self.apply(&Command::CreateTopics(vec![NewTopic {
@@ -88,8 +89,8 @@ impl World {
     }
 
     pub(in super::super) fn fence(mut self, node: i32) -> Self {
-        let (node, incarnation) = (NodeId(node), Incarnation(1));
-        self.apply(&Command::Fence(Fence { node, incarnation, at: TimestampMs(1) }));
+        let (node, broker_epoch) = (NodeId(node), BrokerEpoch(1));
+        self.apply(&Command::Fence(Fence { node, broker_epoch, at: TimestampMs(1) }));
         self
     }
 
@@ -107,25 +108,25 @@ impl World {
         let partition =
             TopicPartition { topic: TopicId(Uuid::from_u128(1)), partition: PartitionIndex(0) };
         let chain = self.metadata.partition(partition).unwrap();
-        let sets = chain.sealed().iter().map(|(key, sealed)| SetMembers {
+        let sets = chain.sealed().iter().map(|(key, sealed)| SetReplicas {
             partition,
             segment: *key,
-            expected: sealed.members.to_vec(),
-            members: placement(members).members,
+            expected: sealed.replicas.to_vec(),
+            replicas: placement(members).replicas,
             digest: None,
         });
         let sets = sets.collect();
-        self.apply(&Command::SetMembers(sets));
+        self.apply(&Command::SetReplicas(sets));
         self
     }
 
-    /// The node begins a life, with this disk.
+    /// The node registers with the next broker epoch and this storage.
     pub(in super::super) fn register(&mut self, node: i32, disk: i32, life: u64) {
         let door = |port| walrus_metadata::Address { host: "h".into(), port };
         self.apply(&Command::Register(Register {
             node: NodeId(node),
             storage: storage(disk),
-            incarnation: Incarnation(life),
+            broker_epoch: BrokerEpoch(life),
             cluster: ClusterId(Uuid::from_u128(99)),
             rack: None,
             addresses: Addresses { client: door(9091), peer: door(6001), admin: door(7071) },
@@ -152,11 +153,11 @@ impl World {
 }
 
 fn placement(members: &[i32]) -> Placement {
-    let holder = |node: &i32| Holder { node: NodeId(*node), storage: storage(*node) };
+    let holder = |node: &i32| ReplicaId { node: NodeId(*node), storage: storage(*node) };
     Placement {
-        leader: Leader { node: NodeId(members[0]), incarnation: Incarnation(1) },
-        members: members.iter().map(holder).collect(),
-        w: u8::try_from(members.len() / 2 + 1).unwrap(),
+        leader: Leader { node: NodeId(members[0]), broker_epoch: BrokerEpoch(1) },
+        replicas: members.iter().map(holder).collect(),
+        write_quorum: u8::try_from(members.len() / 2 + 1).unwrap(),
     }
 }
 
@@ -164,7 +165,10 @@ fn placement(members: &[i32]) -> Placement {
 fn the_only_node_is_neither_drained_nor_removed() {
     let alone = World::of(1).topic(1, &[1]);
     let plan = alone.check(1, Change::Drain, false, &[Code::LastNode]);
-    assert!(plan.refusals[0].message.contains("its 1 open segment could go nowhere"), "{plan:?}");
+    assert!(
+        plan.refusals[0].message.contains("there is no other one for its 1 open segment"),
+        "{plan:?}"
+    );
     alone.check(1, Change::Remove, true, &[Code::LastNode]);
     alone.check(1, Change::Undrain, false, &[]);
     // The others are there by name only.
@@ -177,9 +181,12 @@ fn the_only_node_is_neither_drained_nor_removed() {
 fn a_drain_says_what_moves_and_which_topics_get_narrower() {
     let three = World::of(3).topic(3, &[1, 2, 3]).topic(2, &[2, 3]);
     let plan = three.check(2, Change::Drain, true, &[]);
-    assert!(plan.effects[1].contains("its 1 lease and its place in 2 open segments"), "{plan:?}");
     assert!(
-        plan.warnings[0].contains("with 2 active nodes left the next segments of 1 topic have"),
+        plan.effects[1].contains("1 partition that it leads and its replicas of 2 open segments"),
+        "{plan:?}"
+    );
+    assert!(
+        plan.warnings[0].contains("with 2 active nodes left, new segments of 1 topic get"),
         "{plan:?}"
     );
     let draining = three.set(2, NodeChange::Drain);
@@ -193,8 +200,8 @@ fn a_node_is_removed_when_nothing_names_it() {
     active.check(2, Change::Remove, true, &[Code::NotDrained]);
     let drained = World::of(3).set(2, NodeChange::Drain);
     let plan = drained.check(2, Change::Remove, true, &[]);
-    assert!(plan.effects[1].contains("3 voters become 2"), "{plan:?}");
-    assert!(plan.warnings[0].contains("bears no failure"), "{plan:?}");
+    assert!(plan.effects[1].contains("from 3 voters to 2"), "{plan:?}");
+    assert!(plan.warnings[0].contains("tolerates no failure"), "{plan:?}");
     let needed = World::of(3).topic(2, &[1, 2]).set(2, NodeChange::Drain);
     let plan = needed.check(2, Change::Remove, true, &[Code::Needed]);
     assert!(plan.refusals[0].message.contains("1 open and 0 sealed"), "{plan:?}");
@@ -206,13 +213,13 @@ fn a_node_keeps_its_copies_until_as_many_others_have_them_as_could() {
     // Two of three remain, and have it.
     let three = World::of(3).topic(3, &[1, 2, 3]).set(3, NodeChange::Drain).roll(&[1, 2]);
     let plan = three.check(3, Change::Remove, true, &[]);
-    assert!(plan.effects[1].contains("1 sealed segments are given up"), "{plan:?}");
-    let left: Vec<i32> = sets(&three, 3)[0].members.iter().map(|member| member.node.0).collect();
+    assert!(plan.effects[1].contains("1 sealed segments are dropped"), "{plan:?}");
+    let left: Vec<i32> = sets(&three, 3)[0].replicas.iter().map(|member| member.node.0).collect();
     assert_eq!(left, [1, 2]);
     // A fourth could have it, and has not.
     let four = World::of(4).topic(3, &[1, 2, 3]).roll(&[1, 2, 4]).set(3, NodeChange::Drain);
     let plan = four.check(3, Change::Remove, true, &[Code::Needed]);
-    assert!(plan.refusals[0].message.contains("1 sealed ones; of 1 of these"), "{plan:?}");
+    assert!(plan.refusals[0].message.contains("1 sealed segments; 1 of these"), "{plan:?}");
     assert_eq!(sets(&four, 3), []);
     // Who drains as well does not stay.
     let two_leave = four.set(2, NodeChange::Drain);
@@ -228,7 +235,7 @@ fn a_fenced_node_with_the_last_copy_is_kept() {
     // Its segment was written by it alone, and goes on elsewhere.
     let last = World::of(3).topic(1, &[3]).roll(&[1]).fence(3);
     let plan = last.check(3, Change::Remove, true, &[Code::LastCopy, Code::Needed]);
-    assert!(plan.refusals[0].message.contains("of 1 segments no other node"), "{plan:?}");
+    assert!(plan.refusals[0].message.contains("the only replica of 1 segments"), "{plan:?}");
     let copied = World::of(3).topic(2, &[3, 1]).roll(&[1, 2]).fence(3);
     copied.check(3, Change::Remove, true, &[Code::Needed]);
 }

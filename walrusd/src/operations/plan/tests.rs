@@ -1,5 +1,5 @@
+use walrus_controller::seal::Blocked;
 use walrus_metadata::{BeginOperation, Command, NodeChange};
-use walrus_replication::seal::Blocked;
 use walrus_types::{Offset, PlanId, SegmentId, TimestampMs};
 
 use super::{super::node_change::tests::World, *};
@@ -15,8 +15,8 @@ fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
     judge(Known { facts, clients: Some(7), unsafe_plan: None }, wanted)
 }
 
-fn place(topic: &str, partition: Option<i32>) -> Place {
-    Place { topic: topic.to_owned(), partition: partition.map(PartitionIndex) }
+fn place(topic: &str, partition: Option<i32>) -> TopicOrPartition {
+    TopicOrPartition { topic: topic.to_owned(), partition: partition.map(PartitionIndex) }
 }
 
 fn rollover(which: Which) -> Wanted {
@@ -26,7 +26,7 @@ fn rollover(which: Which) -> Wanted {
 #[test]
 fn a_drain_is_told_with_its_numbers_and_moves_no_bytes() {
     let world = World::of(3).topic(3, &[1, 2, 3]).topic(2, &[2, 3]);
-    let told = judged(&world, &Wanted::Drain { node: NodeId(2) }).unwrap();
+    let plan = judged(&world, &Wanted::Drain { node: NodeId(2) }).unwrap();
     let expected = Impact {
         leases_move: 1,
         segments_roll: 2,
@@ -36,18 +36,18 @@ fn a_drain_is_told_with_its_numbers_and_moves_no_bytes() {
         clients: Some(7),
         ..Impact::default()
     };
-    assert_eq!(told.impact, expected);
-    assert_eq!((told.work, told.segments), (Some(Work::Drain(NodeId(2))), 2));
+    assert_eq!(plan.impact, expected);
+    assert_eq!((plan.work, plan.segments), (Some(Work::Drain(NodeId(2))), 2));
 }
 
 #[test]
 fn the_steps_of_a_removal_do_not_stand_against_it() {
     let world = World::of(3).topic(2, &[1, 2]);
-    let told = judged(&world, &Wanted::Remove { node: NodeId(1) }).unwrap();
-    assert!(told.refusals.is_empty() && told.work.is_some(), "{told:?}");
-    assert_eq!((told.impact.voters, told.impact.quorum), (2, 2));
-    let all = told.effects.join("; ");
-    for part in ["given no leases", "another voter leads", "leave the cluster for good"] {
+    let plan = judged(&world, &Wanted::Remove { node: NodeId(1) }).unwrap();
+    assert!(plan.refusals.is_empty() && plan.work.is_some(), "{plan:?}");
+    assert_eq!((plan.impact.voters, plan.impact.quorum), (2, 2));
+    let all = plan.effects.join("; ");
+    for part in ["gets no new partitions", "another voter becomes", "leaves the cluster for good"] {
         assert!(all.contains(part), "{part}: {all}");
     }
     let alone = judged(&World::of(1), &Wanted::Remove { node: NodeId(1) }).unwrap();
@@ -58,16 +58,16 @@ fn the_steps_of_a_removal_do_not_stand_against_it() {
 #[test]
 fn sealed_segments_that_only_a_few_have_are_copied_before_a_removal() {
     let world = World::of(3).topic(2, &[1, 2]).roll(&[1, 3]).set(2, NodeChange::Drain);
-    let told = judged(&world, &Wanted::Remove { node: NodeId(2) }).unwrap();
-    assert_eq!((told.impact.segments_copy, told.impact.bytes_copy), (1, 500), "{told:?}");
-    assert_eq!(told.segments, 1);
+    let plan = judged(&world, &Wanted::Remove { node: NodeId(2) }).unwrap();
+    assert_eq!((plan.impact.segments_copy, plan.impact.bytes_copy), (1, 500), "{plan:?}");
+    assert_eq!(plan.segments, 1);
 }
 
 #[test]
 fn partitions_are_rolled_over_by_name_by_leader_or_all_each_once() {
     let world = World::of(3).topic(3, &[1, 2, 3]).topic(3, &[2, 3, 1]).topic(3, &[1, 3, 2]);
     let topics = |which| {
-        judged(&world, &rollover(which)).map(|told| match told.work {
+        judged(&world, &rollover(which)).map(|plan| match plan.work {
             Some(Work::Rollover(rollover)) => {
                 let ids = rollover.targets.iter().map(|one| one.partition.topic.0.as_u128());
                 ids.collect::<Vec<_>>()
@@ -97,15 +97,15 @@ fn who_may_lead_the_metadata_group() {
     let of = |world: &World, to| judged(world, &Wanted::TransferRaft { to: NodeId(to) }).unwrap();
     let mut world = World::of(4).fence(4);
     world.members[2].votes = false;
-    let told = of(&world, 1);
-    assert_eq!((told.changes, told.work), (false, None), "it leads already");
+    let plan = of(&world, 1);
+    assert_eq!((plan.changes, plan.work), (false, None), "it leads already");
     assert_eq!(of(&world, 2).work, Some(Work::TransferRaft { to: NodeId(2) }));
     world.members[1].lag_entries = Some(LAG_MAX + 1);
     for (to, code) in [(2, Code::Lags), (3, Code::NotAVoter), (4, Code::Lags), (9, Code::NotFound)]
     {
-        let told = of(&world, to);
-        assert_eq!(told.refusals.first().map(|why| why.code), Some(code), "{to}");
-        assert_eq!(told.work, None, "{to}");
+        let plan = of(&world, to);
+        assert_eq!(plan.refusals.first().map(|why| why.code), Some(code), "{to}");
+        assert_eq!(plan.work, None, "{to}");
     }
 }
 
@@ -129,10 +129,10 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let (metadata, members) = (&lost.metadata, &lost.members[..]);
     let facts = Facts { metadata, census: &census, members, leader: lost.leader };
     let known = Known { facts, clients: None, unsafe_plan: Some(&plan) };
-    let told = judge(known, &wanted).unwrap();
-    assert!(told.warnings[0].contains("7 records from 5 on are lost"), "{told:?}");
+    let plan = judge(known, &wanted).unwrap();
+    assert!(plan.warnings[0].contains("7 records from offset 5 on are lost"), "{plan:?}");
     let work = Work::UnsafeSeal { partition: id, epoch: key.epoch, end: Offset(5) };
-    assert_eq!(told.work, Some(work));
+    assert_eq!(plan.work, Some(work));
 }
 
 #[test]
@@ -153,7 +153,10 @@ fn what_is_under_way_stands_against_the_same_again() {
     assert!(refusal.hint.as_ref().unwrap().contains(&format!("op wait {id}")), "{refusal:?}");
     assert_eq!(again.work, None);
     let back = judged(&world, &Wanted::Undrain { node: NodeId(2) }).unwrap();
-    assert!(back.effects.contains(&format!("operation {id} on it is cancelled")), "{back:?}");
+    assert!(
+        back.effects.contains(&format!("operation {id} on this node is cancelled")),
+        "{back:?}"
+    );
     let gone = judged(&world, &Wanted::Remove { node: NodeId(2) }).unwrap();
     assert!(gone.work.is_some(), "a removal takes over: {gone:?}");
 }

@@ -1,4 +1,4 @@
-//! The description as JSON, out of the table of routes and the models' schemas.
+//! Generates the OpenAPI description from the table of routes and the schemas of the models.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,38 +8,39 @@ use utoipa::{
     openapi::{RefOr, schema::Schema},
 };
 use walrus_admin::{API_VERSION, Code, ErrorDocument, Kind};
+use walrus_testing::docs;
 
 use super::routes::routes;
 use crate::admin::v1::ROUTES;
 
-/// How whoever changed the API renews the file.
+/// The command that writes the file.
 const RENEW: &str = "WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi";
 
 type Schemas = BTreeMap<String, Value>;
 
-/// A parameter behind the `?`.
+/// A query parameter.
 pub(super) struct Query {
     pub(super) name: &'static str,
-    /// The least and the greatest number; a text has none.
+    /// The least and the greatest value; `None` for a string.
     pub(super) bounds: Option<(u64, u64)>,
     pub(super) what: &'static str,
 }
 
-enum Tells {
+enum Returns {
     Nothing,
     Document(String),
     Stream(Vec<(&'static str, String)>),
     Itself,
 }
 
-/// What one route takes and tells.
+/// A route with its parameters, request body and response.
 pub(super) struct Route {
     method: &'static str,
     path: &'static str,
     summary: &'static str,
     query: Vec<Query>,
     takes: Option<String>,
-    tells: Tells,
+    returns: Returns,
     schemas: Schemas,
 }
 
@@ -52,9 +53,13 @@ impl Route {
         Self::new("post", path, summary)
     }
 
+    pub(super) fn put(path: &'static str, summary: &'static str) -> Self {
+        Self::new("put", path, summary)
+    }
+
     fn new(method: &'static str, path: &'static str, summary: &'static str) -> Self {
-        let (query, takes, tells) = (Vec::new(), None, Tells::Nothing);
-        Self { method, path, summary, query, takes, tells, schemas: Schemas::new() }
+        let (query, takes, returns) = (Vec::new(), None, Returns::Nothing);
+        Self { method, path, summary, query, takes, returns, schemas: Schemas::new() }
     }
 
     pub(super) fn query(mut self, query: Query) -> Self {
@@ -62,34 +67,34 @@ impl Route {
         self
     }
 
-    /// The body that it takes.
+    /// Sets the request body.
     pub(super) fn takes<T: ToSchema>(mut self) -> Self {
         self.takes = Some(model::<T>(&mut self.schemas));
         self
     }
 
-    /// The document that it answers with.
-    pub(super) fn tells<T: ToSchema + Kind>(mut self) -> Self {
-        self.tells = Tells::Document(document::<T>(&mut self.schemas));
+    /// Sets the document of the response.
+    pub(super) fn returns<T: ToSchema + Kind>(mut self) -> Self {
+        self.returns = Returns::Document(document::<T>(&mut self.schemas));
         self
     }
 
-    /// A message of the stream that it answers with.
+    /// Adds a message type of the response stream.
     pub(super) fn streams<T: ToSchema + Kind>(mut self, name: &'static str) -> Self {
         let document = document::<T>(&mut self.schemas);
-        match &mut self.tells {
-            Tells::Stream(messages) => messages.push((name, document)),
-            _ => self.tells = Tells::Stream(vec![(name, document)]),
+        match &mut self.returns {
+            Returns::Stream(messages) => messages.push((name, document)),
+            _ => self.returns = Returns::Stream(vec![(name, document)]),
         }
         self
     }
 
-    pub(super) fn tells_itself(mut self) -> Self {
-        self.tells = Tells::Itself;
+    pub(super) fn returns_itself(mut self) -> Self {
+        self.returns = Returns::Itself;
         self
     }
 
-    /// A name for what is made of it: `postNodesDrain`.
+    /// The `operationId`, like `postNodesDrain`. Client generators make method names from it.
     fn operation(&self) -> String {
         let parts = self.path.trim_start_matches("/v1/").split(['/', '-', '.']);
         let parts = parts.filter(|part| !part.starts_with('{'));
@@ -101,7 +106,7 @@ impl Route {
         format!("{}{}{one}", self.method, big.collect::<String>())
     }
 
-    /// Names in the path, each with what it is.
+    /// The path parameters with their schemas.
     fn places(&self) -> Vec<(&'static str, Value)> {
         let names = self
             .path
@@ -110,7 +115,9 @@ impl Route {
         let of = |name: &'static str| {
             let schema = match name {
                 "partition" => json!({ "type": "integer", "format": "int32", "minimum": 0 }),
-                "operation" => json!({ "type": "integer", "format": "int64", "minimum": 0 }),
+                "operation" | "run" => {
+                    json!({ "type": "integer", "format": "int64", "minimum": 0 })
+                }
                 "plan" => json!({ "type": "string", "pattern": "^[0-9a-fA-F]{12}$" }),
                 _ => json!({ "type": "string", "minLength": 1 }),
             };
@@ -122,13 +129,16 @@ impl Route {
     fn parameters(&self) -> Vec<Value> {
         let in_path = self.places().into_iter().map(|(name, schema)| {
             let what = match name {
-                "node" => "the node's number, like 1 or n1",
-                "topic" => "the topic's name",
-                "partition" => "the partition's number",
-                "group" => "the group's name",
-                "plan" => "the plan's id: 12 hex digits",
-                "operation" => "the operation's number",
-                other => panic!("say here what {other} in a path is"),
+                "node" => "node id, like 1 or n1",
+                "topic" => "topic name",
+                "partition" => "partition number",
+                "group" => "group.id",
+                "plan" => "plan id: 12 hex digits",
+                "operation" => "operation id",
+                "run" => "run number",
+                "user" => "user name",
+                "token" => "name of a token",
+                other => panic!("describe the path parameter {other} here"),
             };
             json!({
                 "name": name, "in": "path", "required": true, "description": what,
@@ -154,30 +164,30 @@ impl Route {
 
     fn answers(&self) -> Value {
         let reference = |name: &str| json!({ "$ref": format!("#/components/schemas/{name}") });
-        let content = match &self.tells {
-            Tells::Nothing => panic!("{} tells nothing", self.path),
-            Tells::Document(name) => json!({ "application/json": { "schema": reference(name) } }),
-            Tells::Itself => json!({ "application/json": { "schema": { "type": "object" } } }),
-            Tells::Stream(messages) => {
+        let content = match &self.returns {
+            Returns::Nothing => panic!("{} has no response", self.path),
+            Returns::Document(name) => json!({ "application/json": { "schema": reference(name) } }),
+            Returns::Itself => json!({ "application/json": { "schema": { "type": "object" } } }),
+            Returns::Stream(messages) => {
                 let all: Map<String, Value> = messages
                     .iter()
                     .map(|(name, document)| ((*name).to_owned(), reference(document)))
                     .collect();
-                // What a message's data is, by its name.
+                // The schema of the data, by message type.
                 let schema = json!({ "type": "string", "x-messages": all });
                 json!({ "text/event-stream": { "schema": schema } })
             }
         };
         let mut answers = Map::new();
         answers.insert("200".into(), json!({ "description": self.summary, "content": content }));
-        if matches!(self.tells, Tells::Itself) {
+        if matches!(self.returns, Returns::Itself) {
             return Value::Object(answers);
         }
         let mut statuses = BTreeSet::from([400, 500, 503]);
         if !self.places().is_empty() {
             statuses.insert(404);
         }
-        if self.method == "post" {
+        if self.method != "get" {
             statuses.extend([403, 404, 409, 413, 415, 421, 504]);
         }
         for status in statuses {
@@ -212,14 +222,14 @@ impl Route {
     }
 }
 
-/// All codes, by the models' own schema.
+/// All error codes, from the schema.
 fn codes() -> Vec<Code> {
     let schema = serde_json::to_value(Code::schema()).expect("plain data");
     let names = schema["enum"].as_array().expect("codes are names").clone();
     names.into_iter().map(|name| serde_json::from_value(name).expect("a code")).collect()
 }
 
-/// Puts a model's schema, and those that it names, into `schemas`.
+/// Adds the schema of a model and those that it refers to.
 fn model<T: ToSchema>(schemas: &mut Schemas) -> String {
     let mut named: Vec<(String, RefOr<Schema>)> = Vec::new();
     T::schemas(&mut named);
@@ -227,12 +237,12 @@ fn model<T: ToSchema>(schemas: &mut Schemas) -> String {
     for (name, schema) in named {
         let schema = serde_json::to_value(schema).expect("plain data");
         let known = schemas.insert(name.clone(), schema.clone());
-        assert!(known.is_none_or(|known| known == schema), "two models are called {name}");
+        assert!(known.is_none_or(|known| known == schema), "two models have the name {name}");
     }
     T::name().into_owned()
 }
 
-/// A model in its frame.
+/// Adds the schema of a document in its envelope.
 fn document<T: ToSchema + Kind>(schemas: &mut Schemas) -> String {
     let of = model::<T>(schemas);
     let name = format!("{of}Document");
@@ -258,7 +268,7 @@ fn description() -> String {
             let known = schemas.insert(name.clone(), schema.clone());
             assert!(
                 known.is_none_or(|known| known == *schema),
-                "two models are called {name}: say another name with schema(as = …)"
+                "two models have the name {name}: rename one with schema(as = …)"
             );
         }
         paths.entry(route.path).or_default().insert(route.method.into(), route.describe());
@@ -268,8 +278,8 @@ fn description() -> String {
         "info": {
             "title": "Walrus admin API",
             "version": "v1",
-            "description": "What an operator asks a node, and has it do. Fields are added, never \
-                renamed or taken away: readers pass over what they do not know.",
+            "description": "State and operations of a Walrus cluster. Fields are added, never \
+                renamed or removed; clients ignore fields that they do not know.",
             "license": { "name": "Apache-2.0", "identifier": "Apache-2.0" },
         },
         "servers": [{ "url": "/" }],
@@ -296,7 +306,7 @@ fn every_route_is_described_and_nothing_else() {
 fn what_is_served_is_what_the_models_say() {
     let now = description();
     if std::env::var_os("WALRUS_OPENAPI").is_some_and(|what| what == "write") {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
+        let path = docs::package().join("openapi.json");
         std::fs::write(path, &now).expect("the checkout can be written to");
         return;
     }
@@ -304,4 +314,16 @@ fn what_is_served_is_what_the_models_say() {
     let line = served.lines().zip(now.lines()).position(|(served, now)| served != now);
     let line = line.map_or_else(String::new, |at| format!(", from line {} on", at + 1));
     assert!(served == now, "openapi.json is not what the models say{line}. Renew it: {RENEW}");
+}
+
+#[test]
+fn the_docs_have_every_route() {
+    let mut table = "| Request | What it does | Parameters |\n|---|---|---|\n".to_owned();
+    for route in routes() {
+        let (method, path, summary) = (route.method.to_uppercase(), route.path, route.summary);
+        let query: Vec<String> =
+            route.query.iter().map(|query| format!("`{}`", query.name)).collect();
+        table += &format!("| `{method} {path}` | {summary} | {} |\n", query.join(", "));
+    }
+    docs::check("admin-api.md", &[("routes", table)]);
 }

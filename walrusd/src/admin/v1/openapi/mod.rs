@@ -1,19 +1,19 @@
-//! `GET /v1/openapi.json`: the description of `/v1`, for programs and for those that write clients.
+//! `GET /v1/openapi.json`: the OpenAPI description of `/v1`, for programs and client generators.
 //!
-//! The description is `walrusd/openapi.json`, checked in so that a change of the API shows in
-//! review, and served as it is. A test writes it anew from the models (`walrus-admin` with its
-//! feature `openapi`) and from the table in `routes.rs`, and fails where the two differ or where a
-//! route has no line there.
+//! The file `walrusd/openapi.json` is checked in, so that a change of the API shows in review. A
+//! test generates it from the models (`walrus-admin` with its feature `openapi`) and the table in
+//! `routes.rs`, and fails if the two differ or a route is missing in the table.
 //!
-//! A new route takes one line in `routes.rs` (`Route::get(path, summary).query(…).tells::<Model>()`,
-//! or `Route::post(…).takes::<Request>().tells::<Answer>()`). Its models derive `utoipa::ToSchema`
-//! as their neighbours do; two of one name say another by `schema(as = Name)`. Then
+//! A new route needs one line in `routes.rs` (`Route::get(path,
+//! summary).query(…).returns::<Model>()`, or
+//! `Route::post(…).takes::<Request>().returns::<Response>()`). Its models derive `utoipa::ToSchema`
+//! as the others do; if two have the same name, one gets another by `schema(as = Name)`. Then
 //!
 //! ```sh
 //! WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi
 //! ```
 //!
-//! writes the file, and `tests/openapi/run` has it validated and a client made of it.
+//! writes the file, and `tests/openapi/run` validates it and generates a client from it.
 
 #[cfg(test)]
 mod describe;
@@ -25,7 +25,6 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 
-/// As it is checked in.
 const DESCRIPTION: &str = include_str!("../../../../openapi.json");
 
 pub(super) async fn description() -> Response {

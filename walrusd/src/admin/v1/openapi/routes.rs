@@ -1,18 +1,24 @@
-//! What each route takes and tells. One line for each of `ROUTES`.
+//! Describes each route of `ROUTES`: parameters, request body and response.
 
 use walrus_admin::{
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     connection::ClientList,
     event::EventList,
-    gc::GcStatus,
+    features::{ClusterFeatures, FinishRequest},
+    gc::{GcStatus, ResumeRequest, Resumed},
     group::{GroupList, GroupStatus},
     health::ClusterHealth,
     node::NodeList,
     operation::{CancelRequest, Operation, OperationList},
     partition::{Chain, PartitionList},
     plan::{Plan, RunRequest, Wanted},
+    playbook::{PlaybookList, PlaybookRun, StopRequest},
     raft::RaftStatus,
-    snapshot::{Snapshot, Vitals, VitalsList},
+    security::{
+        DeleteRequest, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged, Token,
+        TokenList, TokenRequest, User, UserList, UserRequest,
+    },
+    snapshot::{NodeStats, NodeStatsList, Snapshot},
 };
 
 use super::describe::{Query, Route};
@@ -30,57 +36,72 @@ const fn text(name: &'static str, what: &'static str) -> Query {
 #[rustfmt::skip]
 pub(super) fn routes() -> Vec<Route> {
     vec![
-        Route::get("/v1/self", "The node that answers, at any time").tells::<SelfStatus>(),
-        Route::get("/v1/self/vitals", "What only that node knows of itself").tells::<Vitals>(),
+        Route::get("/v1/self", "State of this node; available before it joins a cluster").returns::<SelfStatus>(),
+        Route::get("/v1/self/vitals", "Stats that only this node has: disk, memory, write-ahead log, leases").returns::<NodeStats>(),
         Route::get("/v1/snapshot", "The whole cluster at one moment, for consoles")
-            .query(number("since", VERSION, "leaves out what is as it was at this version of the metadata, if the node remembers it"))
-            .tells::<Snapshot>(),
-        Route::get("/v1/events", "What changed, a page at a time, the oldest first")
-            .query(number("after", VERSION, "events of greater versions; without it the newest are told"))
-            .query(number("limit", (1, 1_000), "so many at most, and the rest of the last one's version"))
-            .tells::<EventList>(),
-        Route::get("/v1/stream", "Snapshots, events and vitals as they come, as server-sent events")
-            .query(text("kinds", "which messages, with commas between them: snapshot, event, vitals, group, client; without it the first three"))
-            .query(number("every_ms", (250, 60_000), "the time between two deltas (after a rest three may follow each other), and between two vitals; 1000 where it is missing"))
-            .query(number("after", VERSION, "the version that the reader has; a header Last-Event-ID stands above it"))
-            .query(text("topics", "only these topics, with commas between them"))
-            .query(text("partitions", "only these partitions, as TOPIC/PARTITION with commas between them"))
-            .query(text("nodes", "only these nodes, with commas between them"))
-            .streams::<Snapshot>("snapshot").streams::<EventList>("events").streams::<VitalsList>("vitals")
+            .query(number("since", VERSION, "returns only changes since this metadata version, if the node still knows it"))
+            .returns::<Snapshot>(),
+        Route::get("/v1/events", "Events, oldest first, in pages")
+            .query(number("after", VERSION, "only events after this metadata version; by default the newest events"))
+            .query(number("limit", (1, 1_000), "events in the page; it is longer if that completes a metadata version"))
+            .returns::<EventList>(),
+        Route::get("/v1/stream", "Snapshots, events and node stats as server-sent events, as they change")
+            .query(text("kinds", "comma-separated messages to send: snapshot, event, vitals, group, client; by default the first three"))
+            .query(number("every_ms", (250, 60_000), "milliseconds between two snapshots (up to three may follow each other after a pause) and between two messages with node stats; by default 1000"))
+            .query(number("after", VERSION, "continue after this metadata version; the header Last-Event-ID takes precedence"))
+            .query(text("topics", "only these topics, comma-separated"))
+            .query(text("partitions", "only these partitions, as TOPIC/PARTITION, comma-separated"))
+            .query(text("nodes", "only these nodes, comma-separated"))
+            .streams::<Snapshot>("snapshot").streams::<EventList>("events").streams::<NodeStatsList>("vitals")
             .streams::<GroupList>("groups").streams::<ClientList>("clients"),
-        Route::get("/v1/openapi.json", "This description").tells_itself(),
-        Route::get("/v1/cluster", "The cluster as this node's metadata has it").tells::<ClusterStatus>(),
-        Route::get("/v1/cluster/health", "What that comes to").tells::<ClusterHealth>(),
-        Route::post("/v1/cluster/bootstrap", "Tells a node that waits to found a cluster").takes::<BootstrapRequest>().tells::<FormAnswer>(),
-        Route::post("/v1/cluster/join", "Tells a node that waits to join a cluster").takes::<JoinRequest>().tells::<FormAnswer>(),
-        Route::get("/v1/nodes", "The nodes, and what each is needed for").tells::<NodeList>(),
-        Route::get("/v1/partitions", "Partitions, a page at a time")
-            .query(text("topic", "of that topic"))
-            .query(text("leader", "led by that node"))
-            .query(text("after", "those after TOPIC/PARTITION: the `next` of the page before"))
-            .query(number("limit", (1, 1_000), "so many at most"))
-            .tells::<PartitionList>(),
-        Route::get("/v1/topics/{topic}/partitions/{partition}/segments", "A partition's chain, its newest part")
-            .query(number("before", (0, i32::MAX as u64), "segments of lesser epochs"))
-            .query(number("limit", (1, 1_000), "so many at most"))
-            .tells::<Chain>(),
-        Route::get("/v1/groups", "Consumer groups and what they have to read, a page at a time")
-            .query(text("after", "those after that group: the `next` of the page before"))
-            .query(number("limit", (1, 1_000), "so many at most"))
-            .tells::<GroupList>(),
-        Route::get("/v1/groups/{group}", "One group: its members, its lag in each partition").tells::<GroupStatus>(),
-        Route::get("/v1/clients", "Who is connected to the nodes, a page at a time, the oldest connections first")
-            .query(text("node", "to that node"))
-            .query(text("after", "those after NODE/CONNECTION: the `next` of the page before"))
-            .query(number("limit", (1, 1_000), "so many at most"))
-            .tells::<ClientList>(),
-        Route::get("/v1/gc", "What every node unlinked, what waits for it, and who holds what is pruned").tells::<GcStatus>(),
-        Route::get("/v1/raft", "The metadata group as this node sees it").tells::<RaftStatus>(),
-        Route::post("/v1/plans", "Says what a change would come to, and changes nothing").takes::<Wanted>().tells::<Plan>(),
-        Route::get("/v1/plans/{plan}", "A plan, while it may be carried out").tells::<Plan>(),
-        Route::post("/v1/plans/{plan}/run", "Carries a plan out").takes::<RunRequest>().tells::<Operation>(),
-        Route::get("/v1/operations", "What is carried out, and was of late").tells::<OperationList>(),
-        Route::get("/v1/operations/{operation}", "One operation").tells::<Operation>(),
-        Route::post("/v1/operations/{operation}/cancel", "Takes an operation back; what was done stays").takes::<CancelRequest>().tells::<Operation>(),
+        Route::get("/v1/openapi.json", "This description").returns_itself(),
+        Route::get("/v1/cluster", "State of the cluster, from this node's metadata").returns::<ClusterStatus>(),
+        Route::get("/v1/cluster/health", "Health of the cluster, as this node knows it: verdict and findings").returns::<ClusterHealth>(),
+        Route::get("/v1/cluster/features", "Progress of an upgrade: the feature level of the cluster and those that its nodes support").returns::<ClusterFeatures>(),
+        Route::post("/v1/cluster/upgrade/finish", "Finishes an upgrade: raises the cluster to the newest feature level that all nodes support").takes::<FinishRequest>().returns::<ClusterFeatures>(),
+        Route::post("/v1/cluster/bootstrap", "Creates a new cluster with a node that was started with --await-bootstrap").takes::<BootstrapRequest>().returns::<FormAnswer>(),
+        Route::post("/v1/cluster/join", "Makes a node that was started with --await-bootstrap join a cluster").takes::<JoinRequest>().returns::<FormAnswer>(),
+        Route::get("/v1/nodes", "Nodes, with the replicas that each one has").returns::<NodeList>(),
+        Route::get("/v1/partitions", "Partitions, in pages")
+            .query(text("topic", "only this topic"))
+            .query(text("leader", "only partitions that this node leads"))
+            .query(text("after", "the `next` of the previous page, as TOPIC/PARTITION"))
+            .query(number("limit", (1, 1_000), "partitions in the page"))
+            .returns::<PartitionList>(),
+        Route::get("/v1/topics/{topic}/partitions/{partition}/segments", "Segments of a partition, newest page first")
+            .query(number("before", (0, i32::MAX as u64), "only segments with a lower leader epoch"))
+            .query(number("limit", (1, 1_000), "segments in the page"))
+            .returns::<Chain>(),
+        Route::get("/v1/groups", "Consumer groups with their lag, in pages")
+            .query(text("after", "the `next` of the previous page: the name of a group"))
+            .query(number("limit", (1, 1_000), "groups in the page"))
+            .returns::<GroupList>(),
+        Route::get("/v1/groups/{group}", "A consumer group with its members and its lag in each partition").returns::<GroupStatus>(),
+        Route::get("/v1/clients", "Client connections of all nodes, oldest first, in pages")
+            .query(text("node", "only connections to this node"))
+            .query(text("after", "the `next` of the previous page, as NODE/CONNECTION"))
+            .query(number("limit", (1, 1_000), "connections in the page"))
+            .returns::<ClientList>(),
+        Route::get("/v1/gc", "Segment deletion on every node: done, pending and blocked").returns::<GcStatus>(),
+        Route::post("/v1/gc/resume", "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock is right").takes::<ResumeRequest>().returns::<Resumed>(),
+        Route::get("/v1/raft", "The metadata quorum as this node sees it").returns::<RaftStatus>(),
+        Route::post("/v1/plans", "Plans a change: returns its effects and changes nothing").takes::<Wanted>().returns::<Plan>(),
+        Route::get("/v1/plans/{plan}", "A plan that can still be run").returns::<Plan>(),
+        Route::post("/v1/plans/{plan}/run", "Runs a plan: starts a long-running operation").takes::<RunRequest>().returns::<Operation>(),
+        Route::get("/v1/operations", "Running operations and the last finished ones").returns::<OperationList>(),
+        Route::get("/v1/operations/{operation}", "An operation").returns::<Operation>(),
+        Route::post("/v1/operations/{operation}/cancel", "Cancels an operation; steps that were done are not undone").takes::<CancelRequest>().returns::<Operation>(),
+        Route::get("/v1/playbooks", "Playbook runs that were reported to this node, newest first").returns::<PlaybookList>(),
+        Route::put("/v1/playbooks/{run}", "Reports the state of a playbook run, once a second; the response says whether to stop").takes::<PlaybookRun>().returns::<PlaybookRun>(),
+        Route::post("/v1/playbooks/{run}/stop", "Stops a playbook run: its runner ends the faults and writes the report").takes::<StopRequest>().returns::<PlaybookRun>(),
+        Route::get("/v1/users", "Users with a password or a role").returns::<UserList>(),
+        Route::put("/v1/users/{user}", "Creates a user, or changes password or role").takes::<UserRequest>().returns::<User>(),
+        Route::post("/v1/users/{user}/delete", "Deletes a user and ends its connections").takes::<DeleteRequest>().returns::<User>(),
+        Route::get("/v1/rules", "Rules (ACLs): who may do what").returns::<RuleList>(),
+        Route::post("/v1/rules", "Adds and removes rules").takes::<RuleRequest>().returns::<RulesChanged>(),
+        Route::post("/v1/rules/test", "Tells whether a user may do something, and which rule decides; changes nothing").takes::<RuleQuestion>().returns::<RuleDecision>(),
+        Route::get("/v1/tokens", "Tokens of the admin API, without their secrets").returns::<TokenList>(),
+        Route::put("/v1/tokens/{token}", "Creates a token, or replaces the one with this name; only this response has the secret").takes::<TokenRequest>().returns::<Token>(),
+        Route::post("/v1/tokens/{token}/delete", "Deletes a token").takes::<DeleteRequest>().returns::<Token>(),
     ]
 }

@@ -1,7 +1,7 @@
-//! A thread that puts together what watchers are told, while there are any.
+//! One thread that builds the messages for all watchers, while there are any.
 //!
-//! One thread, always the same: what it allocates it gives back to itself. On the threads that
-//! others block, of which there may be hundreds, each would keep some.
+//! A single thread reuses its own memory. On the pool of blocking threads, of which there may be
+//! hundreds, each would keep some.
 
 use std::{
     sync::mpsc::{SyncSender, sync_channel},
@@ -12,36 +12,36 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use walrus_admin::{ApiError, Code};
 
-/// Work that may wait: what was asked for by watchers that left meanwhile is among it.
+/// Pending work, at most. It includes requests of watchers that left.
 const WAITING_MAX: usize = 128;
 
 type Work = Box<dyn FnOnce() + Send>;
 
-/// The thread, if it runs.
+/// Starts the thread when it is needed.
 #[derive(Debug, Default)]
 pub(super) struct Bench(Mutex<Option<SyncSender<Work>>>);
 
 impl Bench {
-    /// Has it done there.
+    /// Runs `work` on the thread.
     ///
     /// # Errors
-    /// There is no thread to be had, or it ended.
+    /// The thread cannot be started, too much work is pending, or `work` panicked.
     pub(super) async fn make<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, ApiError> {
         let (give, made) = oneshot::channel();
-        // Whoever asked may have left.
+        // The caller may have left.
         let work: Work = Box::new(move || drop(give.send(work())));
-        let failed = |why: &str| ApiError::new(Code::Internal, why).hint("ask again in a moment");
+        let failed = |why: &str| ApiError::new(Code::Internal, why).hint("try again in a moment");
         self.sender()
-            .map_err(|why| failed(&format!("no thread: {why}")))?
+            .map_err(|why| failed(&format!("cannot start a thread: {why}")))?
             .try_send(work)
-            .map_err(|_full_or_ended| failed("too much waits to be put together"))?;
+            .map_err(|_full_or_ended| failed("too many messages are pending"))?;
         made.await.map_err(|_ended| {
-            // The thread is gone with it.
+            // The thread ended with the work.
             self.rest();
-            failed("what was put together was broken off")
+            failed("building the message failed")
         })
     }
 
@@ -61,7 +61,7 @@ impl Bench {
         Ok(sender)
     }
 
-    /// Ends the thread when it has done what waits; the next work starts another.
+    /// Ends the thread after its pending work. New work starts another one.
     pub(super) fn rest(&self) {
         *self.0.lock() = None;
     }
@@ -79,8 +79,8 @@ mod tests {
         assert_ne!(first, thread::current().id());
         bench.rest();
         assert_ne!(bench.make(|| thread::current().id()).await.unwrap(), first);
-        // Work that breaks does not leave who comes next without anybody.
-        let broken = bench.make(|| -> u32 { panic!("as asked for") }).await;
+        // A panic must not affect later work.
+        let broken = bench.make(|| -> u32 { panic!("as the test wants") }).await;
         assert_eq!(broken.unwrap_err().code, Code::Internal);
         assert_eq!(bench.make(|| 7).await.unwrap(), 7);
     }

@@ -1,24 +1,24 @@
-//! One message of a stream, as server-sent events write it.
+//! Writes messages as server-sent events.
 
 use bytes::Bytes;
 use serde::Serialize;
 use walrus_admin::{Document, Kind};
 
-/// What every stream begins with: how long a reader waits before it comes back.
+/// The start of every stream: the client's delay before it reconnects.
 pub(super) const GREETING: &[u8] = b": walrus\nretry: 1000\n\n";
 
-/// A document under a name; with `id` the reader has all up to that version.
+/// A message with a document. `id` tells the client that it has everything up to that version.
 pub(super) fn frame<T: Kind + Serialize>(name: &str, id: Option<u64>, document: &T) -> Bytes {
     let id = id.map(|id| format!("\nid: {id}")).unwrap_or_default();
     let mut frame = format!("event: {name}{id}\ndata: ").into_bytes();
-    // JSON has its line ends escaped: it is one line.
+    // JSON escapes line ends, so the document is one line.
     serde_json::to_writer(&mut frame, &Document::of(document)).expect("plain data");
     frame.extend_from_slice(b"\n\n");
-    // Without the room that was left for more: it may wait for a slow reader.
+    // Frees unused capacity, because the message may wait for a slow client.
     Bytes::from(frame.into_boxed_slice())
 }
 
-/// A sign of life, which is no message.
+/// A comment or an id without data, so that the connection is not silent.
 pub(super) fn heartbeat(id: Option<u64>) -> Bytes {
     match id {
         Some(id) => Bytes::from(format!(":\nid: {id}\n\n")),

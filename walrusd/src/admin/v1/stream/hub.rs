@@ -1,8 +1,8 @@
-//! What is put together once for all watchers: looks at the cluster, and messages.
+//! What all watchers share: views of the cluster, and messages.
 //!
-//! A look is taken when somebody wants one and the last is too old. Messages of a look are kept
-//! until the next, so that watchers who know the same version and want the same are told by the
-//! same bytes. All of it is made on one thread: watchers cost a node one at most.
+//! A view is taken when a watcher needs one and the last is too old. Its messages are kept until
+//! the next view, so that watchers with the same version and the same filters receive the same
+//! bytes. One thread builds all messages, so watchers cost a node one core at most.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -16,23 +16,23 @@ use super::{
         events,
         snapshot::{Known, Look},
     },
-    asked::Only,
     bench::Bench,
     frame::frame,
     lists::Lists,
+    subscription::Only,
 };
-use crate::{admin::routes::Sources, broker::Broker, vitals};
+use crate::{admin::sources::Sources, node_stats, operator::Operator};
 
-/// Streams that may be open at once.
+/// Open streams, at most.
 pub(super) const WATCHERS_MAX: usize = 64;
-/// Messages of one look that are kept.
+/// Kept messages of one view, at most.
 const FRAMES_MAX: usize = 16;
-/// A look of so short a time ago is not taken again.
+/// A newer view than this is reused.
 const LOOK_FRESH_MS: u64 = 200;
 
-/// What watchers share.
+/// The state that watchers share.
 #[derive(Debug, Clone)]
-pub(in crate::admin) struct Hub(Arc<Shared>);
+pub(in crate::admin::v1) struct Hub(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -48,14 +48,15 @@ struct Kept {
     frames: VecDeque<(Key, Bytes)>,
 }
 
-/// What a message is made of.
+/// Identifies a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum What {
-    /// The cluster at a version, since another; all of vitals or in short.
+    /// Metadata version, the version that the client has, and whether it includes the long lists of
+    /// the node stats.
     Snapshot(u64, Option<u64>, bool),
-    /// What nodes say, by the time of the look; all of it or in short.
-    Vitals(UptimeMs, bool),
-    /// Events after a version up to another, and whether it is the last message of that version.
+    /// The time of the view, and whether it includes the long lists.
+    NodeStats(UptimeMs, bool),
+    /// From and to which metadata version, and whether the message has an id.
     Events(u64, u64, bool),
 }
 
@@ -74,12 +75,12 @@ impl Default for Hub {
 }
 
 impl Hub {
-    /// A place for one more watcher.
+    /// Admits another watcher, if there is room.
     pub(super) fn enter(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.0.room).try_acquire_owned().ok()
     }
 
-    /// A place was given back. When it was the last, nothing is kept for nobody.
+    /// Removes a watcher. After the last one nothing is kept.
     pub(super) fn leave(&self, place: OwnedSemaphorePermit) {
         drop(place);
         if self.0.room.available_permits() == WATCHERS_MAX {
@@ -91,40 +92,38 @@ impl Hub {
         }
     }
 
-    /// What is made of lists, and where.
     pub(super) fn lists(&self) -> (&Lists, &Bench) {
         (&self.0.lists, &self.0.bench)
     }
 
-    /// The cluster now, as all see it who ask within a moment.
+    /// The current view of the cluster, shared by all callers within a moment.
     pub(super) async fn look(
         &self,
         sources: &Sources,
-        broker: &Arc<Broker>,
+        operator: &Arc<Operator>,
     ) -> Result<Arc<Look>, ApiError> {
         let mut kept = self.0.kept.lock().await;
-        let now = broker.clock.uptime();
+        let now = operator.clock.uptime();
         if let Some((look, _)) = kept.look.as_ref().filter(|(_, at)| now.since(*at) < LOOK_FRESH_MS)
         {
             return Ok(Arc::clone(look));
         }
-        vitals::gather(broker).await;
-        // What is told of a version goes with the events up to it.
-        let told = broker.events.watch().borrow().clone();
-        let metadata = told.unwrap_or_else(|| broker.metadata());
-        let (looking, by) = (sources.clone(), Arc::clone(broker));
+        node_stats::gather(operator).await;
+        // The view must not be newer than the events that were derived.
+        let derived = operator.events.watch().borrow().clone();
+        let metadata = derived.unwrap_or_else(|| operator.metadata());
+        let (looking, by) = (sources.clone(), Arc::clone(operator));
         let look = self.0.bench.make(move || Look::take(&looking, &by, metadata)).await?;
         let look = Arc::new(look);
         kept.frames.clear();
-        kept.look = Some((Arc::clone(&look), broker.clock.uptime()));
+        kept.look = Some((Arc::clone(&look), operator.clock.uptime()));
         Ok(look)
     }
 
-    /// The whole of a look or what changed since `known`, of what is wanted, all of vitals
-    /// or in short.
+    /// A message with a complete snapshot, or with the changes since `known`.
     pub(super) async fn snapshot(
         &self,
-        broker: &Arc<Broker>,
+        operator: &Arc<Operator>,
         look: &Arc<Look>,
         known: Option<Known>,
         (only, in_full): (&Only, bool),
@@ -133,11 +132,11 @@ impl Hub {
         let since = known.as_ref().map(|known| known.version);
         let key = (What::Snapshot(version, since, in_full), only.key());
         let (look, only) = (Arc::clone(look), only.clone());
-        let broker = Arc::clone(broker);
+        let operator = Arc::clone(operator);
         self.made(key, move || {
-            let mut snapshot = look.snapshot(&broker, known.as_ref());
+            let mut snapshot = look.snapshot(&operator, known.as_ref());
             only.of(&mut snapshot);
-            // Who is told all of the cluster has nothing to keep of before.
+            // A complete snapshot needs the long lists, because the client has none yet.
             if !in_full && snapshot.since.is_some() {
                 snapshot = snapshot.in_short();
             }
@@ -146,15 +145,15 @@ impl Hub {
         .await
     }
 
-    /// What nodes say of themselves, all of it or in short.
+    /// A message with the stats of all nodes.
     pub(super) async fn vitals(
         &self,
-        broker: &Arc<Broker>,
+        operator: &Arc<Operator>,
         look: &Arc<Look>,
         (only, in_full): (&Only, bool),
     ) -> Result<Bytes, ApiError> {
-        let (by, of, only_of) = (Arc::clone(broker), Arc::clone(look), only.clone());
-        self.made((What::Vitals(look.at, in_full), only.key()), move || {
+        let (by, of, only_of) = (Arc::clone(operator), Arc::clone(look), only.clone());
+        self.made((What::NodeStats(look.at, in_full), only.key()), move || {
             let mut list = of.vitals(&by);
             only_of.of_vitals(&mut list);
             if !in_full {
@@ -165,21 +164,21 @@ impl Hub {
         .await
     }
 
-    /// Events after a version: the message, if there are any, and up to where they go.
-    /// `names` is whether it may tell the reader that it has all up to there.
+    /// A message with the events after a version, if there are any, and the version up to which
+    /// they go. `names` gives the message an id.
     pub(super) async fn events(
         &self,
-        broker: &Arc<Broker>,
+        operator: &Arc<Operator>,
         after: u64,
         names: bool,
         only: &Only,
     ) -> Result<(Option<Bytes>, u64), ApiError> {
-        let page = broker.events.page(Some(after), EVENTS_PAGE_MAX);
+        let page = operator.events.page(Some(after), EVENTS_PAGE_MAX);
         let through = page.through;
         if !page.truncated && !page.events.iter().any(|event| only.wants(event)) {
             return Ok((None, through));
         }
-        let (by, only_of) = (Arc::clone(broker), only.clone());
+        let (by, only_of) = (Arc::clone(operator), only.clone());
         let made = self.made((What::Events(after, through, names), only.key()), move || {
             let list = events::page(&by, page, |event| only_of.wants(event));
             frame("events", names.then_some(through), &list)

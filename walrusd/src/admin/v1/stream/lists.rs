@@ -1,8 +1,8 @@
-//! Lists that only other nodes know, groups and clients, told at a pace of their own.
+//! Lists that need requests to other nodes: consumer groups and clients.
 //!
-//! A coordinator that does not answer must not put off anything else, so a list is asked for by a
-//! task beside the stream; and all watchers are told the same for a while, so that many cost the
-//! other nodes no more than one.
+//! A coordinator that does not respond must not delay other messages, so a task of its own requests
+//! each list. All watchers receive the same list for a while, so many of them cost other nodes no
+//! more than one.
 
 use std::sync::Arc;
 
@@ -12,27 +12,25 @@ use walrus_admin::{connection::CLIENTS_PAGE_MAX, group::GROUPS_PAGE_MAX};
 use walrus_types::UptimeMs;
 
 use super::{super::clients, bench::Bench, frame::frame};
-use crate::{broker::Broker, lag};
+use crate::{lag, operator::Operator};
 
-/// The least time between two of the same list.
+/// The least interval of each list.
 pub(super) const LIST_MS: u64 = 2_000;
-/// A list of so short a time ago is told again: what is due at the same time is made once.
+/// A newer list than this is reused, so that lists due at the same time are built once.
 const FRESH_MS: u64 = LIST_MS * 3 / 4;
 
-/// A list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum List {
-    /// Consumer groups, and what they have to read.
+    /// Consumer groups with their lag.
     Groups,
-    /// Who is connected.
+    /// Client connections.
     Clients,
 }
 
 impl List {
-    /// All of them, in the order of their places.
     pub(super) const ALL: [Self; 2] = [Self::Groups, Self::Clients];
 
-    /// As a subscription calls it.
+    /// The name in `kinds`.
     pub(super) const fn kind(self) -> &'static str {
         match self {
             Self::Groups => "group",
@@ -45,12 +43,12 @@ impl List {
     }
 }
 
-/// The message of each that was made last, and when.
+/// The last message of each list, and its time.
 #[derive(Debug, Default)]
 pub(super) struct Lists([Mutex<Option<(UptimeMs, Bytes)>>; List::ALL.len()]);
 
 impl Lists {
-    /// Nobody watches any more.
+    /// Drops the lists when the last watcher leaves.
     pub(super) fn rest(&self) {
         for kept in &self.0 {
             if let Ok(mut kept) = kept.try_lock() {
@@ -59,60 +57,60 @@ impl Lists {
         }
     }
 
-    async fn told(&self, broker: &Arc<Broker>, bench: &Bench, list: List) -> Option<Bytes> {
+    async fn message(&self, operator: &Arc<Operator>, bench: &Bench, list: List) -> Option<Bytes> {
         let mut kept = self.0[list.place()].lock().await;
-        let fresh = |at: UptimeMs| broker.clock.uptime().since(at) < FRESH_MS;
+        let fresh = |at: UptimeMs| operator.clock.uptime().since(at) < FRESH_MS;
         if let Some((_, bytes)) = kept.as_ref().filter(|(at, _)| fresh(*at)) {
             return Some(bytes.clone());
         }
         let bytes = match list {
             List::Groups => {
-                let told = lag::list(broker, None, GROUPS_PAGE_MAX).await;
-                bench.make(move || frame("groups", None, &told)).await
+                let page = lag::list(operator, None, GROUPS_PAGE_MAX).await;
+                bench.make(move || frame("groups", None, &page)).await
             }
             List::Clients => {
-                let told = clients::page(broker, None, None, CLIENTS_PAGE_MAX).await.ok()?;
-                bench.make(move || frame("clients", None, &told)).await
+                let page = clients::page(operator, None, None, CLIENTS_PAGE_MAX).await.ok()?;
+                bench.make(move || frame("clients", None, &page)).await
             }
         };
-        // Who asks again in a moment is answered then.
+        // After an error the next request tries again.
         let bytes = bytes.ok()?;
-        *kept = Some((broker.clock.uptime(), bytes.clone()));
+        *kept = Some((operator.clock.uptime(), bytes.clone()));
         Some(bytes)
     }
 }
 
-/// The lists that one watcher is asking for. Ends with it.
+/// The lists that a watcher is waiting for. Dropping it ends the requests.
 #[derive(Debug, Default)]
-pub(super) struct Asking {
+pub(super) struct ListRequests {
     tasks: JoinSet<(List, Option<Bytes>)>,
     under_way: [bool; List::ALL.len()],
 }
 
-impl Asking {
-    /// Asks, unless it does already.
-    pub(super) fn begin(&mut self, list: List, broker: &Arc<Broker>, shared: super::hub::Hub) {
+impl ListRequests {
+    /// Requests a list, unless a request is in progress.
+    pub(super) fn begin(&mut self, list: List, operator: &Arc<Operator>, shared: super::hub::Hub) {
         if !std::mem::replace(&mut self.under_way[list.place()], true) {
-            let broker = Arc::clone(broker);
+            let operator = Arc::clone(operator);
             self.tasks.spawn(async move {
                 let (lists, bench) = shared.lists();
-                (list, lists.told(&broker, bench, list).await)
+                (list, lists.message(&operator, bench, list).await)
             });
         }
     }
 
-    /// The next message that is there; never where nothing is asked for. Cancel safe.
+    /// Waits for the next list, for ever if none was requested. Cancel safe.
     pub(super) async fn next(&mut self) -> Bytes {
         loop {
             match self.tasks.join_next().await {
                 None => std::future::pending().await,
-                Some(Ok((list, told))) => {
+                Some(Ok((list, message))) => {
                     self.under_way[list.place()] = false;
-                    if let Some(bytes) = told {
+                    if let Some(bytes) = message {
                         return bytes;
                     }
                 }
-                // It was broken off: the next is asked for at its time.
+                // The task failed: the list is requested again when it is next due.
                 Some(Err(_)) => self.under_way = Default::default(),
             }
         }

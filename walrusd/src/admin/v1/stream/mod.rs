@@ -1,31 +1,34 @@
-//! `GET /v1/stream`: what changes, as server-sent events.
+//! `GET /v1/stream`: changes of the cluster as server-sent events.
 //!
-//! A stream begins with a whole snapshot, or with what changed since the version that the reader
-//! has from this node or another (`Last-Event-ID` or `?after=`), if this one remembers that time.
-//! Then come, each under its name:
+//! A stream starts with a complete snapshot, or with the changes since the metadata version that
+//! the client already has from this node or another one (`Last-Event-ID` or `?after=`), if this
+//! node still knows it. These messages follow:
 //!
-//! | name | document | when |
+//! | message | document | sent |
 //! |---|---|---|
-//! | `events` | `EventList` | something changed: what came after the last of them |
-//! | `snapshot` | `Snapshot` with `since` | something changed: what `GET /v1/snapshot?since=` tells |
-//! | `vitals` | `VitalsList` | each `every_ms`, unless a snapshot has just told it; what is long of them each 5 s |
-//! | `groups`, `clients` | `GroupList`, `ClientList` | where `kinds` names them, each 2 s or `every_ms` |
+//! | `events` | `EventList` | after a change: the new events |
+//! | `snapshot` | `Snapshot` with `since` | after a change, like `GET /v1/snapshot?since=` |
+//! | `vitals` | `NodeStatsList` | every `every_ms`, unless a snapshot was just sent; its long lists
+//! every 5 s |
+//! | `groups`, `clients` | `GroupList`, `ClientList` | if `kinds` names them, every 2 s or
+//! `every_ms` |
 //!
-//! The `id` of a message is the version of the metadata of which the reader has everything then. It
-//! is with the last message of a version only: who comes back with it, here or at another node, may
-//! be told events twice and misses none.
+//! The `id` of a message is the metadata version up to which the client has received everything.
+//! Only the last message of a version has it, so a client that reconnects with it, to this node or
+//! another one, may receive events twice but never misses one.
 //!
-//! A watcher is a body that the connection pulls from when its socket has room. There is no queue:
-//! whoever reads slowly is told the newest when it has read, and what was between is skipped (never
-//! events, which the node keeps). Of a reader that does not read at all the connection ends by
-//! itself. Read next: `pace.rs` for when, `hub.rs` for what is shared, `asked.rs` for parameters.
+//! A watcher is a response body that the connection reads from when its socket has room. There is
+//! no queue: a slow client receives the newest state later and skips the states in between, but no
+//! events, which the node keeps. If a client does not read at all, the connection ends by itself.
+//! Read next: `pace.rs` for the schedule, `hub.rs` for what watchers share, `subscription.rs` for
+//! the parameters.
 
-mod asked;
 mod bench;
 mod frame;
 mod hub;
 mod lists;
 mod pace;
+mod subscription;
 
 use std::{
     convert::Infallible,
@@ -34,6 +37,7 @@ use std::{
 };
 
 use axum::{
+    Extension,
     body::Body,
     extract::State as Extract,
     http::{HeaderMap, Uri, header},
@@ -45,41 +49,42 @@ use tokio::{
     sync::{OwnedSemaphorePermit, watch},
     time::sleep,
 };
-use walrus_admin::{ApiError, Code, cluster::Group};
+use walrus_admin::{ApiError, Code, cluster::MetadataQuorum};
 use walrus_metadata::Metadata;
 use walrus_types::UptimeMs;
 
-pub(in crate::admin) use self::hub::Hub;
+pub(super) use self::hub::Hub;
 use self::{
-    asked::Asked,
     frame::{GREETING, heartbeat},
-    lists::Asking,
+    lists::ListRequests,
     pace::{Due, Pace},
+    subscription::Subscription,
 };
 use super::{
     answer::{Live, Refused},
     snapshot::Look,
 };
-use crate::{admin::routes::Sources, broker::Broker};
+use crate::{admin::sources::Sources, operator::Operator};
 
-/// What changed is told with what changes right after it.
+/// The delay after a change, so that related changes are sent together.
 const SETTLE: Duration = Duration::from_millis(50);
-/// A reader who knows more than this node, from another, waits so long until the node knows that
-/// too. Then it is told how things stand here, which is as new as this node can be.
+/// How long the stream waits if the client already has a newer metadata version from another node.
+/// After that it sends the state of this node.
 const BEHIND_MAX_MS: u64 = 2_000;
 
 pub(super) async fn stream(
     Extract(sources): Extract<Sources>,
-    Live(broker): Live,
+    Extension(hub): Extension<Hub>,
+    Live(operator): Live,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let asked = Asked::read(&uri, &headers)?;
-    let place = sources.hub.enter().ok_or_else(|| {
-        let why = format!("{} streams are open, which is all that there may be", hub::WATCHERS_MAX);
-        ApiError::new(Code::Unavailable, why).hint("ask another node, or close one")
+    let subscription = Subscription::read(&uri, &headers)?;
+    let place = hub.enter().ok_or_else(|| {
+        let why = format!("{} streams are open, which is the limit of a node", hub::WATCHERS_MAX);
+        ApiError::new(Code::Unavailable, why).hint("use another node, or close a stream")
     })?;
-    let watcher = Watcher::new(sources, &broker, asked, place);
+    let watcher = Watcher::new((sources, hub), &operator, subscription, place);
     let body = stream::unfold(watcher, |mut watcher| async move {
         let bytes = watcher.next().await?;
         Some((Ok::<_, Infallible>(bytes), watcher))
@@ -89,132 +94,134 @@ pub(super) async fn stream(
     Ok((headers, Body::from_stream(body)).into_response())
 }
 
-/// What is told next, of what is due.
+/// The next message to send.
 #[derive(Debug)]
 enum Stage {
-    /// Hello.
     Greeting,
-    /// Nothing is due.
+    /// Wait until something is due.
     Idle,
-    /// Events alone.
+    /// Only events.
     Events,
-    /// The events up to a look, and then its snapshot: with that the reader has all up to there.
+    /// The events up to a metadata version, then its snapshot. Then the client has everything up to
+    /// it.
     Snapshot(Arc<Look>),
 }
 
-/// One stream.
+/// A client of the stream.
 struct Watcher {
     sources: Sources,
-    /// One whose reader has stopped must not keep a node that ends.
-    broker: Weak<Broker>,
-    asked: Asked,
+    hub: Hub,
+    /// Weak, because a client that stopped reading must not keep a stopping node alive.
+    operator: Weak<Operator>,
+    subscription: Subscription,
     pace: Pace,
     stage: Stage,
-    /// The newest version of which all changes are known.
-    told: watch::Receiver<Option<Arc<Metadata>>>,
-    /// What the last snapshot was of. Whether that is remembered does not depend on who reads: a
-    /// view that is held holds all that was replaced since.
+    /// The newest metadata version whose events are derived.
+    metadata: watch::Receiver<Option<Arc<Metadata>>>,
+    /// The version of the last snapshot. Only the number: a reference would keep all data in memory
+    /// that was replaced since.
     known: Option<u64>,
-    group: Option<Group>,
-    /// Up to which version events were told.
+    group: Option<MetadataQuorum>,
+    /// Events are sent up to this metadata version.
     events_after: u64,
-    /// Of which version a delta was told last.
+    /// The metadata version of the last snapshot or events.
     delta_of: Option<u64>,
-    /// Until when this node may come to know what the reader does.
+    /// See [`BEHIND_MAX_MS`].
     behind_until: UptimeMs,
-    /// Lists that are being asked for.
-    lists: Asking,
+    /// Lists that are requested from other nodes.
+    lists: ListRequests,
     place: Option<OwnedSemaphorePermit>,
 }
 
 impl Drop for Watcher {
     fn drop(&mut self) {
         if let Some(place) = self.place.take() {
-            self.sources.hub.leave(place);
+            self.hub.leave(place);
         }
     }
 }
 
 impl Watcher {
     fn new(
-        sources: Sources,
-        broker: &Arc<Broker>,
-        asked: Asked,
+        (sources, hub): (Sources, Hub),
+        operator: &Arc<Operator>,
+        subscription: Subscription,
         place: OwnedSemaphorePermit,
     ) -> Self {
-        let told = broker.events.watch();
-        let newest = told.borrow().as_ref().map_or(0, |view| view.applied());
+        let metadata = operator.events.watch();
+        let newest = metadata.borrow().as_ref().map_or(0, |view| view.applied());
         Self {
-            pace: Pace::new(&asked, broker.clock.uptime()),
+            pace: Pace::new(&subscription, operator.clock.uptime()),
             stage: Stage::Greeting,
-            // Of a version that is still to come nothing was told here.
-            events_after: asked.after.map_or(newest, |after| after.min(newest)),
+            // Clients may name a version that this node has not reached.
+            events_after: subscription.after.map_or(newest, |after| after.min(newest)),
             delta_of: None,
-            behind_until: UptimeMs(broker.clock.uptime().0 + BEHIND_MAX_MS),
+            behind_until: UptimeMs(operator.clock.uptime().0 + BEHIND_MAX_MS),
             group: None,
-            lists: Asking::default(),
-            known: asked.after,
-            told,
+            lists: ListRequests::default(),
+            known: subscription.after,
+            metadata,
             sources,
-            broker: Arc::downgrade(broker),
-            asked,
+            hub,
+            operator: Arc::downgrade(operator),
+            subscription,
             place: Some(place),
         }
     }
 
-    /// The next bytes; `None` when the node stops, or cannot say any more how things stand.
+    /// The next bytes. `None` if the node stops or cannot collect its state.
     async fn next(&mut self) -> Option<Bytes> {
-        let broker = self.broker.upgrade()?;
+        let operator = self.operator.upgrade()?;
         loop {
-            if broker.is_draining() {
+            if operator.is_draining() {
                 return None;
             }
-            let told = match std::mem::replace(&mut self.stage, Stage::Idle) {
+            let message = match std::mem::replace(&mut self.stage, Stage::Idle) {
                 Stage::Greeting => return Some(Bytes::from_static(GREETING)),
-                Stage::Idle => self.idle(&broker).await,
-                Stage::Events => self.events(&broker).await,
-                Stage::Snapshot(look) => self.snapshot(&broker, look).await,
+                Stage::Idle => self.idle(&operator).await,
+                Stage::Events => self.events(&operator).await,
+                Stage::Snapshot(look) => self.snapshot(&operator, look).await,
             };
-            match told {
+            match message {
                 Ok(Some(bytes)) => return Some(bytes),
                 Ok(None) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "a stream of the admin port ends");
+                    tracing::warn!(%error, "a stream of the admin port was closed");
                     return None;
                 }
             }
         }
     }
 
-    /// Waits until something is due.
-    async fn idle(&mut self, broker: &Arc<Broker>) -> Result<Option<Bytes>, ApiError> {
-        // However much is due: a list that has come is told.
+    /// Waits until a message is due.
+    async fn idle(&mut self, operator: &Arc<Operator>) -> Result<Option<Bytes>, ApiError> {
+        // A list that has arrived is sent first, whatever else is due.
         if let Some(list) = self.lists.next().now_or_never() {
             return Ok(Some(list));
         }
-        let Asked { snapshots, events, .. } = self.asked;
-        let now = broker.clock.uptime();
-        let newest = self.told.borrow_and_update().as_ref().map(|view| view.applied());
-        if newest < self.asked.after && now < self.behind_until {
+        let Subscription { snapshots, events, .. } = self.subscription;
+        let now = operator.clock.uptime();
+        let newest = self.metadata.borrow_and_update().as_ref().map(|view| view.applied());
+        if newest < self.subscription.after && now < self.behind_until {
             tokio::select! {
                 () = sleep(Duration::from_millis(self.behind_until.since(now))) => {}
-                _ = self.told.changed() => {}
-                () = broker.draining() => {}
+                _ = self.metadata.changed() => {}
+                () = operator.draining() => {}
             }
             return Ok(None);
         }
         let is_new = (snapshots || events) && newest.is_some() && newest != self.delta_of;
         let due = self.pace.due(now, is_new);
         match due {
-            Due::Delta if snapshots => self.stage = Stage::Snapshot(self.look(broker).await?),
+            Due::Delta if snapshots => self.stage = Stage::Snapshot(self.look(operator).await?),
             Due::Delta => self.stage = Stage::Events,
-            Due::Vitals => return self.vitals(broker).await,
+            Due::Stats => return self.vitals(operator).await,
             Due::List(list) => {
-                self.pace.told(due, now);
-                self.lists.begin(list, broker, self.sources.hub.clone());
+                self.pace.sent(due, now);
+                self.lists.begin(list, operator, self.hub.clone());
             }
             Due::Heartbeat => {
-                self.pace.told(due, now);
+                self.pace.sent(due, now);
                 let id = Some(self.events_after).filter(|_| events && !snapshots);
                 return Ok(Some(heartbeat(id)));
             }
@@ -222,74 +229,75 @@ impl Watcher {
                 tokio::select! {
                     () = sleep(Duration::from_millis(ms)) => {}
                     list = self.lists.next() => return Ok(Some(list)),
-                    _ = self.told.changed() => sleep(SETTLE).await,
-                    () = broker.draining() => {}
+                    _ = self.metadata.changed() => sleep(SETTLE).await,
+                    () = operator.draining() => {}
                 }
             }
         }
         Ok(None)
     }
 
-    async fn look(&self, broker: &Arc<Broker>) -> Result<Arc<Look>, ApiError> {
-        self.sources.hub.look(&self.sources, broker).await
+    async fn look(&self, operator: &Arc<Operator>) -> Result<Arc<Look>, ApiError> {
+        self.hub.look(&self.sources, operator).await
     }
 
-    /// A page of events, and more of them next if there are.
-    async fn events(&mut self, broker: &Arc<Broker>) -> Result<Option<Bytes>, ApiError> {
-        let newest = self.told.borrow_and_update().as_ref().map_or(0, |view| view.applied());
+    /// Sends a page of events. More pages follow if there are any.
+    async fn events(&mut self, operator: &Arc<Operator>) -> Result<Option<Bytes>, ApiError> {
+        let newest = self.metadata.borrow_and_update().as_ref().map_or(0, |view| view.applied());
         if self.events_after >= newest {
             self.delta_of = Some(newest);
-            self.pace.told(Due::Delta, broker.clock.uptime());
+            self.pace.sent(Due::Delta, operator.clock.uptime());
             return Ok(None);
         }
         self.stage = Stage::Events;
-        let (told, through) =
-            self.sources.hub.events(broker, self.events_after, true, &self.asked.only).await?;
+        let (message, through) =
+            self.hub.events(operator, self.events_after, true, &self.subscription.only).await?;
         self.events_after = through;
-        Ok(told)
+        Ok(message)
     }
 
     async fn snapshot(
         &mut self,
-        broker: &Arc<Broker>,
+        operator: &Arc<Operator>,
         look: Arc<Look>,
     ) -> Result<Option<Bytes>, ApiError> {
-        let (hub, only) = (&self.sources.hub, &self.asked.only);
-        if self.asked.events && self.events_after < look.version() {
-            let (told, through) = hub.events(broker, self.events_after, false, only).await?;
+        let (hub, only) = (&self.hub, &self.subscription.only);
+        if self.subscription.events && self.events_after < look.version() {
+            let (message, through) = hub.events(operator, self.events_after, false, only).await?;
             self.events_after = through;
             self.stage = Stage::Snapshot(look);
-            return Ok(told);
+            return Ok(message);
         }
-        let known = self.known.and_then(|version| look.known(broker, version));
-        let now = broker.clock.uptime();
-        let in_full = known.is_none() || self.pace.tells_all(now);
-        let frame = hub.snapshot(broker, &look, known, (only, in_full)).await?;
+        let known = self.known.and_then(|version| look.known(operator, version));
+        let now = operator.clock.uptime();
+        let in_full = self.pace.sends_all(now);
+        let frame = hub.snapshot(operator, &look, known, (only, in_full)).await?;
         if in_full {
-            self.pace.told_all(now);
+            self.pace.sent_all(now);
         }
-        broker.events.views.told(&look.metadata);
-        self.pace.told(Due::Delta, broker.clock.uptime());
+        operator.events.views.sent(&look.metadata);
+        self.pace.sent(Due::Delta, operator.clock.uptime());
         self.delta_of = Some(look.version());
         self.group = Some(look.group.clone());
         self.known = Some(look.version());
         Ok(Some(frame))
     }
 
-    async fn vitals(&mut self, broker: &Arc<Broker>) -> Result<Option<Bytes>, ApiError> {
-        let look = self.look(broker).await?;
-        // Who leads the metadata group is in no version of it, nor is how far an operation is.
+    async fn vitals(&mut self, operator: &Arc<Operator>) -> Result<Option<Bytes>, ApiError> {
+        let look = self.look(operator).await?;
+        // The leader of the quorum and the progress of operations change without a new metadata
+        // version.
         let is_new = self.group.as_ref() != Some(&look.group) || look.has_operations();
-        if self.asked.snapshots && is_new {
+        if self.subscription.snapshots && is_new {
             self.stage = Stage::Snapshot(look);
             return Ok(None);
         }
-        let now = broker.clock.uptime();
-        let in_full = self.pace.tells_all(now);
+        let now = operator.clock.uptime();
+        let in_full = self.pace.sends_all(now);
         if in_full {
-            self.pace.told_all(now);
+            self.pace.sent_all(now);
         }
-        self.pace.told(Due::Vitals, now);
-        self.sources.hub.vitals(broker, &look, (&self.asked.only, in_full)).await.map(Some)
+        self.pace.sent(Due::Stats, now);
+        self.hub.vitals(operator, &look, (&self.subscription.only, in_full)).await.map(Some)
     }
 }

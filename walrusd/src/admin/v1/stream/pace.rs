@@ -1,79 +1,77 @@
-//! When a watcher is told what. Pure: times go in, what is due comes out.
+//! The schedule of a stream. No clock of its own: times go in, the next message comes out.
 //!
-//! Deltas wait for a change and come once in `every_ms` in the long run; after a rest a few may
-//! follow each other, for what happens comes in steps: a node is fenced, then its segments are
-//! sealed. Vitals come at times that all watchers of the same distance share, so that they are put
-//! together once for all.
+//! Snapshots are sent after a change, once per `every_ms` on average. After a pause a few may
+//! follow each other, because changes come in steps: a node is fenced, then its segments are
+//! sealed. Node stats are sent at times that all watchers with the same interval share, so that
+//! they are built once for all.
 
 use walrus_admin::snapshot::LONG_EVERY_MS;
 use walrus_types::UptimeMs;
 
 use super::{
-    asked::Asked,
     lists::{LIST_MS, List},
+    subscription::Subscription,
 };
 
-/// A watcher that is told nothing for so long hears that the node is there.
+/// The longest silence. Then a heartbeat is sent.
 pub(super) const HEARTBEAT_MS: u64 = 10_000;
 
-/// Deltas that may follow each other after a rest.
+/// Snapshots that may follow each other after a pause.
 const DELTAS_AT_ONCE: u64 = 3;
-/// They keep this part of the distance even then.
+/// They keep this fraction of the interval even then.
 const CLOSEST: u64 = 10;
 
-/// What is due.
+/// The next message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Due {
-    /// What changed.
+    /// Changes of the cluster.
     Delta,
-    /// What nodes say of themselves.
-    Vitals,
-    /// A list, which is to be asked for.
+    /// Node stats.
+    Stats,
+    /// A list to request from other nodes.
     List(List),
-    /// A sign of life.
     Heartbeat,
-    /// Nothing for so many milliseconds, unless something changes.
+    /// Nothing for this many milliseconds, unless the cluster changes.
     Nothing(u64),
 }
 
-/// The times of one watcher.
+/// The schedule of one watcher.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Pace {
     every_ms: u64,
-    /// No delta before.
+    /// The next snapshot is sent after this.
     delta_from: UptimeMs,
-    /// When the deltas that were told would have been told, each at its distance from the last.
-    told_until: UptimeMs,
-    /// When vitals are due, if they are wanted.
+    /// The time at which the sent snapshots would have been due at regular intervals.
+    sent_until: UptimeMs,
+    /// The next node stats, if requested.
     vitals_at: Option<UptimeMs>,
-    /// When each list is due, if it is wanted.
+    /// The next request of each list, if requested.
     lists_at: [Option<UptimeMs>; List::ALL.len()],
-    /// Whether a delta has the vitals in it.
+    /// Snapshots include the node stats.
     has_vitals: bool,
-    /// Vitals are told in short before.
+    /// The next node stats with their long lists.
     all_from: UptimeMs,
     heartbeat_at: UptimeMs,
 }
 
 impl Pace {
-    /// Of a watcher that has heard nothing yet.
-    pub(super) fn new(asked: &Asked, now: UptimeMs) -> Self {
+    pub(super) fn new(subscription: &Subscription, now: UptimeMs) -> Self {
         Self {
-            every_ms: asked.every_ms,
+            every_ms: subscription.every_ms,
             delta_from: now,
-            told_until: now,
-            vitals_at: asked.vitals.then_some(now),
-            lists_at: asked.lists.map(|wanted| wanted.then_some(now)),
-            has_vitals: asked.snapshots,
+            sent_until: now,
+            vitals_at: subscription.vitals.then_some(now),
+            lists_at: subscription.lists.map(|wanted| wanted.then_some(now)),
+            has_vitals: subscription.snapshots,
             all_from: now,
             heartbeat_at: UptimeMs(now.0 + HEARTBEAT_MS),
         }
     }
 
-    /// What is due now; `changed` is whether there is a version that was not told.
+    /// What is due now. `changed` is true if there is an unsent metadata version.
     pub(super) fn due(&self, now: UptimeMs, changed: bool) -> Due {
         let is_due = |at: UptimeMs| now >= at;
-        // To ask takes no time, and what is told comes when it is there.
+        // Requests for lists go first, because they do not delay anything.
         let list = |list: &List| self.lists_at[list.place()].is_some_and(is_due);
         if let Some(list) = List::ALL.into_iter().find(list) {
             return Due::List(list);
@@ -82,7 +80,7 @@ impl Pace {
             return Due::Delta;
         }
         if self.vitals_at.is_some_and(is_due) {
-            return Due::Vitals;
+            return Due::Stats;
         }
         if is_due(self.heartbeat_at) {
             return Due::Heartbeat;
@@ -93,33 +91,32 @@ impl Pace {
         Due::Nothing(next.since(now).max(1))
     }
 
-    /// Whether all that nodes say is told now.
-    pub(super) fn tells_all(&self, now: UptimeMs) -> bool {
+    /// Whether the long lists of the node stats are due.
+    pub(super) fn sends_all(&self, now: UptimeMs) -> bool {
         now >= self.all_from
     }
 
-    /// It was.
-    pub(super) fn told_all(&mut self, now: UptimeMs) {
+    pub(super) fn sent_all(&mut self, now: UptimeMs) {
         self.all_from = next_shared(self.every_ms.max(LONG_EVERY_MS), now);
     }
 
-    /// Something was told.
-    pub(super) fn told(&mut self, what: Due, now: UptimeMs) {
+    /// Records that a message was sent.
+    pub(super) fn sent(&mut self, what: Due, now: UptimeMs) {
         match what {
             Due::Delta => {
-                self.told_until = UptimeMs(self.told_until.max(now).0 + self.every_ms);
+                self.sent_until = UptimeMs(self.sent_until.max(now).0 + self.every_ms);
                 let ahead = (DELTAS_AT_ONCE - 1) * self.every_ms;
                 let closest = now.0 + self.every_ms / CLOSEST;
-                self.delta_from = UptimeMs(closest.max(self.told_until.0.saturating_sub(ahead)));
+                self.delta_from = UptimeMs(closest.max(self.sent_until.0.saturating_sub(ahead)));
                 if self.has_vitals {
-                    self.vitals_told(now);
+                    self.stats_sent(now);
                 }
             }
-            Due::Vitals => self.vitals_told(now),
+            Due::Stats => self.stats_sent(now),
             Due::List(list) => {
                 let next = next_shared(self.every_ms.max(LIST_MS), now);
                 self.lists_at[list.place()] = self.lists_at[list.place()].map(|_| next);
-                // What was asked for is not told yet.
+                // Only a request: nothing was sent yet.
                 return;
             }
             Due::Heartbeat | Due::Nothing(_) => {}
@@ -127,13 +124,13 @@ impl Pace {
         self.heartbeat_at = UptimeMs(now.0 + HEARTBEAT_MS);
     }
 
-    fn vitals_told(&mut self, now: UptimeMs) {
+    fn stats_sent(&mut self, now: UptimeMs) {
         let next = next_shared(self.every_ms, now);
         self.vitals_at = self.vitals_at.map(|_| next);
     }
 }
 
-/// The next of the times that all of that distance share.
+/// The next multiple of the interval, which all watchers share.
 const fn next_shared(every_ms: u64, now: UptimeMs) -> UptimeMs {
     UptimeMs((now.0 / every_ms + 1) * every_ms)
 }
@@ -146,15 +143,15 @@ mod tests {
 
     fn pace(query: &str, now: UptimeMs) -> Pace {
         let uri = format!("/v1/stream?{query}").parse().unwrap();
-        Pace::new(&Asked::read(&uri, &axum::http::HeaderMap::new()).unwrap(), now)
+        Pace::new(&Subscription::read(&uri, &axum::http::HeaderMap::new()).unwrap(), now)
     }
 
-    /// When deltas are told of something that changes all the time.
-    fn told(pace: &mut Pace, from: u64, until: u64) -> Vec<u64> {
+    /// The times of snapshots if the cluster changes all the time.
+    fn sent(pace: &mut Pace, from: u64, until: u64) -> Vec<u64> {
         let mut times = Vec::new();
         for at in from..until {
             if pace.due(UptimeMs(at), true) == Due::Delta {
-                pace.told(Due::Delta, UptimeMs(at));
+                pace.sent(Due::Delta, UptimeMs(at));
                 times.push(at - from);
             }
         }
@@ -162,18 +159,18 @@ mod tests {
     }
 
     #[test]
-    fn after_a_rest_a_few_follow_each_other_and_then_they_keep_their_distance() {
+    fn after_a_pause_a_few_snapshots_follow_each_other_and_then_they_keep_their_interval() {
         let mut pace = pace("kinds=snapshot,event", AT);
-        assert_eq!(told(&mut pace, AT.0, AT.0 + 4_000), [0, 100, 200, 1_000, 2_000, 3_000]);
-        // In a rest of two distances one more is earned.
-        assert_eq!(told(&mut pace, AT.0 + 5_000, AT.0 + 7_500), [0, 100, 1_000, 2_000]);
-        assert_eq!(told(&mut pace, AT.0 + 60_000, AT.0 + 61_500), [0, 100, 200, 1_000]);
+        assert_eq!(sent(&mut pace, AT.0, AT.0 + 4_000), [0, 100, 200, 1_000, 2_000, 3_000]);
+        // A pause of two intervals allows one more.
+        assert_eq!(sent(&mut pace, AT.0 + 5_000, AT.0 + 7_500), [0, 100, 1_000, 2_000]);
+        assert_eq!(sent(&mut pace, AT.0 + 60_000, AT.0 + 61_500), [0, 100, 200, 1_000]);
     }
 
     #[test]
-    fn without_a_change_only_the_heartbeat_is_told() {
+    fn without_a_change_only_heartbeats_are_sent() {
         let mut pace = pace("kinds=snapshot,event", AT);
-        pace.told(Due::Delta, AT);
+        pace.sent(Due::Delta, AT);
         for (later, changed, expected) in [
             (1, true, Due::Nothing(99)),
             (1, false, Due::Nothing(9_999)),
@@ -187,35 +184,35 @@ mod tests {
     }
 
     #[test]
-    fn vitals_come_at_times_that_all_share() {
+    fn stats_are_sent_at_times_that_all_watchers_share() {
         for begin in [10_001, 10_300, 10_999] {
             let mut pace = pace("", UptimeMs(begin));
-            pace.told(Due::Delta, UptimeMs(begin));
+            pace.sent(Due::Delta, UptimeMs(begin));
             assert_eq!(pace.due(UptimeMs(begin), false), Due::Nothing(11_000 - begin));
-            assert_eq!(pace.due(UptimeMs(11_000), false), Due::Vitals);
-            pace.told(Due::Vitals, UptimeMs(11_003));
+            assert_eq!(pace.due(UptimeMs(11_000), false), Due::Stats);
+            pace.sent(Due::Stats, UptimeMs(11_003));
             assert_eq!(pace.due(UptimeMs(11_003), false), Due::Nothing(997));
         }
     }
 
     #[test]
-    fn lists_are_asked_for_first_and_at_a_slower_pace() {
+    fn lists_are_requested_first_and_at_longer_intervals() {
         let mut pace = pace("kinds=snapshot,vitals,group,client&every_ms=250", AT);
         for list in List::ALL {
             assert_eq!(pace.due(AT, true), Due::List(list));
-            pace.told(Due::List(list), AT);
+            pace.sent(Due::List(list), AT);
         }
-        assert_eq!(pace.due(AT, false), Due::Vitals);
-        pace.told(Due::Vitals, AT);
+        assert_eq!(pace.due(AT, false), Due::Stats);
+        pace.sent(Due::Stats, AT);
         assert_eq!(pace.due(AT, false), Due::Nothing(200), "the next vitals");
-        pace.told(Due::Vitals, UptimeMs(11_999));
+        pace.sent(Due::Stats, UptimeMs(11_999));
         assert_eq!(pace.due(UptimeMs(11_999), false), Due::Nothing(1));
-        pace.told(Due::Vitals, UptimeMs(12_000));
+        pace.sent(Due::Stats, UptimeMs(12_000));
         assert_eq!(pace.due(UptimeMs(12_000), false), Due::List(List::Groups));
     }
 
     #[test]
-    fn all_of_vitals_is_told_at_once_and_then_at_a_distance_of_its_own() {
+    fn long_lists_of_the_stats_are_sent_at_once_and_then_at_their_own_interval() {
         for (every_ms, vitals_at, expected) in [
             (250, [10_300, 10_500, 14_750, 15_000, 15_250], &[10_300, 15_000][..]),
             (1_000, [10_300, 11_000, 15_000, 16_000, 20_100], &[10_300, 15_000, 20_100]),
@@ -226,31 +223,31 @@ mod tests {
             ),
         ] {
             let mut pace = pace(&format!("every_ms={every_ms}"), AT);
-            let mut told = Vec::new();
+            let mut sent = Vec::new();
             for at in vitals_at {
-                if pace.tells_all(UptimeMs(at)) {
-                    pace.told_all(UptimeMs(at));
-                    told.push(at);
+                if pace.sends_all(UptimeMs(at)) {
+                    pace.sent_all(UptimeMs(at));
+                    sent.push(at);
                 }
             }
-            assert_eq!(told, expected, "every {every_ms} ms");
+            assert_eq!(sent, expected, "every {every_ms} ms");
         }
     }
 
     #[test]
-    fn events_do_not_put_off_vitals() {
+    fn events_do_not_delay_stats() {
         let mut pace = pace("kinds=event,vitals", AT);
-        pace.told(Due::Delta, AT);
-        assert_eq!(pace.due(AT, false), Due::Vitals);
+        pace.sent(Due::Delta, AT);
+        assert_eq!(pace.due(AT, false), Due::Stats);
     }
 
     #[test]
-    fn a_watcher_that_was_slow_is_told_the_newest_once() {
+    fn a_slow_watcher_receives_the_newest_snapshot_once() {
         let mut pace = pace("", AT);
-        pace.told(Due::Delta, AT);
+        pace.sent(Due::Delta, AT);
         let late = UptimeMs(AT.0 + 60_000);
         assert_eq!(pace.due(late, true), Due::Delta);
-        pace.told(Due::Delta, late);
+        pace.sent(Due::Delta, late);
         assert!(matches!(pace.due(late, false), Due::Nothing(_)));
     }
 }

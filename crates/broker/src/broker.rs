@@ -1,0 +1,395 @@
+//! A running broker: its log, its copy of the metadata, its connections to other brokers, the
+//! partitions that it leads and the replicas that it stores for other leaders.
+//!
+//! Each part owns its state. [`Broker`] names the parts and has the functions that need more than
+//! one of them. It does not know clients or operators: the frontend registers itself as
+//! [`ServesClients`] and is called when partitions change.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, OnceLock, Weak},
+    time::Duration,
+};
+
+use futures::future::BoxFuture;
+use parking_lot::RwLock;
+use tokio::sync::watch;
+use walrus_config::{Config, topic::TopicConfig};
+use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
+use walrus_metadata::{Leader, Metadata, Placement, Topic};
+use walrus_raft::MetadataNode;
+use walrus_replication::{Limits, RollLimits, RollReason};
+use walrus_storage::store::Store;
+use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicId, TopicPartition};
+
+use crate::{
+    clock::{Clock, Timekeeper},
+    controller::ControllerState,
+    counters::Metrics,
+    lease::Lease,
+    nodes::{self, TopicTerms},
+    partition::{leader_context::LeaderContext, registry::Registry},
+    peer::{Links, replication_stream::ReplicationStreams},
+    replica::Replicas,
+    retention_stats::RetentionStats,
+    waiting_events::NodeEvents,
+};
+
+pub const GROUPS_TOPIC: &str = "__consumer_offsets";
+/// Topics that only brokers write.
+pub const INTERNAL_TOPICS: [&str; 3] = [GROUPS_TOPIC, "__share_group_state", "__transaction_state"];
+
+/// Average interval between two rolls of one partition.
+const ROLL_INTERVAL_MS: u64 = 20;
+/// Rolls of one partition that may follow each other without that interval.
+const ROLL_BURST: u32 = 50;
+
+/// This broker, with the epoch of its current run.
+#[derive(Debug, Clone, Copy)]
+pub struct Identity {
+    pub node: NodeId,
+    /// The id in the data folder: a broker with a new disk has another one.
+    pub storage: StorageId,
+    pub cluster: ClusterId,
+    pub broker_epoch: BrokerEpoch,
+}
+
+/// A topic of one metadata version, with its settings resolved.
+#[derive(Debug, Clone)]
+pub struct TopicView {
+    pub topic: Arc<Topic>,
+    /// The topic's own settings over the defaults of the broker.
+    pub config: Arc<TopicConfig>,
+}
+
+impl TopicView {
+    pub fn id(&self) -> TopicId {
+        self.topic.id
+    }
+}
+
+/// A topic and the settings that were resolved for it.
+type Resolved = (Arc<Topic>, Arc<TopicConfig>);
+
+/// GET cursors do not move to another broker while this exists.
+pub type HeldCursors = Box<dyn Send>;
+
+/// Called when a change of partitions concerns clients.
+pub trait ServesClients: Send + Sync {
+    fn topic_deleted(&self, topic: &Topic);
+
+    /// Commits the GET cursors that this broker keeps, and blocks them until the result is dropped.
+    /// The next owner of a cursor then continues at the right entry.
+    fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors>;
+}
+
+#[derive(Debug)]
+pub struct Broker {
+    pub config: Arc<Config>,
+    pub identity: Identity,
+    pub clock: Clock,
+    /// Detects a wrong wall clock.
+    pub time: Timekeeper,
+    pub store: Store,
+    /// The metadata quorum: reads and changes the metadata.
+    pub raft: MetadataNode,
+    pub metrics: Metrics,
+    /// Results of the last retention check.
+    pub gc: RetentionStats,
+    /// Events of this broker that are not derived from the metadata.
+    pub node_events: NodeEvents,
+    /// Replicas of partitions that other brokers lead.
+    pub replicas: Arc<Replicas>,
+    /// Lets this broker lead partitions; ends when it is fenced.
+    pub lease: Arc<Lease>,
+    /// The state of the controller if this broker is the controller, and what the controller last
+    /// reported.
+    pub controller: Arc<ControllerState>,
+    /// Request connections to other brokers.
+    pub links: Arc<Links>,
+    /// Connections on which leaders send batches to followers.
+    pub streams: Arc<ReplicationStreams>,
+    leader_context: Arc<LeaderContext>,
+    backend: &'static str,
+    partitions: Registry,
+    topic_defaults: TopicConfig,
+    topic_configs: RwLock<HashMap<TopicId, Resolved>>,
+    drain: watch::Sender<bool>,
+    clients: OnceLock<Weak<dyn ServesClients>>,
+}
+
+/// The parts of a [`Broker`].
+#[derive(Debug)]
+pub struct Parts {
+    /// See [`Broker::config`].
+    pub config: Arc<Config>,
+    /// See [`Broker::identity`].
+    pub identity: Identity,
+    /// See [`Broker::clock`].
+    pub clock: Clock,
+    /// See [`Broker::time`].
+    pub time: Timekeeper,
+    /// See [`Broker::store`].
+    pub store: Store,
+    /// The disk backend of the log, for example `io_uring`.
+    pub backend: &'static str,
+    /// See [`Broker::raft`].
+    pub raft: MetadataNode,
+    /// See [`Broker::metrics`].
+    pub metrics: Metrics,
+    /// See [`Broker::replicas`].
+    pub replicas: Arc<Replicas>,
+    /// See [`Broker::lease`].
+    pub lease: Arc<Lease>,
+    /// See [`Broker::controller`].
+    pub controller: Arc<ControllerState>,
+    /// See [`Broker::links`].
+    pub links: Arc<Links>,
+    /// See [`Broker::streams`].
+    pub streams: Arc<ReplicationStreams>,
+    pub leader_context: Arc<LeaderContext>,
+}
+
+impl Broker {
+    pub fn new(parts: Parts) -> Arc<Self> {
+        let Parts { config, identity, clock, store, backend, raft, metrics, .. } = parts;
+        let Parts { time, replicas, lease, controller, links, streams, leader_context, .. } = parts;
+        Arc::new(Self {
+            topic_defaults: TopicConfig::defaults(&config),
+            config,
+            identity,
+            clock,
+            time,
+            store,
+            backend,
+            raft,
+            metrics,
+            gc: RetentionStats::default(),
+            node_events: NodeEvents::default(),
+            clients: OnceLock::new(),
+            replicas,
+            lease,
+            controller,
+            links,
+            streams,
+            leader_context,
+            partitions: Registry::default(),
+            topic_configs: RwLock::default(),
+            drain: watch::Sender::new(false),
+        })
+    }
+
+    /// The metadata as applied on this broker.
+    pub fn metadata(&self) -> Arc<Metadata> {
+        self.raft.state()
+    }
+
+    pub fn topic_by_name(&self, name: &str) -> Option<TopicView> {
+        self.metadata().topic_named(name).map(|topic| self.view(topic))
+    }
+
+    pub fn topic_by_id(&self, id: TopicId) -> Option<TopicView> {
+        self.metadata().topic(id).map(|topic| self.view(topic))
+    }
+
+    /// A topic with its settings. They are resolved once per change of the topic.
+    pub fn view(&self, topic: &Arc<Topic>) -> TopicView {
+        if let Some((known, config)) = self.topic_configs.read().get(&topic.id)
+            && (Arc::ptr_eq(known, topic) || known.configs() == topic.configs())
+        {
+            return TopicView { topic: Arc::clone(topic), config: Arc::clone(config) };
+        }
+        let config = Arc::new(self.topic_defaults.with(topic.configs()));
+        let entry = (Arc::clone(topic), Arc::clone(&config));
+        self.topic_configs.write().insert(topic.id, entry);
+        TopicView { topic: Arc::clone(topic), config }
+    }
+
+    /// The settings of a topic without settings of its own.
+    pub fn topic_defaults(&self) -> &TopicConfig {
+        &self.topic_defaults
+    }
+
+    /// The partitions that were loaded since the start.
+    pub fn partitions(&self) -> &Registry {
+        &self.partitions
+    }
+
+    /// Registers the frontend. Only the first call counts.
+    pub fn serve_clients(&self, by: Weak<dyn ServesClients>) {
+        drop(self.clients.set(by));
+    }
+
+    fn clients(&self) -> Option<Arc<dyn ServesClients>> {
+        self.clients.get()?.upgrade()
+    }
+
+    /// Stops the partitions of a deleted topic and drops its cached state.
+    pub fn forget_topic(&self, topic: &Topic) {
+        if let Some(clients) = self.clients() {
+            clients.topic_deleted(topic);
+        }
+        for partition in self.partitions.remove_topic(topic.id) {
+            partition.deleted();
+        }
+        self.topic_configs.write().remove(&topic.id);
+    }
+
+    /// Commits and blocks the GET cursors before their partition moves to another broker.
+    pub async fn hold_cursors(&self) -> Option<HeldCursors> {
+        Some(self.clients()?.hold_cursors().await)
+    }
+
+    /// This broker as the metadata names a leader.
+    pub fn leader(&self) -> Leader {
+        Leader { node: self.identity.node, broker_epoch: self.identity.broker_epoch }
+    }
+
+    pub fn leader_context(&self) -> &Arc<LeaderContext> {
+        &self.leader_context
+    }
+
+    /// All brokers as input for placement.
+    pub fn nodes(&self) -> placement::Nodes {
+        nodes::nodes(&self.metadata(), &self.controller.node_reports(), self.clock.now())
+    }
+
+    /// The settings of a topic that placement needs.
+    pub fn terms_of(&self, topic: &Arc<Topic>) -> TopicTerms {
+        let config = self.view(topic).config;
+        // When a coordinator moves, all its groups have to find it again.
+        let internal = topic.name.starts_with("__");
+        let default = if internal { LeaderPolicy::Keep } else { LeaderPolicy::LeastLoaded };
+        TopicTerms {
+            min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
+            policy: config.rollover_leader.unwrap_or(default),
+            lax: false,
+        }
+    }
+
+    /// Chooses the replicas of a partition's next segment.
+    ///
+    /// # Errors
+    /// [`placement::Refusal`] when no broker can store it now.
+    pub fn place_next(
+        &self,
+        id: TopicPartition,
+        occasion: Occasion,
+    ) -> Result<Placement, placement::Refusal> {
+        self.place(id, occasion, None)
+    }
+
+    /// Like [`Broker::place_next`], with a given leader.
+    ///
+    /// # Errors
+    /// [`placement::Refusal`] when that broker cannot lead it now.
+    pub fn place_led_by(
+        &self,
+        id: TopicPartition,
+        leader: NodeId,
+    ) -> Result<Placement, placement::Refusal> {
+        self.place(id, Occasion::Planned(RollReason::Operator), Some(leader))
+    }
+
+    fn place(
+        &self,
+        id: TopicPartition,
+        occasion: Occasion,
+        leader: Option<NodeId>,
+    ) -> Result<Placement, placement::Refusal> {
+        let metadata = self.metadata();
+        let topic = metadata.topic(id.topic).ok_or(placement::Refusal::NobodyLives)?;
+        let chain = topic.partition(id.partition).ok_or(placement::Refusal::NobodyLives)?;
+        let TopicTerms { min_insync, policy, lax: _ } = self.terms_of(topic);
+        let members = chain.open().replicas.to_vec();
+        let assigned = nodes::assigned(&metadata, chain);
+        let request = placement::Request {
+            partition: id.partition,
+            target: usize::from(topic.replicas_target).max(1),
+            min_insync,
+            previous: Some(Previous {
+                replicas: &members,
+                leader: chain.open().leader.node,
+                short: &[],
+            }),
+            policy,
+            occasion,
+            salt: nodes::salt(id.topic),
+            assigned: &assigned,
+        };
+        let placed = match leader {
+            Some(leader) => placement::place_led_by(&self.nodes(), &request, leader)?,
+            None => placement::place(&self.nodes(), &request)?,
+        };
+        Ok(nodes::placement(&placed))
+    }
+
+    /// Rolls the open segment of `epoch` to the replicas that the controller chose. Returns false
+    /// when that segment is not open here, or a roll is in progress.
+    pub async fn order_roll(
+        self: &Arc<Self>,
+        (id, epoch): (TopicPartition, Epoch),
+        reason: RollReason,
+        to: Placement,
+    ) -> bool {
+        let Some(topic) = self.topic_by_id(id.topic) else { return false };
+        let Ok(partition) = self.partition(&topic, id.partition.0).await else { return false };
+        if *topic.topic.name == *GROUPS_TOPIC {
+            // The partition keeps GET cursors: they are committed before another broker takes
+            // them over.
+            let _held = self.hold_cursors().await;
+            return partition.begin_roll_to(epoch, (reason, to), self.clock.uptime());
+        }
+        partition.begin_roll_to(epoch, (reason, to), self.clock.uptime())
+    }
+
+    /// The limits of a partition leader, from the topic's settings.
+    pub fn leader_limits(&self, config: &TopicConfig) -> Limits {
+        let positive = |value: i64| u64::try_from(value).unwrap_or(u64::MAX);
+        Limits {
+            min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
+            roll: RollLimits {
+                bytes: positive(config.segment_bytes),
+                entries: positive(config.segment_entries),
+                age_ms: positive(config.segment_ms),
+                interval_ms: ROLL_INTERVAL_MS,
+                burst: ROLL_BURST,
+            },
+        }
+    }
+
+    /// Brokers whose connection ended within `time`, or has just been closed.
+    pub fn lost_within(&self, time: Duration) -> Vec<NodeId> {
+        // In this order: a connection that ends in between is then already counted as lost.
+        let closed = self.streams.closed();
+        let lost = self.leader_context.lost_within(time);
+        lost.into_iter().chain(closed).collect()
+    }
+
+    pub fn store_backend(&self) -> &'static str {
+        self.backend
+    }
+
+    /// The age of the oldest flush in progress, of the log and of the metadata log.
+    pub fn flush_age(&self) -> Duration {
+        let flushes =
+            [self.store.stats().wal.oldest_flush_age, self.raft.wal_stats().oldest_flush_age];
+        flushes.into_iter().flatten().max().unwrap_or_default()
+    }
+
+    /// Starts the shutdown: no new requests begin.
+    pub fn drain(&self) {
+        self.drain.send_replace(true);
+    }
+
+    pub fn is_draining(&self) -> bool {
+        *self.drain.borrow()
+    }
+
+    /// Completes when the shutdown starts.
+    pub async fn draining(&self) {
+        // The sender lives in `self`, so waiting cannot fail.
+        let mut stopping = self.drain.subscribe();
+        drop(stopping.wait_for(|draining| *draining).await);
+    }
+}

@@ -1,0 +1,413 @@
+//! The interface between the controller and the rest of the broker: receives heartbeats, and
+//! returns what the controller last reported.
+//!
+//! Owns the [`Watch`] while this broker is the controller; `term.rs` acts on its results.
+
+mod disks;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Notify, oneshot},
+    time::timeout,
+};
+use walrus_controller::{
+    liveness::{Answer, DiskRoom, Fence, LeaseTimes, Watch},
+    placement::Nodes,
+    seal::{Blocked, UnsafePlan, UnsafeRefusal},
+};
+use walrus_metadata::{Metadata, NodeState};
+use walrus_replication::{
+    UptimeMs,
+    isr::{Board, LagReport, OutOfSync, OwnOutOfSync, Published, Shown},
+};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs};
+
+use super::messages::{BeatReply, BeatRequest};
+use crate::{
+    clock::Clock,
+    nodes::{self, NodeReports},
+    peer::PeerIdentity,
+};
+
+/// A running seal picks up an operator's confirmation within this time.
+const AGREED_MAX: Duration = Duration::from_secs(2);
+
+/// Exists on every broker, whether it is the controller or not.
+#[derive(Debug)]
+pub struct ControllerState {
+    me: NodeId,
+    clock: Clock,
+    active: Mutex<Option<ActiveTerm>>,
+    /// The last report of the controller.
+    reports: Mutex<NodeReports>,
+    lag: Mutex<Lag>,
+    /// Whether the disk of this broker counts as full.
+    disk: Mutex<DiskRoom>,
+    /// Brokers whose connection to this one ended, with their newest broker epoch. Every broker
+    /// keeps them: a new controller then knows which brokers may have failed together with the
+    /// previous one.
+    ended: Mutex<BTreeMap<NodeId, BrokerEpoch>>,
+    /// Notified when `ended` grows.
+    bell: Notify,
+    /// Segments that cannot be sealed without missing replicas, with the plan of an unsafe seal.
+    blocked: Mutex<BTreeMap<SegmentId, UnsafePlan>>,
+    /// Plans that an operator confirmed, until the seal takes them.
+    agreed: Mutex<BTreeMap<SegmentId, Agreed>>,
+    /// Whether this broker is about to stop.
+    leaves: AtomicBool,
+}
+
+/// A confirmed plan; `answer` reports whether it is carried out.
+#[derive(Debug)]
+pub(super) struct Agreed {
+    pub(super) plan: UnsafePlan,
+    pub(super) answer: oneshot::Sender<Result<(), UnsafeRefusal>>,
+}
+
+/// Lagging followers: `own` of the partitions that this broker leads, `shown` of all partitions.
+#[derive(Debug, Default)]
+struct Lag {
+    own: OwnOutOfSync,
+    shown: Shown,
+}
+
+/// State that exists while this broker is the controller.
+#[derive(Debug)]
+struct ActiveTerm {
+    term: u64,
+    watch: Watch,
+    board: Board,
+    /// Leases may be extended until then: a majority of voters has answered, so no other controller
+    /// exists before. An absolute time, so that a process that was suspended does not rely on an
+    /// old answer.
+    quorum_until: UptimeMs,
+}
+
+impl ControllerState {
+    pub fn new(me: NodeId, clock: Clock) -> Arc<Self> {
+        Arc::new(Self {
+            me,
+            clock,
+            active: Mutex::default(),
+            reports: Mutex::default(),
+            lag: Mutex::default(),
+            disk: Mutex::default(),
+            ended: Mutex::default(),
+            bell: Notify::new(),
+            blocked: Mutex::default(),
+            agreed: Mutex::default(),
+            leaves: AtomicBool::new(false),
+        })
+    }
+
+    /// This broker is about to stop: its heartbeats say so, and it gets no new partitions to lead.
+    pub fn leave(&self) {
+        self.leaves.store(true, Ordering::Release);
+    }
+
+    pub fn is_leaving(&self) -> bool {
+        self.leaves.load(Ordering::Acquire)
+    }
+
+    /// Returns the reply to a heartbeat.
+    pub fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes {
+        let reply = match BeatRequest::decode(bytes, from.level) {
+            // A broker sends heartbeats only for itself.
+            Ok(request) if request.node == from.node => self.heard(request, self.clock.uptime()),
+            Ok(_) | Err(_) => self.no_controller(),
+        };
+        reply.encode(from.level)
+    }
+
+    /// Like [`ControllerState::heartbeat`], for a decoded message at a given time.
+    pub(super) fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
+        let BeatRequest { node, beat, lag } = request;
+        let mut active = self.active.lock();
+        let Some(ActiveTerm { term, watch, board, quorum_until }) = active.as_mut() else {
+            return self.no_controller();
+        };
+        let broker_epoch = beat.broker_epoch;
+        let answer = watch.heartbeat(node, beat, now);
+        if answer == Answer::Extended && now > *quorum_until {
+            // There may be a new controller: the sender has to look for it.
+            return self.no_controller();
+        }
+        if answer == Answer::Extended {
+            board.receive(node, broker_epoch, &lag);
+        }
+        let NodeReports { silent, unreachable, full_disks, slow_disks } = heard(watch, now);
+        BeatReply {
+            answer,
+            term: *term,
+            controller: Some(self.me),
+            silent: silent.into_iter().collect(),
+            unreachable: unreachable.into_iter().collect(),
+            lag: board.publish((node, broker_epoch), lag.edition, now),
+            // For placement both mean the same: other brokers should lead.
+            full_disks: full_disks.union(&slow_disks).copied().collect(),
+            clock: Some(self.clock.known()),
+        }
+    }
+
+    fn no_controller(&self) -> BeatReply {
+        BeatReply {
+            answer: Answer::Withheld,
+            term: 0,
+            controller: None,
+            silent: Vec::new(),
+            unreachable: Vec::new(),
+            lag: Published::default(),
+            full_disks: Vec::new(),
+            clock: None,
+        }
+    }
+
+    /// A connection from another broker ended.
+    pub fn peer_ended(&self, from: PeerIdentity) {
+        let mut ended = self.ended.lock();
+        let known = ended.entry(from.node).or_insert(from.broker_epoch);
+        *known = from.broker_epoch.max(*known);
+        drop(ended);
+        self.bell.notify_one();
+    }
+
+    /// The clocks of the other brokers, by their heartbeats. Empty unless this broker is the
+    /// controller.
+    pub fn clocks(&self) -> Vec<TimestampMs> {
+        let active = self.active.lock();
+        let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return Vec::new() };
+        let others = watch.nodes().filter(|node| *node != self.me);
+        others.filter_map(|node| watch.last_beat(node)?.wall_clock).collect()
+    }
+
+    /// The last report of the controller.
+    pub fn node_reports(&self) -> NodeReports {
+        self.reports.lock().clone()
+    }
+
+    pub fn is_controller(&self) -> bool {
+        self.active.lock().is_some()
+    }
+
+    /// Segments that cannot be sealed because replicas are missing. Only known to the controller.
+    pub fn blocked(&self) -> Vec<Blocked> {
+        self.blocked.lock().values().map(|plan| plan.blocked.clone()).collect()
+    }
+
+    /// What an unsafe seal of a blocked segment would lose (L19).
+    pub fn unsafe_plan(&self, segment: SegmentId) -> Option<UnsafePlan> {
+        self.blocked.lock().get(&segment).cloned()
+    }
+
+    /// Seals a segment without its missing replicas, after an operator has confirmed `plan`. Only
+    /// the controller can do it.
+    ///
+    /// # Errors
+    /// [`UnsafeRefusal`]: the segment is not blocked, or the plan is out of date.
+    pub async fn seal_unsafe(&self, plan: UnsafePlan) -> Result<(), UnsafeRefusal> {
+        let segment = plan.blocked.segment;
+        let gone = UnsafeRefusal::NotWaiting(segment);
+        if self.unsafe_plan(segment).is_none() {
+            return Err(gone);
+        }
+        let (answer, answered) = oneshot::channel();
+        self.agreed.lock().insert(segment, Agreed { plan, answer });
+        // A seal that has just ended does not answer.
+        match timeout(AGREED_MAX, answered).await {
+            Ok(Ok(told)) => told,
+            Ok(Err(_)) | Err(_) => Err(gone),
+        }
+    }
+
+    /// The controller answered a heartbeat of this broker.
+    pub fn answered(&self, reply: &BeatReply) {
+        let silent = reply.silent.iter().copied().collect();
+        let unreachable = reply.unreachable.iter().cloned().collect();
+        let full_disks = reply.full_disks.iter().copied().collect();
+        let slow_disks = BTreeSet::new();
+        *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks };
+        let Lag { own, shown } = &mut *self.lag.lock();
+        own.acknowledged(reply.lag.version);
+        shown.apply(&reply.lag);
+    }
+
+    /// The lagging followers for the next heartbeat. `look` finds those of the partitions that this
+    /// broker leads; it is called from time to time.
+    pub(super) fn tell_lag(
+        &self,
+        now: UptimeMs,
+        look: impl FnOnce() -> Vec<OutOfSync>,
+    ) -> LagReport {
+        if self.lag.lock().own.is_due(now) {
+            let behind = look();
+            self.lag.lock().own.update(behind, now);
+        }
+        let Lag { own, shown } = &*self.lag.lock();
+        own.report(shown)
+    }
+
+    /// The lagging followers of all partitions.
+    pub fn lag(&self) -> Shown {
+        self.lag.lock().shown.clone()
+    }
+
+    /// This broker becomes the controller. `before` is the previous one, with the milliseconds for
+    /// which it has certainly not extended a lease.
+    pub(super) fn begin(&self, term: u64, before: Option<(NodeId, u64)>, now: UptimeMs) {
+        let watch = Watch::take_over(LeaseTimes::default(), now);
+        let watch = match before {
+            Some((node, silent_ms)) => watch.after(node, silent_ms),
+            None => watch,
+        };
+        let board = Board::begin(term, now);
+        *self.active.lock() = Some(ActiveTerm { term, watch, board, quorum_until: UptimeMs(0) });
+    }
+
+    /// A majority of voters has answered: until then there is no other controller.
+    pub(super) fn quorum_until(&self, until: UptimeMs) {
+        if let Some(active) = self.active.lock().as_mut() {
+            active.quorum_until = until;
+        }
+    }
+
+    /// This broker is no longer the controller.
+    pub(super) fn end(&self) {
+        *self.active.lock() = None;
+        self.blocked.lock().clear();
+        self.agreed.lock().clear();
+    }
+
+    /// Waits until a connection from another broker ends.
+    pub(super) async fn a_peer_ended(&self) {
+        self.bell.notified().await;
+    }
+
+    /// Brokers whose connection ended and whose state is not known since.
+    pub(super) fn ended(&self) -> Vec<(NodeId, BrokerEpoch)> {
+        self.ended.lock().iter().map(|(node, broker_epoch)| (*node, *broker_epoch)).collect()
+    }
+
+    /// Ends the check of a broker from [`ControllerState::ended`].
+    pub(super) fn settled(&self, node: NodeId, broker_epoch: BrokerEpoch) {
+        let mut ended = self.ended.lock();
+        if ended.get(&node) == Some(&broker_epoch) {
+            ended.remove(&node);
+        }
+    }
+
+    /// Updates the watch with the brokers of the metadata.
+    pub(super) fn review(&self, metadata: &Metadata, now: UptimeMs) {
+        let mut active = self.active.lock();
+        let Some(ActiveTerm { watch, board, .. }) = active.as_mut() else { return };
+        board.retain(|id, broker_epoch| {
+            let node = metadata.node(id);
+            node.is_some_and(|node| node.broker_epoch == broker_epoch && node.state.serves())
+        });
+        for (id, node) in metadata.nodes() {
+            match node.state {
+                NodeState::Removed => watch.removed(*id),
+                NodeState::Active | NodeState::Draining => {
+                    watch.registered(*id, node.broker_epoch, now);
+                }
+                NodeState::Fenced => {
+                    watch.registered(*id, node.broker_epoch, now);
+                    watch.fenced(*id, node.broker_epoch, now);
+                }
+            }
+        }
+    }
+
+    /// The brokers to fence now. A controller without a majority of voters receives no heartbeats,
+    /// although the others are alive: it fences nobody. After such a gap the watch starts to count
+    /// again.
+    pub(super) fn tick(&self, now: UptimeMs) -> Vec<Fence> {
+        match self.active.lock().as_mut() {
+            Some(active) if now <= active.quorum_until => active.watch.tick(now),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The process of that broker is gone. Returns its fence, if it was not fenced yet.
+    pub(super) fn process_gone(
+        &self,
+        (node, broker_epoch): (NodeId, BrokerEpoch),
+        now: UptimeMs,
+    ) -> Option<Fence> {
+        self.active.lock().as_mut()?.watch.process_gone(node, broker_epoch, now)
+    }
+
+    /// Whether this broker, the controller, receives heartbeats of `node`.
+    pub(super) fn hears(&self, node: NodeId, now: UptimeMs) -> bool {
+        let active = self.active.lock();
+        active.as_ref().is_some_and(|active| {
+            active.watch.last_beat(node).is_some_and(|beat| beat.applied > 0)
+                && active.watch.silent_ms(node, now).is_none()
+        })
+    }
+
+    /// The brokers as input for placement.
+    pub(super) fn nodes(
+        &self,
+        metadata: &Metadata,
+        held: &BTreeMap<NodeId, u32>,
+        (uptime, now): (UptimeMs, TimestampMs),
+    ) -> Nodes {
+        let active = self.active.lock();
+        let heard = active.as_ref().map(|active| heard(&active.watch, uptime)).unwrap_or_default();
+        drop(active);
+        nodes::nodes_holding(metadata, held, &heard, now)
+    }
+
+    /// The seal of a segment needs missing replicas.
+    pub(super) fn is_blocked(&self, plan: UnsafePlan) {
+        self.blocked.lock().insert(plan.blocked.segment, plan);
+    }
+
+    /// Takes the confirmed plans for these segments.
+    pub(super) fn take_agreed(&self, of: &BTreeSet<SegmentId>) -> Vec<Agreed> {
+        self.agreed
+            .lock()
+            .extract_if(.., |id, _| of.contains(id))
+            .map(|(_, agreed)| agreed)
+            .collect()
+    }
+
+    /// The segment is sealed, or its topic was deleted.
+    pub(super) fn is_sealed(&self, segment: SegmentId) {
+        self.blocked.lock().remove(&segment);
+        self.agreed.lock().remove(&segment);
+    }
+}
+
+/// Collects what heartbeats report. A broker that is about to stop counts as silent, so that it
+/// gets no new partitions to lead.
+fn heard(watch: &Watch, now: UptimeMs) -> NodeReports {
+    let silent = |node| {
+        let leaves = watch.last_beat(node).is_some_and(|beat| beat.is_leaving);
+        watch.silent_ms(node, now).or(leaves.then_some(0)).map(|ms| (node, ms))
+    };
+    let unreachable = |node| {
+        let beat = watch.last_beat(node).filter(|beat| !beat.unreachable.is_empty())?;
+        Some((node, beat.unreachable.clone()))
+    };
+    let is_full = |node: &NodeId| watch.last_beat(*node).is_some_and(|beat| beat.disk_full);
+    NodeReports {
+        silent: watch.nodes().filter_map(silent).collect(),
+        unreachable: watch.nodes().filter_map(unreachable).collect(),
+        full_disks: watch.nodes().filter(is_full).collect(),
+        slow_disks: watch.slow_disks(now),
+    }
+}
+
+#[cfg(test)]
+mod tests;

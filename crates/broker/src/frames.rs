@@ -1,0 +1,183 @@
+//! Splits a client's byte stream into length-prefixed frames.
+//!
+//! Memory follows the bytes that arrived, not the length that was claimed: the buffer doubles as
+//! bytes arrive, or grows at once to the size of the previous frame. What exceeds a small allowance
+//! is charged to the broker's request budget.
+
+use std::{io, mem, sync::Arc, time::Duration};
+
+use bytes::{Buf as _, Bytes, BytesMut};
+use tokio::{
+    io::AsyncReadExt as _,
+    sync::{OwnedSemaphorePermit, Semaphore},
+};
+use walrus_tls::ReadHalf;
+use walrus_wire::frame::{LENGTH_BYTES, Measure, room};
+
+/// Memory per connection that is not charged to the budget.
+const FREE_BYTES: usize = 64 << 10;
+const BUFFER_BYTES: usize = 8 << 10;
+/// The buffer grows by this much at most in one step.
+const GROWTH_BYTES_MAX: usize = 1 << 20;
+/// A frame of this size gets a buffer of its own, so that its batch is never copied.
+const OWNED_BYTES_MIN: usize = 32 << 10;
+/// A frame that has begun must make progress: a client may not hold its part of the budget for
+/// ever.
+const FRAME_STALL_MAX: Duration = Duration::from_secs(30);
+
+/// Why a connection is closed.
+#[derive(Debug, thiserror::Error)]
+pub enum FrameError {
+    #[error("reading failed: {0}")]
+    Io(#[from] io::Error),
+    /// The client closed the connection in the middle of a frame.
+    #[error("connection closed in the middle of a request, after {have} of {need} bytes")]
+    Cut {
+        /// Received bytes.
+        have: usize,
+        /// Bytes of the whole frame.
+        need: usize,
+    },
+    /// The length is not allowed for this kind of request.
+    #[error("{0}")]
+    Refused(String),
+    /// No data for the idle limit.
+    #[error("no data for {0:?}")]
+    Idle(Duration),
+    /// A frame made no progress.
+    #[error("request stalled: no data for {0:?} in the middle of it")]
+    Stalled(Duration),
+}
+
+/// A frame with its share of the request budget, which is returned on drop.
+#[derive(Debug)]
+pub struct Frame {
+    /// Without the length prefix.
+    pub bytes: Bytes,
+    /// Held while the frame's memory is in use.
+    pub charge: Option<OwnedSemaphorePermit>,
+}
+
+/// The receiving side of a connection.
+#[derive(Debug)]
+pub struct FrameReader {
+    half: ReadHalf,
+    buffer: BytesMut,
+    /// The size of the last frame. A frame of that size gets its buffer at once instead of being
+    /// copied while the buffer grows.
+    last_bytes: usize,
+    budget: Arc<Semaphore>,
+    idle_max: Duration,
+}
+
+impl FrameReader {
+    /// `budget` limits the bytes that all requests hold together.
+    pub fn new(half: impl Into<ReadHalf>, budget: Arc<Semaphore>, idle_max: Duration) -> Self {
+        let half = half.into();
+        Self { half, buffer: BytesMut::new(), last_bytes: 0, budget, idle_max }
+    }
+
+    /// Waits for `count` bytes and returns them without consuming them. Returns fewer when the
+    /// client closes the connection.
+    pub async fn peek(&mut self, count: usize) -> Result<&[u8], FrameError> {
+        while self.buffer.len() < count {
+            self.buffer.reserve(BUFFER_BYTES);
+            let read = tokio::time::timeout(self.idle_max, self.half.read_buf(&mut self.buffer));
+            if read.await.map_err(|_elapsed| FrameError::Idle(self.idle_max))?? == 0 {
+                break;
+            }
+        }
+        Ok(&self.buffer[..count.min(self.buffer.len())])
+    }
+
+    /// The next frame; `None` when the client closed the connection between two frames. `measure`
+    /// sees the bytes so far and can refuse a frame before its body is read.
+    ///
+    /// # Errors
+    /// [`FrameError`]: the connection must be closed.
+    pub async fn next(
+        &mut self,
+        measure: impl Fn(&[u8]) -> Result<Measure, String>,
+    ) -> Result<Option<Frame>, FrameError> {
+        let mut charge: Option<OwnedSemaphorePermit> = None;
+        let need = loop {
+            let need = match measure(&self.buffer).map_err(FrameError::Refused)? {
+                Measure::Frame(need) => break need,
+                Measure::Need(need) => need,
+            };
+            let have = self.buffer.len();
+            if !self.read_more(need - have, &mut charge).await? {
+                return if have == 0 { Ok(None) } else { Err(FrameError::Cut { have, need }) };
+            }
+        };
+        while self.buffer.len() < need {
+            let missing = need - self.buffer.len();
+            if !self.read_more(missing, &mut charge).await? {
+                return Err(FrameError::Cut { have: self.buffer.len(), need });
+            }
+        }
+        self.last_bytes = need;
+        let mut frame = if self.buffer.len() == need && need >= OWNED_BYTES_MIN {
+            mem::take(&mut self.buffer)
+        } else {
+            self.buffer.split_to(need)
+        };
+        frame.advance(LENGTH_BYTES);
+        let bytes = frame.freeze();
+        Ok(Some(Frame { bytes, charge }))
+    }
+
+    /// Waits until the client closes the connection, at most for `patience`. Drops what it sends.
+    pub async fn wait_for_end(&mut self, patience: Duration) {
+        let end = async {
+            loop {
+                self.buffer.clear();
+                self.buffer.reserve(BUFFER_BYTES);
+                if !matches!(self.half.read_buf(&mut self.buffer).await, Ok(1..)) {
+                    break;
+                }
+            }
+        };
+        let _ended_or_not = tokio::time::timeout(patience, end).await;
+    }
+
+    /// Reads some bytes after making room for up to `missing`. Returns false at the end of the
+    /// connection.
+    async fn read_more(
+        &mut self,
+        missing: usize,
+        charge: &mut Option<OwnedSemaphorePermit>,
+    ) -> Result<bool, FrameError> {
+        if self.buffer.capacity() == self.buffer.len() {
+            // Grow by what has arrived: a claimed length alone never allocates.
+            let have = self.buffer.len();
+            let proven = self.last_bytes.saturating_sub(have);
+            let growth = room(have + missing, have).min(GROWTH_BYTES_MAX).max(missing.min(proven));
+            let growth = growth.max(BUFFER_BYTES);
+            let after = self.buffer.len() + growth;
+            let held = charge.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+            if after > FREE_BYTES + held {
+                let more = u32::try_from(after - FREE_BYTES - held).unwrap_or(u32::MAX);
+                let permit = Arc::clone(&self.budget).acquire_many_owned(more);
+                // Half-read frames that wait for each other's budget must not wait for ever.
+                let permit = tokio::time::timeout(FRAME_STALL_MAX, permit)
+                    .await
+                    .map_err(|_elapsed| FrameError::Stalled(FRAME_STALL_MAX))?
+                    .map_err(|_closed| io::Error::from(io::ErrorKind::ConnectionAborted))?;
+                match charge {
+                    Some(held) => held.merge(permit),
+                    None => *charge = Some(permit),
+                }
+            }
+            self.buffer.reserve(growth);
+        }
+        let between_frames = self.buffer.is_empty();
+        let patience = if between_frames { self.idle_max } else { FRAME_STALL_MAX };
+        let read = tokio::time::timeout(patience, self.half.read_buf(&mut self.buffer)).await;
+        match read {
+            Ok(read) => Ok(read? > 0),
+            Err(_elapsed) if between_frames => Err(FrameError::Idle(patience)),
+            Err(_elapsed) => Err(FrameError::Stalled(patience)),
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The lease that lets this broker lead partitions: heartbeats extend it, a fence ends it.
+//!
+//! `walrus_controller::liveness` computes leases; [`Lease`] shares the lease of one broker epoch
+//! with everything that needs it. A fenced broker epoch never writes again: the task that waits in
+//! [`Lease::fenced`] stops the broker, which restarts with a new epoch.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tracing::warn;
+use walrus_controller::liveness::{Answer, LeaseTimes, NodeLease, PartitionLease};
+use walrus_replication::UptimeMs;
+
+/// The lease of the current broker epoch.
+#[derive(Debug)]
+pub struct Lease {
+    node: Mutex<NodeLease>,
+    /// When the last heartbeat that extended the lease was sent, in milliseconds of uptime.
+    extended_ms: AtomicU64,
+    /// When the last heartbeat that a controller answered was sent, in milliseconds of uptime.
+    contacted_ms: AtomicU64,
+    /// Read without a lock by appends to partitions with a single replica.
+    is_fenced: AtomicBool,
+    fenced: watch::Sender<bool>,
+}
+
+impl Lease {
+    /// A new broker epoch starts without a lease.
+    pub fn new(terms: LeaseTimes) -> Self {
+        Self {
+            node: Mutex::new(NodeLease::new(terms)),
+            extended_ms: AtomicU64::new(0),
+            contacted_ms: AtomicU64::new(0),
+            is_fenced: AtomicBool::new(false),
+            fenced: watch::Sender::new(false),
+        }
+    }
+
+    /// The controller of Raft term `term` answered the heartbeat sent at `sent`.
+    pub fn beat_answered(&self, term: u64, sent: UptimeMs, answer: Answer) {
+        self.contacted(sent);
+        match answer {
+            Answer::Extended => {
+                self.node.lock().heartbeat_answered(term, sent);
+                self.extended_ms.fetch_max(sent.0, Ordering::Relaxed);
+            }
+            Answer::Fenced => self.set_fenced("the controller"),
+            Answer::Withheld => {}
+        }
+    }
+
+    /// Ends the lease for good: `who` reported that this broker epoch is fenced.
+    pub fn set_fenced(&self, who: &str) {
+        self.node.lock().mark_fenced();
+        if !self.is_fenced.swap(true, Ordering::AcqRel) {
+            warn!(
+                who,
+                "broker fenced: it stops leading partitions and restarts with a new broker epoch"
+            );
+            self.fenced.send_replace(true);
+        }
+    }
+
+    pub fn is_fenced(&self) -> bool {
+        self.is_fenced.load(Ordering::Acquire)
+    }
+
+    /// Completes when this broker epoch is fenced.
+    pub async fn fenced(&self) {
+        let mut fenced = self.fenced.subscribe();
+        // The sender lives in `self`, so waiting cannot fail.
+        drop(fenced.wait_for(|fenced| *fenced).await);
+    }
+
+    /// The cluster answered at `at`.
+    pub fn contacted(&self, at: UptimeMs) {
+        self.contacted_ms.fetch_max(at.0, Ordering::Relaxed);
+    }
+
+    /// Milliseconds since a controller last answered, whatever the answer was.
+    pub fn since_contact_ms(&self, now: UptimeMs) -> u64 {
+        now.since(UptimeMs(self.contacted_ms.load(Ordering::Relaxed)))
+    }
+
+    /// Milliseconds since a controller last extended the lease.
+    pub fn since_extended_ms(&self, now: UptimeMs) -> u64 {
+        now.since(UptimeMs(self.extended_ms.load(Ordering::Relaxed)))
+    }
+
+    pub fn may_append(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.node.lock().may_append(partition, now)
+    }
+
+    /// Whether the leader of `partition` may answer reads without asking its followers.
+    pub fn may_read(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.node.lock().may_read(partition, now)
+    }
+
+    /// Whether followers have confirmed that this broker led `partition` after `asked`.
+    pub fn led_after(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
+        self.node.lock().led_after(partition, asked)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::NodeId;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_fence_ends_the_lease_for_good_and_is_told_to_who_waits() {
+        let lease = Lease::new(LeaseTimes::default());
+        let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+        assert!(!lease.may_append(&partition, UptimeMs(5)), "nothing was heard yet");
+        lease.beat_answered(1, UptimeMs(0), Answer::Extended);
+        assert!(lease.may_append(&partition, UptimeMs(5)) && !lease.is_fenced());
+        lease.beat_answered(1, UptimeMs(3), Answer::Withheld);
+        assert!(lease.may_append(&partition, UptimeMs(5)));
+        assert_eq!(
+            (lease.since_extended_ms(UptimeMs(5)), lease.since_contact_ms(UptimeMs(5))),
+            (5, 2)
+        );
+        lease.beat_answered(1, UptimeMs(4), Answer::Fenced);
+        lease.beat_answered(2, UptimeMs(5), Answer::Extended);
+        assert!(!lease.may_append(&partition, UptimeMs(6)) && lease.is_fenced());
+        lease.fenced().await;
+    }
+}

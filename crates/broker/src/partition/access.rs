@@ -1,0 +1,62 @@
+//! Loads partitions when requests need them.
+
+use std::sync::Arc;
+
+use futures::{StreamExt as _, stream};
+use walrus_types::{PartitionIndex, TopicPartition};
+
+use super::{Partition, load, roll, unavailable::Unavailable};
+use crate::broker::{Broker, TopicView};
+
+/// Partitions that one request loads concurrently.
+const LOADS_MAX: usize = 64;
+
+impl Broker {
+    /// A partition that this broker leads. The first request loads it.
+    pub async fn partition(
+        self: &Arc<Self>,
+        topic: &TopicView,
+        index: i32,
+    ) -> Result<Arc<Partition>, Unavailable> {
+        let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(index) };
+        if let Some(partition) = self.partitions().loaded(id) {
+            return Ok(partition);
+        }
+        topic.topic.partition(id.partition).ok_or(Unavailable::Unknown)?;
+        let partition = self.partitions().get_or_load(id, load::load(self, topic, id)).await?;
+        // A roll may have been applied between the lookup and the load: no partition was there
+        // to be updated.
+        roll::settle(self, &partition, partition.marks().epoch).await;
+        Ok(partition)
+    }
+
+    /// Like [`Broker::partition`], but fails without a lease: the high watermark is then up to
+    /// date.
+    pub async fn leased(
+        self: &Arc<Self>,
+        topic: &TopicView,
+        index: i32,
+    ) -> Result<Arc<Partition>, Unavailable> {
+        let partition = self.partition(topic, index).await?;
+        partition.check_lease()?;
+        Ok(partition)
+    }
+
+    /// Loads several of `indexes` concurrently, so that the first request for thousands of
+    /// partitions after a start is fast. Errors are reported by [`Broker::partition`].
+    pub async fn load_partitions(
+        self: &Arc<Self>,
+        topic: &TopicView,
+        indexes: impl Iterator<Item = i32> + Send,
+    ) {
+        let absent = indexes.filter(|index| {
+            let partition = PartitionIndex(*index);
+            self.partitions().loaded(TopicPartition { topic: topic.id(), partition }).is_none()
+        });
+        stream::iter(absent)
+            .for_each_concurrent(LOADS_MAX, |index| async move {
+                drop(self.partition(topic, index).await);
+            })
+            .await;
+    }
+}

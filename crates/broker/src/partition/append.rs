@@ -1,0 +1,461 @@
+//! A partition on its leader, which is the only writer of the open segment.
+//!
+//! A lock protects the decider, the open segment and the waiting requests. So the order in which
+//! appends take the lock is their order in the log and in the WAL. Nothing under the lock waits for
+//! a disk or a socket: the store queues bytes, and its WAL thread reports later what is durable.
+
+use std::{
+    collections::VecDeque,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
+    },
+};
+
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Notify, oneshot},
+    time::Instant,
+};
+use tracing::error;
+use walrus_controller::liveness::PartitionLease;
+use walrus_metadata::{Leadership, Placement};
+use walrus_replication::{
+    Accepted, Acks, Advance, AppendFailure, AppendRefusal, Limits, OpenSegment, PartitionLeader,
+    Phase, ReplicaId, UptimeMs, isr::OutOfSync,
+};
+use walrus_storage::{
+    segment::{AppendError, Segment},
+    wal::Done,
+};
+use walrus_types::{
+    Epoch, Offset, TimestampMs, TopicPartition, batch, batch::BatchHeader, planted,
+};
+
+use super::{
+    followers::{self, Followers, Tail},
+    leader_context::LeaderContext,
+    outcome::{Appended, Outcome, Prepared, Receipt},
+    unavailable::Unavailable,
+    waiters::{Ack, AckQueue, Watchers},
+};
+
+/// A partition that this broker leads.
+#[derive(Debug)]
+pub struct Partition {
+    id: TopicPartition,
+    me: ReplicaId,
+    pub(super) core: Mutex<Core>,
+    /// A copy of the high watermark for readers without the lock.
+    high_watermark_seen: AtomicI64,
+    pub(super) context: Arc<LeaderContext>,
+}
+
+/// The state behind the lock.
+#[derive(Debug)]
+pub(super) struct Core {
+    pub(super) leader: PartitionLeader,
+    pub(super) open: Arc<Segment>,
+    /// The first epoch since which this broker has led without interruption.
+    pub(super) led_since: Epoch,
+    /// `None` when the segment has a single replica.
+    pub(super) followers: Option<Followers>,
+    /// What followers and the roll mean for this broker's right to lead the segment.
+    pub(super) lease: PartitionLease,
+    /// Requests with `acks=1`: wait for the flush here.
+    pub(super) flushed: AckQueue,
+    /// Requests with `acks=all`: wait for the high watermark.
+    pub(super) committed: AckQueue,
+    /// Appends that wait for the end of a roll, in order.
+    pub(super) parked: VecDeque<Parked>,
+    /// When the first of them began to wait.
+    pub(super) parks_since: Option<Instant>,
+    pub(super) watchers: Watchers,
+    /// Notified when the partition is closed.
+    pub(super) until_closed: Watchers,
+    /// Notified when a follower answers; `probed_at` is the time of the last probe.
+    pub(super) until_answered: Watchers,
+    pub(super) probed_at: Option<UptimeMs>,
+    /// The replicas that the controller chose for the next segment.
+    pub(super) wanted: Option<Placement>,
+    /// Set once; every later append fails with it.
+    pub(super) closed: Option<AppendFailure>,
+}
+
+#[derive(Debug)]
+pub(super) struct Parked {
+    pub(super) batch: Prepared,
+    pub(super) acks: Acks,
+    pub(super) answer: oneshot::Sender<Outcome>,
+}
+
+/// The offsets that readers need, read together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Marks {
+    pub log_start: Offset,
+    /// All records below are committed.
+    pub high_watermark: Offset,
+    /// The offset of the next record.
+    pub log_end: Offset,
+    /// The epoch of the open segment.
+    pub epoch: Epoch,
+    /// The first epoch since which this broker has led without interruption.
+    pub led_since: Epoch,
+}
+
+impl Marks {
+    /// The range of leader epochs that are valid in client requests.
+    pub const fn leadership(&self) -> Leadership {
+        Leadership { since: self.led_since, current: self.epoch }
+    }
+}
+
+impl Partition {
+    /// Leads the empty segment `record`, whose bytes go to `open`.
+    pub fn new(
+        (id, me): (TopicPartition, ReplicaId),
+        (leader, led_since): (PartitionLeader, Epoch),
+        (record, open): (&OpenSegment, Arc<Segment>),
+        context: Arc<LeaderContext>,
+    ) -> Arc<Self> {
+        let high_watermark_seen = AtomicI64::new(leader.cursors().high_watermark().0);
+        let followers = Followers::open(me, record, leader.cursors().log_end(), &context);
+        let lease = followers::lease(me, record);
+        let core = Core {
+            leader,
+            open,
+            led_since,
+            followers,
+            lease,
+            flushed: AckQueue::default(),
+            committed: AckQueue::default(),
+            parked: VecDeque::new(),
+            parks_since: None,
+            watchers: Watchers::default(),
+            until_closed: Watchers::default(),
+            until_answered: Watchers::default(),
+            probed_at: None,
+            wanted: None,
+            closed: None,
+        };
+        let partition =
+            Arc::new(Self { id, me, core: Mutex::new(core), high_watermark_seen, context });
+        partition.begin_replicating(&mut partition.core.lock());
+        partition
+    }
+
+    pub fn id(&self) -> TopicPartition {
+        self.id
+    }
+
+    /// Assigns offsets to the batch and passes it to the store. Batches of one caller keep their
+    /// order.
+    pub fn append(self: &Arc<Self>, batch: Prepared, acks: Acks, now: UptimeMs) -> Receipt {
+        let (answer, receiver) = oneshot::channel();
+        let mut core = self.core.lock();
+        if let Some(before) = self.context.refused.before(self.id, &batch.header, now) {
+            tell(answer, Err(before));
+            return Receipt::new(receiver);
+        }
+        let why_not = match &core.closed {
+            Some(closed) => Some(closed.clone()),
+            None => (!self.may_append(&core, now)).then_some(AppendFailure::NoLease),
+        };
+        if let Some(why) = why_not {
+            self.refuse(&batch.header, why, answer);
+            return Receipt::new(receiver);
+        }
+        let judged = core.leader.append(&batch.header, acks, now);
+        if judged == Ok(Accepted::Parked) {
+            core.parked.push_back(Parked { batch, acks, answer });
+        } else {
+            self.carry_out(&mut core, judged, Parked { batch, acks, answer });
+            self.roll_if_due(&mut core, now);
+        }
+        Receipt::new(receiver)
+    }
+
+    fn refuse(&self, batch: &BatchHeader, why: AppendFailure, answer: oneshot::Sender<Outcome>) {
+        self.context.refused.note(self.id, batch, &why, self.context.clock.uptime());
+        tell(answer, Err(why));
+    }
+
+    /// Whether this broker may accept appends now.
+    pub(super) fn may_append(&self, core: &Core, now: UptimeMs) -> bool {
+        match &core.followers {
+            // A single replica: only this broker after a restart could seal the segment.
+            None => !self.context.lease.is_fenced(),
+            Some(_) => self.context.lease.may_append(&core.lease, now),
+        }
+    }
+
+    /// Whether this broker certainly led the partition within the last lease, so that it may answer
+    /// without asking followers.
+    ///
+    /// # Errors
+    /// [`Unavailable::NoLease`], or [`Unavailable::NotLeader`] when the partition is closed.
+    pub fn check_lease(&self) -> Result<(), Unavailable> {
+        let core = self.core.lock();
+        if core.closed.is_some() {
+            return Err(Unavailable::NotLeader);
+        }
+        let may = self.context.lease.may_read(&core.lease, self.context.clock.uptime());
+        if may { Ok(()) } else { Err(Unavailable::NoLease) }
+    }
+
+    /// Stores a batch that the decider accepted, or returns its refusal.
+    pub(super) fn carry_out(
+        self: &Arc<Self>,
+        core: &mut Core,
+        judged: Result<Accepted, AppendRefusal>,
+        Parked { batch, acks, answer }: Parked,
+    ) {
+        let log_start = core.leader.cursors().log_start();
+        let stamped = batch.stamped;
+        let place = |base, timestamp| Appended {
+            base,
+            log_append_time: if stamped { timestamp } else { TimestampMs::NONE },
+            log_start,
+        };
+        match judged {
+            Ok(Accepted::Fresh { base, end }) => {
+                let appended = place(base, batch.header.max_timestamp);
+                let header = batch.header;
+                match self.store(core, batch, base) {
+                    Ok(()) => core.wait_for(end, appended, acks, answer),
+                    Err(failure) => self.refuse(&header, failure, answer),
+                }
+            }
+            Ok(Accepted::Duplicate { base, end, timestamp, committed }) => {
+                let appended = place(base, timestamp);
+                if committed {
+                    tell(answer, Ok(appended));
+                } else {
+                    core.wait_for(end, appended, acks, answer);
+                }
+            }
+            Ok(Accepted::Parked) => unreachable!("a parked batch is kept by the caller"),
+            Err(refusal) => self.refuse(&batch.header, refusal.into(), answer),
+        }
+    }
+
+    /// Writes offsets and epoch into the batch and queues it for the WAL.
+    fn store(
+        self: &Arc<Self>,
+        core: &mut Core,
+        batch: Prepared,
+        base: Offset,
+    ) -> Result<(), AppendFailure> {
+        let epoch = core.leader.epoch();
+        let mut bytes = batch.bytes;
+        batch::set_place(&mut bytes, base, epoch);
+        let end = base.plus(i64::from(batch.header.last_offset_delta) + 1);
+        let done = self.done(epoch, end);
+        let bytes = bytes.freeze();
+        let tail =
+            core.followers.is_some().then(|| Tail { prev_end: base, end, batch: bytes.clone() });
+        match core.open.append(bytes, done) {
+            Ok(stored) => {
+                assert_eq!(stored, end, "the store and the leader disagree on the log end offset");
+                if let Some(tail) = tail {
+                    self.replicate(core, &tail);
+                }
+                Ok(())
+            }
+            Err(refused) => {
+                core.leader.retract(base);
+                Err(match refused {
+                    AppendError::Full => AppendFailure::DiskFull,
+                    AppendError::Busy => AppendFailure::Busy,
+                    AppendError::TooLarge { bytes, bytes_max, .. } => {
+                        AppendFailure::TooLarge { bytes, bytes_max }
+                    }
+                    AppendError::Pruned(_) => AppendFailure::Deleted,
+                    AppendError::Unreadable(_) => AppendFailure::Storage(refused.to_string()),
+                    AppendError::Failed(_) => {
+                        let failure = AppendFailure::Storage(refused.to_string());
+                        self.stop(core, &failure);
+                        failure
+                    }
+                    AppendError::NotABatch { .. }
+                    | AppendError::OtherEpoch { .. }
+                    | AppendError::NotNext { .. }
+                    | AppendError::Sealed { .. } => {
+                        let why = refused.to_string();
+                        error!(partition = %self.id, why, "the store and the leader disagree");
+                        AppendFailure::Storage(why)
+                    }
+                })
+            }
+        }
+    }
+
+    /// The callback for a batch that ends at `end`, in the segment of `epoch`.
+    pub(super) fn done(self: &Arc<Self>, epoch: Epoch, end: Offset) -> Done {
+        let partition = Arc::clone(self);
+        Box::new(move |outcome| match outcome {
+            Ok(_lsn) => partition.flushed(epoch, end),
+            Err(why) => partition.failed(&AppendFailure::Storage(why.to_string())),
+        })
+    }
+
+    /// Called by the WAL thread: everything below `end` is durable.
+    fn flushed(self: &Arc<Self>, epoch: Epoch, end: Offset) {
+        let mut core = self.core.lock();
+        if core.closed.is_some() {
+            return;
+        }
+        let advance = core.leader.flushed(epoch, end);
+        core.flushed.reached(end);
+        self.advance(&mut core, advance);
+    }
+
+    pub(super) fn advance(self: &Arc<Self>, core: &mut Core, advance: Advance) {
+        if let Some(commit) = advance.high_watermark {
+            self.high_watermark_seen.store(commit.0, Ordering::Release);
+            if let Some(followers) = &mut core.followers {
+                followers.committed(commit);
+                self.schedule_tick(followers);
+            }
+            core.committed.reached(commit);
+            core.watchers.wake();
+        }
+        if let Some(proposal) = advance.propose {
+            core.lease.proposed(self.context.clock.uptime());
+            self.context.rolls.propose(self, proposal);
+        }
+    }
+
+    /// Notifies `watcher` when the high watermark moves. Returns false when it is already past
+    /// `from`.
+    pub fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+        let mut core = self.core.lock();
+        if core.closed.is_some() || core.leader.cursors().high_watermark() > from {
+            return false;
+        }
+        core.watchers.push(watcher);
+        true
+    }
+
+    pub fn marks(&self) -> Marks {
+        let core = self.core.lock();
+        let cursors = core.leader.cursors();
+        Marks {
+            log_start: cursors.log_start(),
+            high_watermark: if planted::is("uncommitted-served") {
+                cursors.log_end()
+            } else {
+                cursors.high_watermark()
+            },
+            log_end: cursors.log_end(),
+            epoch: core.leader.epoch(),
+            led_since: core.led_since,
+        }
+    }
+
+    /// The high watermark, without the lock: it may be slightly old.
+    pub fn high_watermark_seen(&self) -> Offset {
+        Offset(self.high_watermark_seen.load(Ordering::Acquire))
+    }
+
+    pub fn open_segment(&self) -> Arc<Segment> {
+        Arc::clone(&self.core.lock().open)
+    }
+
+    /// Runs `ask` on the decider, under the lock.
+    pub fn with_leader<T>(&self, ask: impl FnOnce(&mut PartitionLeader) -> T) -> T {
+        ask(&mut self.core.lock().leader)
+    }
+
+    /// Replicas on brokers that are in service.
+    pub fn live_replicas(&self) -> usize {
+        self.core.lock().leader.cursors().live_replicas()
+    }
+
+    /// Applies changed settings of the topic.
+    pub fn set_limits(&self, limits: Limits, now: UptimeMs) {
+        self.core.lock().leader.set_limits(limits, now);
+    }
+
+    /// Removes the state of producers without batches for `expiration_ms`.
+    pub fn expire_producers(&self, expiration_ms: u64, now: TimestampMs) {
+        self.core.lock().leader.expire_producers(expiration_ms, now);
+    }
+
+    /// Applies a new log start offset from the metadata.
+    pub fn move_log_start(&self, to: Offset) {
+        let mut core = self.core.lock();
+        if to > core.leader.cursors().log_start() {
+            core.leader.move_log_start(to);
+        }
+    }
+
+    /// Sets whether a replica's broker is in service. Returns false when the remaining replicas are
+    /// too few to commit.
+    pub fn set_live(&self, member: ReplicaId, live: bool) -> bool {
+        let mut core = self.core.lock();
+        core.leader.set_live(member, live);
+        core.leader.has_quorum()
+    }
+
+    /// The in-sync replicas, including this broker.
+    pub fn in_sync(&self) -> Vec<ReplicaId> {
+        let core = self.core.lock();
+        let followers = core.followers.as_ref();
+        let now = self.context.clock.uptime();
+        let followers = followers.map(|followers| followers.in_sync(now)).unwrap_or_default();
+        [self.me].into_iter().chain(followers).collect()
+    }
+
+    /// The followers that are not in sync, if there are any.
+    pub fn laggards(&self) -> Option<OutOfSync> {
+        let core = self.core.lock();
+        let followers = core.followers.as_ref().filter(|_| core.closed.is_none())?;
+        let members = followers.behind(self.context.clock.uptime());
+        let (partition, epoch) = (self.id(), core.leader.epoch());
+        (!members.is_empty()).then_some(OutOfSync { partition, epoch, replicas: members })
+    }
+
+    pub fn is_rolling(&self) -> bool {
+        matches!(self.core.lock().leader.phase(), Phase::Draining(_) | Phase::Proposed(_))
+    }
+
+    /// Whether it accepts no appends any more.
+    pub fn is_closed(&self) -> bool {
+        self.core.lock().closed.is_some()
+    }
+
+    /// Notifies `watcher` when the partition is closed, or now if it is.
+    pub fn watch_closing(&self, watcher: &Arc<Notify>) {
+        let mut core = self.core.lock();
+        if core.closed.is_some() {
+            return watcher.notify_one();
+        }
+        core.until_closed.push(watcher);
+    }
+
+    pub fn me(&self) -> ReplicaId {
+        self.me
+    }
+}
+
+impl Core {
+    fn wait_for(
+        &mut self,
+        end: Offset,
+        appended: Appended,
+        acks: Acks,
+        answer: oneshot::Sender<Outcome>,
+    ) {
+        match acks {
+            Acks::None => tell(answer, Ok(appended)),
+            Acks::Leader => self.flushed.push(Ack { end, appended, answer }),
+            Acks::All => self.committed.push(Ack { end, appended, answer }),
+        }
+    }
+}
+
+/// The client may have disconnected; the batch stays in the log.
+fn tell(answer: oneshot::Sender<Outcome>, outcome: Outcome) {
+    drop(answer.send(outcome));
+}

@@ -1,0 +1,150 @@
+//! Passes events of the replication streams to the partitions that this broker leads, and closes
+//! these partitions when its broker epoch is fenced.
+
+use std::{
+    ops::Range,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use tracing::{info, warn};
+use walrus_metadata::Metadata;
+use walrus_replication::{ReplicaId, ReplicaSegment};
+use walrus_storage::segment::Segment;
+use walrus_types::TopicPartition;
+
+use super::Partition;
+use crate::{
+    broker::Broker,
+    nodes::is_alone,
+    peer::{
+        PeerIdentity,
+        append::AnswerMessage,
+        replication_stream::{FollowerEvents, StreamPeer},
+    },
+    replica::OwnLeadership,
+};
+
+/// Interval of the probes while no controller answers.
+const PROBE_EVERY: Duration = Duration::from_millis(150);
+/// A controller without an answer for this time counts as silent.
+const SILENT_MS: u64 = 300;
+/// After this time without contact, a controller that others reach has fenced this broker: a lease
+/// with its margin lasts half as long.
+const CUT_OFF_MS: u64 = 2_000;
+/// Voters flush before they answer, so there is no controller while most of their disks hang. If
+/// the disk of this broker hangs too, that is assumed to be the reason: nobody else leads, and
+/// clients wait here. A longer hang is a problem of this broker alone.
+const DISK_HANGS: Range<Duration> = Duration::from_millis(500)..Duration::from_secs(30);
+
+/// The partitions of a broker that may have been dropped.
+#[derive(Debug)]
+pub struct Partitions(Weak<Broker>);
+
+impl Partitions {
+    pub fn of(broker: &Arc<Broker>) -> Arc<Self> {
+        Arc::new(Self(Arc::downgrade(broker)))
+    }
+}
+
+fn member(peer: &PeerIdentity) -> ReplicaId {
+    ReplicaId { node: peer.node, storage: peer.storage }
+}
+
+impl FollowerEvents for Partitions {
+    fn connected(&self, to: PeerIdentity) {
+        let Some(broker) = self.0.upgrade() else { return };
+        // Noted first, so that a partition that is being opened sees the connection.
+        broker.leader_context().connected(member(&to));
+        for partition in broker.partitions().all() {
+            partition.connected(member(&to));
+        }
+    }
+
+    fn disconnected(&self, to: PeerIdentity) {
+        let Some(broker) = self.0.upgrade() else { return };
+        broker.leader_context().disconnected(member(&to));
+        for partition in broker.partitions().all() {
+            partition.disconnected(member(&to));
+        }
+    }
+
+    fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>) {
+        let Some(broker) = self.0.upgrade() else { return };
+        for AnswerMessage { partition, answer } in answers {
+            if let Some(partition) = broker.partitions().loaded(partition) {
+                partition.answered(&from, &answer);
+            }
+        }
+    }
+}
+
+impl OwnLeadership for Partitions {
+    fn stop_leading(&self) -> Vec<(TopicPartition, ReplicaSegment, Arc<Segment>)> {
+        let Some(broker) = self.0.upgrade() else { return Vec::new() };
+        broker.lease.set_fenced("a controller that seals its segments");
+        let led = broker.partitions().all();
+        let stopped = led.iter().filter_map(|partition| {
+            let (replica, segment) = partition.fenced()?;
+            Some((partition.id(), replica, segment))
+        });
+        stopped.collect()
+    }
+}
+
+/// Whether this broker has lost contact with the cluster. Others may have fenced it, so what it
+/// knows about leaders may be old, and clients must not rely on it.
+pub fn is_cut_off(broker: &Broker) -> bool {
+    let since_contact_ms = broker.lease.since_contact_ms(broker.clock.uptime());
+    since_contact_ms >= CUT_OFF_MS && !is_alone(&broker.metadata())
+}
+
+/// While no controller answers, probes the followers of all led partitions: their answers then
+/// extend the leases, also of idle partitions (L6). Without any contact, fails waiting requests.
+pub async fn probe(broker: Arc<Broker>) {
+    let mut ticks = tokio::time::interval(PROBE_EVERY);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut was_cut_off = false;
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {}
+            () = broker.draining() => return,
+        }
+        if broker.lease.since_extended_ms(broker.clock.uptime()) >= SILENT_MS {
+            broker.partitions().all().iter().for_each(Partition::probe);
+        }
+        let now = broker.clock.uptime();
+        // A single broker is always in contact with its cluster.
+        if is_alone(&broker.metadata()) || DISK_HANGS.contains(&broker.flush_age()) {
+            broker.lease.contacted(now);
+        }
+        let cut_off = is_cut_off(&broker);
+        if cut_off {
+            broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
+        }
+        match (was_cut_off, cut_off) {
+            (false, true) => warn!(
+                "no contact with a controller: rejecting clients so that they look for another leader"
+            ),
+            (true, false) => info!("contact with the controller restored"),
+            _ => {}
+        }
+        was_cut_off = cut_off;
+    }
+}
+
+/// The other brokers of the cluster, for [`ReplicationStreams`](crate::peer::ReplicationStreams).
+pub fn peers(metadata: &Metadata, me: walrus_types::NodeId) -> Vec<StreamPeer> {
+    let others = metadata
+        .nodes()
+        .iter()
+        .filter(|(id, node)| **id != me && node.state != walrus_metadata::NodeState::Removed);
+    others
+        .map(|(id, node)| StreamPeer {
+            node: *id,
+            storage: node.storage,
+            host: node.addresses.peer.host.clone(),
+            port: node.addresses.peer.port,
+        })
+        .collect()
+}

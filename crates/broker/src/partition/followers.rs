@@ -1,0 +1,338 @@
+//! The followers of a led partition's open segment.
+//!
+//! `walrus_replication::Senders` decides what each follower gets. This file carries that out under
+//! the partition's lock, so that messages leave in the order in which they were decided. Sending
+//! never waits; reads from the disk run in tasks of their own.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tracing::{debug, warn};
+use walrus_controller::liveness::PartitionLease;
+use walrus_replication::{
+    Advance, Append, Effect, OpenSegment, PartitionLeader, ReplicaId, Senders, UptimeMs,
+};
+use walrus_storage::segment::{Chunk, ReadError, Segment};
+use walrus_types::{Epoch, NodeId, Offset, batch::BatchHeader};
+
+use super::{
+    Partition,
+    append::Core,
+    leader_context::{LeaderContext, SENDER_LIMITS},
+};
+use crate::peer::{
+    PeerIdentity,
+    append::{AppendAnswer, AppendMessage},
+};
+
+#[derive(Debug)]
+pub(super) struct Followers {
+    senders: Senders,
+    /// Reused buffer, empty between two events.
+    effects: Vec<Effect>,
+    /// The next scheduled tick.
+    tick_at: Option<UptimeMs>,
+}
+
+impl Followers {
+    /// The followers of `segment`; `None` when this broker has the only replica.
+    pub(super) fn open(
+        me: ReplicaId,
+        segment: &OpenSegment,
+        log_end: Offset,
+        context: &LeaderContext,
+    ) -> Option<Self> {
+        let followers: Vec<ReplicaId> =
+            segment.replicas.iter().copied().filter(|member| *member != me).collect();
+        if followers.is_empty() {
+            return None;
+        }
+        let now = context.clock.uptime();
+        let mut senders = Senders::open(me, segment, log_end, SENDER_LIMITS, now);
+        let mut effects = Vec::new();
+        for member in &followers {
+            if context.is_connected(*member) {
+                senders.connected(*member, now, &mut effects);
+            }
+        }
+        Some(Self { senders, effects, tick_at: None })
+    }
+
+    /// The high watermark moved.
+    pub(super) fn committed(&mut self, commit: Offset) {
+        self.senders.committed(commit);
+    }
+
+    /// In-sync followers.
+    pub(super) fn in_sync(&self, now: UptimeMs) -> Vec<ReplicaId> {
+        self.senders.in_sync(now).collect()
+    }
+
+    /// Followers that are not in sync.
+    pub(super) fn behind(&self, now: UptimeMs) -> Vec<NodeId> {
+        self.senders.behind(now).map(|member| member.node).collect()
+    }
+}
+
+/// A new lease for `segment`, without any answers yet.
+pub(super) fn lease(me: ReplicaId, segment: &OpenSegment) -> PartitionLease {
+    let followers = segment.replicas.iter().filter(|member| **member != me);
+    PartitionLease::open(segment.write_quorum, followers.map(|member| member.node))
+}
+
+/// The batch that was just appended.
+pub(super) struct Tail {
+    pub(super) prev_end: Offset,
+    pub(super) end: Offset,
+    pub(super) batch: Bytes,
+}
+
+impl Partition {
+    /// Sends an appended batch to the followers.
+    pub(super) fn replicate(self: &Arc<Self>, core: &mut Core, tail: &Tail) {
+        let Some(followers) = &mut core.followers else { return };
+        let now = self.context.clock.uptime();
+        let bytes = u64::try_from(tail.batch.len()).unwrap_or(u64::MAX);
+        followers.senders.appended(tail.end, bytes, now, &mut followers.effects);
+        self.carry_out_effects(core, Some(tail), now);
+    }
+
+    /// Sends the first messages of a new segment.
+    pub(super) fn begin_replicating(self: &Arc<Self>, core: &mut Core) {
+        self.carry_out_effects(core, None, self.context.clock.uptime());
+    }
+
+    /// The replication stream to a follower is connected.
+    pub fn connected(self: &Arc<Self>, member: ReplicaId) {
+        self.with_followers(|followers, now| {
+            followers.senders.connected(member, now, &mut followers.effects);
+        });
+    }
+
+    /// The replication stream to a follower is lost.
+    pub fn disconnected(self: &Arc<Self>, member: ReplicaId) {
+        self.with_followers(|followers, _now| followers.senders.disconnected(member));
+    }
+
+    /// Runs timeouts that are due.
+    pub(super) fn tick(self: &Arc<Self>, now: UptimeMs) {
+        self.with_followers(|followers, _now| {
+            if followers.tick_at.is_some_and(|at| at <= now) {
+                followers.tick_at = None;
+            }
+            followers.senders.tick(now, &mut followers.effects);
+        });
+    }
+
+    /// Sends every follower a message that it has to answer: see [`Senders::probe`].
+    pub fn probe(self: &Arc<Self>) {
+        self.with_followers(|followers, now| followers.senders.probe(now, &mut followers.effects));
+    }
+
+    fn with_followers(self: &Arc<Self>, event: impl FnOnce(&mut Followers, UptimeMs)) {
+        let mut core = self.core.lock();
+        let now = self.context.clock.uptime();
+        if core.closed.is_some() {
+            return;
+        }
+        let Some(followers) = &mut core.followers else { return };
+        event(followers, now);
+        self.carry_out_effects(&mut core, None, now);
+    }
+
+    /// Handles a follower's answer to an append.
+    pub fn answered(self: &Arc<Self>, from: &PeerIdentity, answer: &AppendAnswer) {
+        let mut core = self.core.lock();
+        let now = self.context.clock.uptime();
+        if core.closed.is_some() {
+            return;
+        }
+        let epoch = core.leader.epoch();
+        let Core { leader, followers: Some(followers), lease, until_answered, .. } = &mut *core
+        else {
+            return;
+        };
+        let mut advance = Advance::default();
+        match answer {
+            AppendAnswer::Position(position) => {
+                let member = ReplicaId { node: from.node, storage: from.storage };
+                if position.epoch == epoch {
+                    lease.append_answered(from.node, position.sent_at);
+                    until_answered.wake();
+                }
+                followers.senders.answered(member, position, now, &mut followers.effects);
+                advance = leader.acked(position.epoch, member, position.durable);
+            }
+            AppendAnswer::Refused { epoch: of, stream, refusal } if *of == epoch => {
+                debug!(partition = %self.id(), peer = %from.node, %refusal, "follower refused an append");
+                let of = (from.node, *stream);
+                followers.senders.refused(of, refusal, now, &mut followers.effects);
+            }
+            AppendAnswer::Refused { .. } => {}
+        }
+        self.advance(&mut core, advance);
+        self.carry_out_effects(&mut core, None, now);
+    }
+
+    /// Carries out what the decider returned. `tail` is the batch that was just appended.
+    fn carry_out_effects(self: &Arc<Self>, core: &mut Core, tail: Option<&Tail>, now: UptimeMs) {
+        let Some(mut effects) = core.followers.as_mut().map(|o| std::mem::take(&mut o.effects))
+        else {
+            return;
+        };
+        for effect in effects.drain(..) {
+            self.carry_out_effect(core, effect, tail, now);
+        }
+        if let Some(followers) = &mut core.followers {
+            followers.effects = effects;
+            self.schedule_tick(followers);
+        }
+    }
+
+    fn carry_out_effect(
+        self: &Arc<Self>,
+        core: &mut Core,
+        effect: Effect,
+        tail: Option<&Tail>,
+        now: UptimeMs,
+    ) {
+        match effect {
+            Effect::Send { to, stream } => {
+                let Tail { prev_end, batch, .. } = tail.expect("a batch was just appended");
+                self.push(core, (to, stream), *prev_end, Some(batch.clone()), now);
+            }
+            Effect::Ask { to, stream } | Effect::SendHighWatermark { to, stream } => {
+                let end = core.leader.cursors().log_end();
+                self.push(core, (to, stream), end, None, now);
+            }
+            Effect::ReadFromDisk { to, stream, from, bytes_max } => {
+                let (segment, end) = (Arc::clone(&core.open), core.leader.cursors().log_end());
+                let (partition, epoch) = (Arc::clone(self), core.leader.epoch());
+                self.context.runtime.spawn(async move {
+                    let read = read_for(segment, from, end, bytes_max).await;
+                    partition.was_read((to, stream), epoch, read);
+                });
+            }
+            Effect::ReplicaGone(member) => {
+                warn!(partition = %self.id(), node = %member.node, storage = %member.storage,
+                    "follower has a different disk: it no longer counts as a replica of this segment");
+                core.leader.set_live(member, false);
+            }
+            Effect::Fenced => {
+                core.leader.fenced();
+                self.context.lease.set_fenced("a member");
+            }
+            Effect::Sealed => core.leader.replica_sealed(),
+        }
+    }
+
+    /// Queues a message on the follower's stream. Returns false when the stream does not accept it.
+    fn push(
+        &self,
+        core: &mut Core,
+        (to, stream): (ReplicaId, u32),
+        prev_end: Offset,
+        batch: Option<Bytes>,
+        now: UptimeMs,
+    ) -> bool {
+        let append = self.append_to(&core.leader, (to, stream), prev_end, now);
+        let base = core.leader.cursors().base();
+        let message = AppendMessage { partition: self.id(), base, append, batch };
+        let pushed = self.context.streams().push(to, &message);
+        if !pushed && let Some(followers) = &mut core.followers {
+            followers.senders.not_sent((to, stream), now);
+        }
+        pushed
+    }
+
+    fn append_to(
+        &self,
+        leader: &PartitionLeader,
+        (to, stream): (ReplicaId, u32),
+        prev_end: Offset,
+        now: UptimeMs,
+    ) -> Append {
+        Append {
+            from: self.context.writer,
+            storage: to.storage,
+            epoch: leader.epoch(),
+            prev_end,
+            high_watermark: leader.cursors().high_watermark(),
+            stream,
+            sent_at: now,
+        }
+    }
+
+    /// Sends a lagging follower the batches that were read for it.
+    fn was_read(
+        self: &Arc<Self>,
+        (to, stream): (ReplicaId, u32),
+        epoch: Epoch,
+        read: Result<Chunk, ReadError>,
+    ) {
+        let mut core = self.core.lock();
+        let now = self.context.clock.uptime();
+        if core.closed.is_some() || core.leader.epoch() != epoch {
+            return;
+        }
+        let Some(followers) = &mut core.followers else { return };
+        let chunk = match read {
+            Ok(chunk) if chunk.total > 0 => chunk,
+            Ok(_nothing) => return followers.senders.not_sent((to, stream), now),
+            Err(why) => {
+                warn!(partition = %self.id(), node = %to.node, %why, "cannot read the records that a lagging follower needs");
+                return followers.senders.not_sent((to, stream), now);
+            }
+        };
+        let bytes = u64::try_from(chunk.total).unwrap_or(u64::MAX);
+        let what = (chunk.next, bytes);
+        let wanted = followers.senders.read((to, stream), what, now, &mut followers.effects);
+        if wanted {
+            self.push_all(&mut core, (to, stream), chunk, now);
+        }
+        self.carry_out_effects(&mut core, None, now);
+    }
+
+    /// Sends batches one by one until the stream is full.
+    fn push_all(&self, core: &mut Core, to: (ReplicaId, u32), chunk: Chunk, now: UptimeMs) {
+        for batch in chunk.bytes.into_iter().flat_map(split_batches) {
+            let header = BatchHeader::parse(&batch).expect("the store gives whole batches");
+            if !self.push(core, to, header.base_offset, Some(batch), now) {
+                return;
+            }
+        }
+    }
+
+    /// Schedules the next timeout of the decider.
+    pub(super) fn schedule_tick(self: &Arc<Self>, followers: &mut Followers) {
+        let Some(next) = followers.senders.next_tick() else { return };
+        if followers.tick_at.is_none_or(|at| next < at) && self.context.schedule_tick(next, self) {
+            followers.tick_at = Some(next);
+        }
+    }
+}
+
+async fn read_for(
+    segment: Arc<Segment>,
+    from: Offset,
+    end: Offset,
+    bytes_max: u64,
+) -> Result<Chunk, ReadError> {
+    let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+    if let Some(chunk) = segment.try_read(from, end, bytes_max)? {
+        return Ok(chunk);
+    }
+    let id = segment.id();
+    let read = tokio::task::spawn_blocking(move || segment.read(from, end, bytes_max)).await;
+    // Aborted only when the runtime shuts down.
+    read.unwrap_or(Err(ReadError::Pruned(id)))
+}
+
+/// Splits contiguous batches from the store.
+pub(super) fn split_batches(mut bytes: Bytes) -> impl Iterator<Item = Bytes> {
+    std::iter::from_fn(move || {
+        let header = (!bytes.is_empty())
+            .then(|| BatchHeader::parse(&bytes).expect("the store gives whole batches"))?;
+        Some(bytes.split_to(header.batch_bytes))
+    })
+}

@@ -1,0 +1,79 @@
+//! Moves all partition leaders away from a broker that stops, so that clients need not wait for a
+//! failover.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::Instant;
+use tracing::{info, warn};
+use walrus_metadata::{Leader, Metadata, Open, Placement};
+use walrus_replication::RollReason;
+
+use crate::{broker::Broker, nodes::is_alone};
+
+/// Interval of the checks whether all are moved.
+const LOOK_AGAIN: Duration = Duration::from_millis(10);
+
+/// Time until every broker knows that this one stops: one heartbeat to the controller, one reply,
+/// and some latency. Until then it may still get new partitions to lead.
+const LEAVING_HEARD_OF: Duration = Duration::from_millis(250);
+
+/// Rolls every partition that this broker leads to another in-service replica, including those that
+/// it gets meanwhile. Takes `limit` at most. Partitions with a single replica stay.
+pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
+    if is_alone(&broker.metadata()) {
+        return;
+    }
+    let began = Instant::now();
+    broker.controller.leave();
+    let _held = broker.hold_cursors().await;
+    let (mut handed, mut turn) = (0, 0);
+    let left = loop {
+        let (left, begun) = roll_away(broker, &mut turn);
+        handed += begun;
+        if (left == 0 && began.elapsed() >= LEAVING_HEARD_OF) || began.elapsed() >= limit {
+            break left;
+        }
+        tokio::time::sleep(LOOK_AGAIN).await;
+    };
+    if left == 0 {
+        info!(leases = handed, "moved all partition leaders to other brokers");
+    } else {
+        warn!(leases = handed, left, "shutdown timeout: some partition leaders were not moved");
+    }
+}
+
+/// Starts rolls of all partitions that another replica can lead. Returns their number, and the
+/// number of rolls started.
+fn roll_away(broker: &Arc<Broker>, turn: &mut usize) -> (usize, usize) {
+    let metadata = broker.metadata();
+    let (mut left, mut begun) = (0, 0);
+    for partition in broker.partitions().all() {
+        let chain = metadata.partition(partition.id());
+        let open = chain.map(|chain| chain.open()).filter(|open| open.leader == broker.leader());
+        let Some(open) = open.filter(|_| !partition.is_closed()) else { continue };
+        let Some(to) = to_another(&metadata, open, *turn) else { continue };
+        left += 1;
+        let why = (RollReason::Drain, to);
+        if partition.begin_roll_to(open.key.epoch, why, broker.clock.uptime()) {
+            *turn += 1;
+            begun += 1;
+        }
+    }
+    (left, begun)
+}
+
+/// The same replicas with another leader: the `turn`-th of those that can lead.
+fn to_another(metadata: &Metadata, open: &Open, turn: usize) -> Option<Placement> {
+    let others: Vec<Leader> = open
+        .replicas
+        .iter()
+        .filter(|member| member.node != open.leader.node)
+        .filter_map(|member| {
+            let node = metadata.node(member.node).filter(|node| node.storage == member.storage)?;
+            Some(Leader { node: member.node, broker_epoch: node.broker_epoch })
+        })
+        .filter(|leader| metadata.may_lead(*leader))
+        .collect();
+    let leader = *others.get(turn % others.len().max(1))?;
+    Some(Placement { leader, replicas: open.replicas.to_vec(), write_quorum: open.write_quorum })
+}

@@ -1,0 +1,204 @@
+//! Prepares a partition for its leader: reads the log end and the producer state, and provides a
+//! segment to write to.
+//!
+//! A segment is written by one broker in one broker epoch (I1). After a restart the old open
+//! segment is therefore sealed at its durable end, and the partition continues in a new one. That
+//! takes one roll per partition, when a request first needs it; many rolls share a command.
+
+use std::sync::Arc;
+
+use tracing::{debug, error, warn};
+use walrus_controller::placement::Occasion;
+use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
+use walrus_replication::{PartitionLeader, ProducerTable, ReplicaId};
+use walrus_storage::{
+    segment::{Extent, ReadError, Segment},
+    store::Store,
+};
+use walrus_types::{TimestampMs, TopicPartition};
+
+use super::{
+    Partition,
+    read::{segment_id, segment_of},
+    registry::Unavailable,
+    roll,
+};
+use crate::{
+    broker::{Broker, TopicView},
+    nodes,
+    replica::table::feed,
+};
+
+/// The recovered state of a segment from an earlier broker epoch.
+struct Recovered {
+    sealed: SealedAt,
+    producers: ProducerTable,
+    segment: Arc<Segment>,
+}
+
+/// Loads a partition that this broker leads.
+///
+/// # Errors
+/// Another broker leads it, or its log cannot be read.
+pub async fn load(
+    broker: &Arc<Broker>,
+    topic: &TopicView,
+    id: TopicPartition,
+) -> Result<Arc<Partition>, Unavailable> {
+    // The current metadata, not that of the request: since then this broker may have led the
+    // partition and rolled it away, and no segment is written twice (I1).
+    let metadata = broker.raft.state();
+    let chain = Arc::clone(metadata.partition(id).ok_or(Unavailable::Unknown)?);
+    let open = chain.open();
+    if open.leader.node != broker.identity.node {
+        return Err(Unavailable::NotLeader);
+    }
+    let same_epoch = open.leader == broker.leader();
+    if !same_epoch && open.replicas.len() > 1 {
+        // Other replicas have to report first: the controller seals the segment.
+        return Err(Unavailable::Sealing);
+    }
+    let (open, producers, segment) = if same_epoch {
+        let table = broker.replicas.fetch_producers(id, open.key.base).await;
+        let table = table.map_err(|why| {
+            debug!(partition = %id, %why, "producer state is not available yet");
+            Unavailable::Sealing
+        })?;
+        let segment = broker.store.segment(segment_of(id, open.key));
+        let found = Arc::clone(&segment);
+        let end = tokio::task::spawn_blocking(move || found.end()).await;
+        if !matches!(end, Ok(Ok(end)) if end == open.key.base) {
+            error!(partition = %id, ?end, base = %open.key.base,
+                "the open segment already has records of this broker epoch: refusing to lead it again");
+            return Err(Unavailable::Loading(
+                "the open segment was already written in this broker epoch".into(),
+            ));
+        }
+        (open.clone(), table, segment)
+    } else {
+        restarted(broker, id, &chain).await?
+    };
+    let me = ReplicaId { node: broker.identity.node, storage: broker.identity.storage };
+    let record = nodes::open_segment(&open);
+    let mut leader = PartitionLeader::open(
+        me,
+        &record,
+        chain.log_start(),
+        producers,
+        broker.leader_limits(&topic.config),
+        broker.clock.uptime(),
+    );
+    for member in &record.replicas {
+        let serves = metadata.node(member.node).is_some_and(|node| node.state.serves());
+        leader.set_live(*member, serves);
+    }
+    let context = Arc::clone(broker.leader_context());
+    // The restart may have added a segment.
+    let metadata = broker.raft.state();
+    let leadership = metadata.partition(id).map(|chain| chain.leadership());
+    let led_since = leadership.map_or(record.epoch, |known| known.since.min(record.epoch));
+    Ok(Partition::new((id, me), (leader, led_since), (&record, segment), context))
+}
+
+/// Continues after a restart, when this broker has the only replica of the open segment.
+async fn restarted(
+    broker: &Arc<Broker>,
+    id: TopicPartition,
+    chain: &Arc<walrus_metadata::Partition>,
+) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
+    let (store, sealed) = (broker.store.clone(), Arc::clone(chain));
+    // In the background: readers take the end of a sealed segment from the metadata.
+    tokio::task::spawn_blocking(move || seal_on_disk(&store, &sealed, id));
+    let before = broker.replicas.fetch_producers(id, chain.open().key.base).await;
+    let producers = before.map_err(|why| {
+        let why = format!("the producer state of the sealed segments is not available: {why}");
+        warn!(partition = %id, why, "cannot open a partition");
+        Unavailable::Loading(why.into())
+    })?;
+    let segment = broker.store.segment(segment_of(id, chain.open().key));
+    let now = broker.clock.now();
+    let recovered = tokio::task::spawn_blocking(move || recover(segment, producers, now))
+        .await
+        .map_err(|stopped| Unavailable::Loading(stopped.to_string().into()))?
+        .map_err(|why| {
+            warn!(partition = %id, %why, "cannot open a partition");
+            Unavailable::Loading(why.to_string().into())
+        })?;
+    let Recovered { sealed, producers, segment } = recovered;
+    let open = restart(broker, id, chain, sealed).await?;
+    if sealed.end > chain.open().key.base {
+        let (state, end) = (producers.encode(), sealed.end);
+        tokio::task::spawn_blocking(move || roll::seal_files(&segment, state, end));
+    }
+    let segment = broker.store.segment(segment_of(id, open.key));
+    Ok((open, producers, segment))
+}
+
+/// Seals the open segment of an earlier broker epoch at its durable end.
+async fn restart(
+    broker: &Broker,
+    id: TopicPartition,
+    chain: &walrus_metadata::Partition,
+    sealed: SealedAt,
+) -> Result<walrus_metadata::Open, Unavailable> {
+    let expected = chain.open().key.epoch;
+    let roll = Roll {
+        partition: id,
+        expected,
+        sealed,
+        coverage: Coverage::Quorum,
+        next: broker
+            .place_next(id, Occasion::Forced)
+            .map_err(|why| Unavailable::Loading(why.to_string().into()))?,
+        reason: Reason::Restart,
+        at: broker.clock.now(),
+    };
+    let Some(decided) = broker.leader_context().rolls.restart(roll).await else {
+        return Err(Unavailable::Loading("the broker is stopping".into()));
+    };
+    let metadata = broker.raft.state();
+    let after = metadata
+        .topic(id.topic)
+        .and_then(|topic| topic.partition(id.partition))
+        .ok_or(Unavailable::Unknown)?
+        .open()
+        .clone();
+    if after.key.epoch > expected && after.leader == broker.leader() {
+        debug!(partition = %id, end = %sealed.end, epoch = %after.key.epoch, "continuing in a new segment");
+        return Ok(after);
+    }
+    let why = match decided {
+        Ok(_rolled) => "another broker leads the next segment".to_owned(),
+        Err(refusal) => refusal.to_string(),
+    };
+    Err(Unavailable::Loading(format!("the open segment cannot be sealed: {why}").into()))
+}
+
+/// Reads the end of the open segment and rebuilds the producer state. May block on the disk.
+fn recover(
+    segment: Arc<Segment>,
+    mut producers: ProducerTable,
+    now: TimestampMs,
+) -> Result<Recovered, ReadError> {
+    let Extent { end, bytes, max_timestamp, sealed: _, digest: _ } = segment.load()?;
+    feed(&mut producers, &segment, (end, end))?;
+    Ok(Recovered { sealed: SealedAt::new(end, bytes, max_timestamp, now), producers, segment })
+}
+
+/// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
+/// to the first that is sealed.
+fn seal_on_disk(store: &Store, chain: &walrus_metadata::Partition, id: TopicPartition) {
+    let links: Vec<_> = chain.chain().collect();
+    for link in links.iter().rev() {
+        let Some(end) = link.end() else { continue };
+        let segment = store.segment(segment_id(id, *link));
+        let sealed = match segment.is_sealed() {
+            Ok(true) => return,
+            Ok(false) => segment.seal(end).map_err(|why| why.to_string()),
+            Err(why) => Err(why.to_string()),
+        };
+        if let Err(why) = sealed {
+            warn!(segment = %segment.id(), why, "cannot mark a segment as sealed on disk");
+        }
+    }
+}

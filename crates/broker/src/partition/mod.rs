@@ -1,0 +1,33 @@
+//! The partitions that this broker leads.
+//!
+//! [`Partition`] is the only writer of its open segment. `walrus-replication` decides;
+//! [`Partition`] passes bytes to the store, keeps waiting requests, and carries out the decisions.
+//! [`load`] creates a partition from the store and the metadata, [`registry`] keeps loaded ones,
+//! [`roll`] proposes new segments, [`read`] finds the bytes for fetches.
+
+mod access;
+mod append;
+mod confirm;
+mod end;
+mod epochs;
+pub mod follower_events;
+mod followers;
+pub mod hand_over;
+pub mod leader_context;
+pub mod load;
+mod logged_rolls;
+mod outcome;
+pub mod read;
+mod refused;
+pub mod registry;
+pub mod remote_read;
+pub mod roll;
+mod roll_queue;
+mod unavailable;
+mod waiters;
+
+pub use append::{Marks, Partition};
+pub use end::{SealOutcome, Successor};
+pub use epochs::EpochDeadline;
+pub use outcome::{Appended, Outcome, Prepared, Receipt};
+pub use walrus_replication::{Acks, AppendFailure};

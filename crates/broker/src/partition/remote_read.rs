@@ -1,0 +1,146 @@
+//! Reads segments of which this broker, the leader, has no replica from other brokers. Consumers
+//! only ask the leader.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tracing::debug;
+use walrus_storage::segment::{Chunk, HeldFor};
+use walrus_types::{Offset, batch::BatchHeader};
+
+use super::{
+    Partition,
+    read::{self, FetchFailure, ReadSource},
+};
+use crate::{
+    broker::Broker,
+    peer::PeerError,
+    replica::{
+        Linked, Sources as _,
+        messages::{ReadRequest, Wanted},
+    },
+};
+
+/// Reads committed batches from `from` or the log start offset on, wherever they are stored.
+/// Returns them with the offset that was used, or `None` when there are none. `whose` names the
+/// reader while segments are open.
+pub async fn read_committed(
+    broker: &Arc<Broker>,
+    partition: &Arc<Partition>,
+    (from, bytes_max): (Offset, usize),
+    whose: &HeldFor,
+) -> Result<Option<(Offset, Chunk)>, FetchFailure> {
+    loop {
+        let marks = partition.marks();
+        let metadata = broker.metadata();
+        let Some(chain) = metadata.partition(partition.id()) else { return Ok(None) };
+        let log_start = marks.log_start.max(chain.log_start());
+        let at = from.max(log_start).min(marks.high_watermark.max(log_start));
+        let Some(place) = read::locate(&broker.store, chain, (partition.id(), marks), (at, whose))?
+        else {
+            return Ok(None);
+        };
+        let found = match place.read_async(at, bytes_max).await {
+            Ok(chunk) if chunk.total == 0 => read(broker, &place, at, bytes_max).await,
+            found => found,
+        };
+        let now = broker.metadata();
+        let log_start = now.partition(partition.id()).map(|chain| chain.log_start());
+        match found {
+            // Retention deleted the segment during the read.
+            Err(_gone) if log_start.is_some_and(|log_start| log_start > at) => {}
+            found => return Ok(Some((at, found?))),
+        }
+    }
+}
+
+/// Reads from the first replica that has the records.
+///
+/// # Errors
+/// [`FetchFailure::Storage`] when no replica can be read.
+pub async fn read(
+    broker: &Arc<Broker>,
+    place: &ReadSource,
+    from: Offset,
+    bytes_max: usize,
+) -> Result<Chunk, FetchFailure> {
+    let metadata = broker.metadata();
+    let id = place.segment.id();
+    let sources = Linked(Arc::clone(&broker.links));
+    let mut refused = Vec::new();
+    for holder in place.holders.iter().filter(|holder| holder.node != broker.identity.node) {
+        let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);
+        let Some(node) = node else { continue };
+        let at = (node.addresses.peer.host.clone(), node.addresses.peer.port);
+        let wanted = Wanted::Batches(ReadRequest {
+            segment: id,
+            storage: holder.storage,
+            from,
+            to: place.end,
+            bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX),
+        });
+        let read = sources.read(at, wanted).await.and_then(|bytes| chunk(bytes, from));
+        match read {
+            Ok(chunk) if chunk.total > 0 => return Ok(chunk),
+            Ok(_nothing) => refused.push(format!("{} has no such records", holder.node)),
+            Err(why) => refused.push(format!("{}: {why}", holder.node)),
+        }
+    }
+    let why = format!(
+        "{id} is not on this broker and cannot be read from another: {}",
+        refused.join("; ")
+    );
+    debug!(%why, "cannot read a segment from another broker");
+    Err(FetchFailure::Storage(why.into()))
+}
+
+/// Checks that a response has whole batches with the right offsets.
+fn chunk(bytes: Bytes, from: Offset) -> Result<Chunk, PeerError> {
+    let (mut rest, mut next) = (&bytes[..], from);
+    while !rest.is_empty() {
+        let header = BatchHeader::parse(rest).map_err(PeerError::failed)?;
+        // The first batch may begin before the requested offset; the others must be contiguous.
+        let is_first = rest.len() == bytes.len();
+        let begins = if is_first { header.base_offset <= next } else { header.base_offset == next };
+        if !begins || header.end() <= next || header.batch_bytes > rest.len() {
+            return Err(PeerError::failed("the response has the wrong offsets"));
+        }
+        (rest, next) = (&rest[header.batch_bytes..], header.end());
+    }
+    Ok(Chunk { total: bytes.len(), bytes: vec![bytes], next })
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::batch::{build, plain_header};
+
+    use super::*;
+
+    fn batch(base: i64, count: i32) -> Vec<u8> {
+        build(&BatchHeader { base_offset: Offset(base), ..plain_header(count) }, b"records")
+    }
+
+    #[test]
+    fn only_whole_batches_that_follow_each_other_are_passed_on() {
+        let two = [batch(4, 3), batch(7, 1)].concat();
+        for (bytes, from, expected) in [
+            (two.clone(), 4, Some(8)),
+            (two.clone(), 5, Some(8)),
+            (vec![], 4, Some(4)),
+            (two[..two.len() - 1].to_vec(), 4, None),
+            (two.clone(), 3, None),
+            (two.clone(), 7, None),
+            ([batch(4, 3), batch(8, 1)].concat(), 4, None),
+            ([batch(4, 3), batch(4, 3)].concat(), 4, None),
+            (
+                b"nonsense that is long enough to be taken for a batch header, one would think"
+                    .to_vec(),
+                4,
+                None,
+            ),
+        ] {
+            let found = chunk(Bytes::from(bytes), Offset(from)).ok().map(|chunk| chunk.next.0);
+            assert_eq!(found, expected, "from {from}");
+        }
+    }
+}

@@ -1,0 +1,285 @@
+//! Proposes rolls, many in one metadata command: of partitions that are ready to roll, and of
+//! segments from before a restart.
+//!
+//! Each roll is queued once. The worker proposes it until the outcome is known (M1: an unknown
+//! outcome is neither success nor failure), and then passes the next segment to the partition.
+
+use std::{ops::Range, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::sync::mpsc;
+use tracing::{debug, error, warn};
+use walrus_controller::placement::{self, Occasion};
+use walrus_metadata::{Command, Coverage, Reason, Reply, Roll, SealedAt};
+use walrus_raft::ProposeError;
+use walrus_replication::{Proposal, RollReason};
+use walrus_storage::{
+    segment::{ReadError, Segment},
+    wal::Done,
+};
+use walrus_types::{Epoch, Offset, TopicPartition, limits};
+
+use super::{
+    AppendFailure, Marks, Partition, SealOutcome, Successor,
+    followers::split_batches,
+    logged_rolls::LoggedRolls,
+    read::segment_of,
+    roll_queue::{self, Decided, Order},
+};
+use crate::{broker::Broker, nodes};
+
+pub use super::roll_queue::RollQueue;
+
+/// Pause before a proposal is repeated.
+const REPEAT_AFTER: Duration = Duration::from_millis(50);
+/// Bytes read at once from uncommitted batches that move to the next segment.
+const CARRIED_AT_ONCE_BYTES: usize = 1 << 20;
+
+/// Proposes the rolls of a [`RollQueue`].
+#[derive(Debug)]
+pub struct RollWorker(mpsc::Receiver<Order>);
+
+/// The queue for the rolls of all partitions, and the task that proposes them.
+pub fn orders() -> (RollQueue, RollWorker) {
+    let (queue, orders) = roll_queue::queue();
+    (queue, RollWorker(orders))
+}
+
+impl RollWorker {
+    /// Runs until the broker stops.
+    pub async fn run(mut self, broker: Arc<Broker>) {
+        let (mut orders, mut logged) = (Vec::new(), LoggedRolls::default());
+        while self.0.recv_many(&mut orders, limits::CHANGES_PER_COMMAND_MAX).await > 0 {
+            let mut again = Vec::new();
+            let mut placed = Vec::with_capacity(orders.len());
+            for order in orders.drain(..) {
+                match order.roll(&broker) {
+                    Ok(roll) => placed.push((order, roll)),
+                    Err(why) => {
+                        let partition = order.partition();
+                        if logged.is_new(partition, &why, broker.clock.uptime()) {
+                            warn!(%partition, %why, "no broker can store the partition's next segment; will retry");
+                        }
+                        again.extend(order.again());
+                    }
+                }
+            }
+            if !placed.is_empty() {
+                let command = Command::Roll(placed.iter().map(|(_, roll)| roll.clone()).collect());
+                let Some(reply) = propose(&broker, &command).await else { return };
+                let Reply::Rolled(decided) = reply else {
+                    error!(?reply, "unexpected reply to a roll");
+                    return;
+                };
+                for ((order, _), decided) in placed.into_iter().zip(decided) {
+                    // The outcome is read from the metadata: after a repeated proposal the replies
+                    // are refusals.
+                    again.extend(order.finish(&broker, decided).await);
+                }
+            }
+            if !again.is_empty() {
+                tokio::time::sleep(REPEAT_AFTER).await;
+            }
+            for (partition, proposal) in again {
+                broker.leader_context().rolls.propose(&partition, proposal);
+            }
+        }
+    }
+}
+
+/// Proposes until the outcome is known; `None` when the metadata quorum has stopped.
+async fn propose(broker: &Broker, command: &Command) -> Option<Reply> {
+    loop {
+        let why = match broker.raft.propose(command).await {
+            Ok(reply) => return Some(reply),
+            Err(why) => why,
+        };
+        let stopped = matches!(
+            why,
+            ProposeError::Stopped(_)
+                | ProposeError::TooLarge { .. }
+                | ProposeError::NotFinalised { .. }
+        );
+        if stopped || broker.is_draining() {
+            error!(%why, "cannot roll segments: the metadata quorum has stopped");
+            return None;
+        }
+        warn!(%why, %command, "cannot roll segments now; will retry");
+        tokio::time::sleep(REPEAT_AFTER).await;
+    }
+}
+
+impl Order {
+    fn partition(&self) -> TopicPartition {
+        match self {
+            Self::Restart { roll, .. } => roll.partition,
+            Self::Drained { partition, .. } => partition.id(),
+        }
+    }
+
+    fn roll(&self, broker: &Broker) -> Result<Roll, placement::Refusal> {
+        match self {
+            Self::Restart { roll, .. } => Ok((**roll).clone()),
+            Self::Drained { partition, proposal } => {
+                let Proposal { expected, end, bytes, max_timestamp, reason } = *proposal;
+                let next = match partition.take_wanted() {
+                    Some(wanted) => wanted,
+                    None => broker.place_next(partition.id(), Occasion::Planned(reason))?,
+                };
+                let at = broker.clock.now();
+                Ok(Roll {
+                    partition: partition.id(),
+                    expected,
+                    sealed: SealedAt::new(end, bytes, max_timestamp, at),
+                    coverage: Coverage::Quorum,
+                    next,
+                    reason: metadata_reason(reason),
+                    at,
+                })
+            }
+        }
+    }
+
+    /// The roll, if it must be proposed again.
+    fn again(self) -> Option<(Arc<Partition>, Proposal)> {
+        match self {
+            // Loading the partition fails and may be retried.
+            Self::Restart { .. } => None,
+            Self::Drained { partition, proposal } => Some((partition, proposal)),
+        }
+    }
+
+    /// Reports the outcome. Returns the roll if it must be proposed again.
+    async fn finish(
+        self,
+        broker: &Arc<Broker>,
+        answer: Decided,
+    ) -> Option<(Arc<Partition>, Proposal)> {
+        match self {
+            Self::Restart { decided, .. } => {
+                // Loading may have been cancelled.
+                drop(decided.send(answer));
+                None
+            }
+            Self::Drained { partition, proposal } => {
+                if settle(broker, &partition, proposal.expected).await {
+                    let reason = proposal.reason;
+                    debug!(partition = %partition.id(), end = %proposal.end, %reason, "rolled");
+                    broker.metrics.rolled();
+                    return None;
+                }
+                let why = answer.err().map(|refusal| refusal.to_string());
+                warn!(partition = %partition.id(), why, "roll refused; will retry");
+                Some((partition, proposal))
+            }
+        }
+    }
+}
+
+/// Reads the outcome of a roll of the segment `expected` from the metadata: the partition continues
+/// in the next segment, or is closed when another broker leads that. Returns false when the segment
+/// is still open.
+pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: Epoch) -> bool {
+    let id = partition.id();
+    let metadata = broker.raft.state();
+    let Some(chain) = metadata.partition(id) else {
+        partition.deleted();
+        return true;
+    };
+    let (open, Marks { epoch, high_watermark, .. }) = (chain.open(), partition.marks());
+    if open.key.epoch <= expected {
+        return false;
+    }
+    if open.key.epoch <= epoch {
+        // Another task was first.
+        return true;
+    }
+    let was = chain.sealed().last_where(|key| key.epoch <= epoch);
+    // A segment that is gone from the chain was empty, or is already deleted.
+    let end = match was {
+        Some((key, sealed)) if key.epoch == epoch => sealed.end,
+        Some(_) | None => high_watermark,
+    };
+    let mine = open.leader == broker.leader() && open.key.base == end;
+    let next = if mine {
+        let carried = match carried(partition, end).await {
+            Ok(carried) => carried,
+            Err(why) => {
+                // The partition's log end would be past that of the new segment's file.
+                error!(partition = %id, %why, "cannot read uncommitted records to copy them to the next segment");
+                partition.failed(&AppendFailure::Storage(why.to_string()));
+                return true;
+            }
+        };
+        let segment = broker.store.segment(segment_of(id, open.key));
+        let (record, is_by_leader) = (nodes::open_segment(open), open.reason.is_by_leader());
+        Some(Successor { record, segment, carried, is_by_leader })
+    } else {
+        broker.partitions().remove(partition);
+        None
+    };
+    let behind = partition.sealed(end, next, broker.clock.uptime());
+    if let Some(SealOutcome { sealed, end, producers, parked }) = behind {
+        if let Some(parked) = parked {
+            broker.metrics.roll_parked(parked);
+        }
+        if !mine {
+            debug!(partition = %id, %end, leader = %open.leader.node, "another broker leads the partition now");
+        }
+        // No append waits for these files. An empty segment has none.
+        if end > sealed.id().base {
+            tokio::task::spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
+        }
+    }
+    true
+}
+
+/// Uncommitted batches past `end`, which move to the next segment. There are some only when the
+/// segment had lost its write quorum.
+async fn carried(partition: &Partition, end: Offset) -> Result<Vec<Bytes>, ReadError> {
+    let (segment, Range { end: log_end, .. }) = partition.uncommitted();
+    if end >= log_end {
+        return Ok(Vec::new());
+    }
+    let gone = segment.id();
+    let reading = tokio::task::spawn_blocking(move || {
+        let (mut from, mut batches) = (end, Vec::new());
+        while from < log_end {
+            let chunk = segment.read(from, log_end, CARRIED_AT_ONCE_BYTES)?;
+            if chunk.total == 0 {
+                return Err(ReadError::Pruned(segment.id()));
+            }
+            from = chunk.next;
+            batches.extend(chunk.bytes.into_iter().flat_map(split_batches));
+        }
+        Ok(batches)
+    });
+    // Aborted only when the runtime shuts down.
+    reading.await.unwrap_or(Err(ReadError::Pruned(gone)))
+}
+
+/// Writes the end and the producer state of a sealed segment. After a crash the next load writes
+/// them again.
+pub(super) fn seal_files(segment: &Arc<Segment>, producers: Vec<u8>, end: Offset) {
+    let done: Done = Box::new(|_durable_or_made_again| {});
+    if let Err(why) = segment.write_state(Bytes::from(producers), done) {
+        warn!(segment = %segment.id(), %why, "cannot write the producer state of a sealed segment; it is rebuilt at the next load");
+    }
+    if let Err(why) = segment.seal(end) {
+        warn!(segment = %segment.id(), %why, "cannot mark a segment as sealed on disk; will retry at the next load");
+    }
+}
+
+const fn metadata_reason(reason: RollReason) -> Reason {
+    match reason {
+        RollReason::Bytes => Reason::Bytes,
+        RollReason::Entries => Reason::Entries,
+        RollReason::Age => Reason::Age,
+        RollReason::Retention => Reason::Retention,
+        RollReason::Operator => Reason::Operator,
+        RollReason::Drain => Reason::Drain,
+        RollReason::Balance => Reason::Balance,
+        RollReason::QuorumLost => Reason::QuorumLost,
+        RollReason::Reshape => Reason::Config,
+    }
+}

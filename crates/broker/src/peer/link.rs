@@ -1,0 +1,438 @@
+//! Sends requests to other brokers. Each address and lane has one connection, opened when first
+//! needed.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    io,
+    os::fd::{AsFd as _, OwnedFd},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicU16, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::{
+    net::{TcpStream, lookup_host},
+    sync::{Mutex as AsyncMutex, Semaphore, mpsc, oneshot, watch},
+    task::AbortHandle,
+    time::{Instant, timeout, timeout_at},
+};
+use tracing::debug;
+use walrus_metadata::{FeatureLevel, Node};
+use walrus_raft::{CallError, Destination, Lane, Transport};
+use walrus_tls::WriteHalf;
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
+
+use super::{
+    frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, PeerReader, QUEUE_MAX, Subject},
+    hello::{self, Hello, HelloRefusal, PROTOCOL, PeerIdentity},
+    tls::PeerTls,
+};
+
+/// Connections to other brokers; a cluster needs far fewer.
+const LINKS_MAX: usize = 4096;
+/// Timeout of a connection attempt.
+const CONNECT_MAX: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct LinkKey {
+    host: String,
+    port: u16,
+    lane: Lane,
+}
+
+/// The request connections of this broker.
+#[derive(Debug)]
+pub struct Links {
+    /// The identity of this broker. Its cluster is added when it joins one.
+    me: watch::Sender<PeerIdentity>,
+    /// Memory for responses until they are delivered.
+    budget: Arc<Semaphore>,
+    links: Mutex<HashMap<LinkKey, Arc<Link>>>,
+    /// The feature level that other brokers must support.
+    needs: AtomicU16,
+    /// The last identity of each broker, from either end of a connection. [`LINKS_MAX`] at most.
+    met: Mutex<BTreeMap<NodeId, PeerIdentity>>,
+    /// `None`: connections are not encrypted.
+    tls: Option<Arc<PeerTls>>,
+    /// For tasks that open connections.
+    own: Weak<Self>,
+}
+
+/// A connection slot.
+#[derive(Debug, Default)]
+struct Link {
+    /// Locked while connecting, so that concurrent requests share one connection.
+    live: Arc<AsyncMutex<Option<Arc<Live>>>>,
+}
+
+/// An open connection.
+#[derive(Debug)]
+struct Live {
+    /// The identity that this broker sent.
+    said: PeerIdentity,
+    peer: PeerIdentity,
+    next: AtomicU64,
+    waiting: Waiting,
+    queue: mpsc::Sender<Outgoing>,
+    reader: AbortHandle,
+}
+
+/// Requests without a response yet; `None` when the connection is closed.
+type Waiting = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<Bytes>>>>>;
+
+impl Links {
+    /// Without TLS.
+    pub fn new(me: PeerIdentity) -> Arc<Self> {
+        Self::with_tls(me, None)
+    }
+
+    pub fn with_tls(me: PeerIdentity, tls: Option<Arc<PeerTls>>) -> Arc<Self> {
+        let budget = Arc::new(Semaphore::new(INCOMING_BYTES_MAX));
+        Arc::new_cyclic(|own| Self {
+            me: watch::Sender::new(me),
+            budget,
+            links: Mutex::default(),
+            needs: AtomicU16::new(FeatureLevel::FIRST.0),
+            met: Mutex::default(),
+            tls,
+            own: Weak::clone(own),
+        })
+    }
+
+    /// From now on, refuses brokers that do not support this feature level.
+    pub fn require(&self, level: FeatureLevel) {
+        self.needs.fetch_max(level.0, Ordering::Relaxed);
+    }
+
+    /// Remembers a connected broker.
+    pub(crate) fn note(&self, peer: PeerIdentity) {
+        let mut met = self.met.lock();
+        if met.len() < LINKS_MAX || met.contains_key(&peer.node) {
+            met.insert(peer.node, peer);
+        }
+    }
+
+    /// The highest feature level that a broker supports, if it connected in its current broker
+    /// epoch.
+    pub fn level_of(&self, id: NodeId, node: &Node) -> Option<FeatureLevel> {
+        let met = self.met.lock();
+        let is_same = |peer: &&PeerIdentity| {
+            (peer.storage, peer.broker_epoch) == (node.storage, node.broker_epoch)
+        };
+        met.get(&id).filter(is_same).map(|peer| peer.level)
+    }
+
+    pub fn me(&self) -> PeerIdentity {
+        *self.me.borrow()
+    }
+
+    pub fn joined(&self, cluster: ClusterId) {
+        self.me.send_modify(|me| me.cluster = Some(cluster));
+    }
+
+    /// Sets a new broker epoch. All connections are reopened, so that the others learn of it.
+    pub fn set_broker_epoch(&self, broker_epoch: BrokerEpoch) {
+        self.me.send_modify(|me| me.broker_epoch = broker_epoch);
+    }
+
+    pub(super) fn watch_me(&self) -> watch::Receiver<PeerIdentity> {
+        self.me.subscribe()
+    }
+
+    /// Whether the host refuses connections to this port, so the process is gone. False when that
+    /// is not certain.
+    pub async fn is_refused(&self, host: &str, port: u16) -> bool {
+        let refused = async {
+            let mut any = false;
+            for address in lookup_host((host, port)).await.into_iter().flatten() {
+                let error = TcpStream::connect(address).await.err();
+                if error.is_none_or(|error| error.kind() != io::ErrorKind::ConnectionRefused) {
+                    return false;
+                }
+                any = true;
+            }
+            any
+        };
+        timeout(CONNECT_MAX, refused).await.unwrap_or(false)
+    }
+
+    /// Sends a request to the broker at `host:port` and waits up to `limit` for the response. With
+    /// `expected`, only a broker with that disk gets it.
+    ///
+    /// # Errors
+    /// [`CallError`] tells whether the request may have been carried out.
+    pub async fn ask(
+        &self,
+        (host, port): (&str, u16),
+        expected: Option<StorageId>,
+        (lane, subject): (Lane, Subject),
+        body: Bytes,
+        limit: Duration,
+    ) -> Result<(PeerIdentity, Bytes), CallError> {
+        self.ask_in_form((host, port), expected, (lane, subject), |_peer| body, limit).await
+    }
+
+    /// Like [`Links::ask`], with a body that depends on the other broker: see
+    /// [`PeerIdentity::level`].
+    pub async fn ask_in_form(
+        &self,
+        (host, port): (&str, u16),
+        expected: Option<StorageId>,
+        (lane, subject): (Lane, Subject),
+        body: impl FnOnce(PeerIdentity) -> Bytes + Send,
+        limit: Duration,
+    ) -> Result<(PeerIdentity, Bytes), CallError> {
+        let until = Instant::now() + limit;
+        let link = self.link(LinkKey { host: host.to_owned(), port, lane })?;
+        let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
+        let live = timeout_at(until, self.live(&link, (host, port), lane));
+        let live = live.await.map_err(|_elapsed| late())??;
+        if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
+            let there = live.peer;
+            return Err(CallError::NotSent(format!(
+                "{host}:{port} is {} with storage {}, not storage {expected}",
+                there.node, there.storage
+            )));
+        }
+        let answer = live.request(subject, body(live.peer))?;
+        match timeout_at(until, answer.received).await {
+            Ok(Ok(bytes)) => Ok((live.peer, bytes)),
+            Ok(Err(_)) => Err(CallError::NoAnswer(format!("{host}:{port}: connection lost"))),
+            Err(_) => {
+                Err(CallError::NoAnswer(format!("{host}:{port}: no response within {limit:?}")))
+            }
+        }
+    }
+
+    /// Returns the identity of the broker at `host:port`, over a connection of its own.
+    pub async fn greet(&self, (host, port): (&str, u16)) -> Result<PeerIdentity, GreetError> {
+        match self.open(self.me(), (host, port), Lane::Control).await {
+            Ok(opened) => Ok(opened.peer),
+            Err(ConnectError::Refused(why)) => Err(GreetError::SentAway(why)),
+            Err(why) => Err(GreetError::NoAnswer(why.to_string())),
+        }
+    }
+
+    fn link(&self, place: LinkKey) -> Result<Arc<Link>, CallError> {
+        let mut links = self.links.lock();
+        if links.len() >= LINKS_MAX && !links.contains_key(&place) {
+            return Err(CallError::NotSent(format!(
+                "limit of {LINKS_MAX} connections to other brokers reached"
+            )));
+        }
+        Ok(Arc::clone(links.entry(place).or_default()))
+    }
+
+    async fn live(
+        &self,
+        link: &Link,
+        (host, port): (&str, u16),
+        lane: Lane,
+    ) -> Result<Arc<Live>, CallError> {
+        let mut live = Arc::clone(&link.live).lock_owned().await;
+        let me = self.me();
+        let is_known = |peer: &PeerIdentity| peer.level.0 >= self.needs.load(Ordering::Relaxed);
+        let is_good = |live: &&Arc<Live>| live.is_open() && live.said == me && is_known(&live.peer);
+        if let Some(live) = live.as_ref().filter(is_good) {
+            return Ok(Arc::clone(live));
+        }
+        *live = None;
+        let not_sent =
+            |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
+        let links = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
+        let at = host.to_owned();
+        // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
+        // for the next request.
+        let connecting = tokio::spawn(async move {
+            let opened = links.open(me, (&at, port), lane).await?;
+            debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
+            Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
+        });
+        let connected = connecting.await.map_err(|why| not_sent(&why))?;
+        connected.map_err(|why| not_sent(&why))
+    }
+
+    /// Connects to `host:port` and introduces this broker as `me`.
+    pub(super) async fn open(
+        &self,
+        me: PeerIdentity,
+        (host, port): (&str, u16),
+        lane: Lane,
+    ) -> Result<Opened, ConnectError> {
+        let budget = Arc::clone(&self.budget);
+        let connecting = connect((me, budget, self.tls.as_deref()), (host, port), lane);
+        let opened = timeout(CONNECT_MAX, connecting).await.unwrap_or(Err(ConnectError::Late))?;
+        let needs = FeatureLevel(self.needs.load(Ordering::Relaxed));
+        if opened.peer.level < needs {
+            return Err(HelloRefusal::old_program(&opened.peer, needs).into());
+        }
+        self.note(opened.peer);
+        Ok(opened)
+    }
+}
+
+impl Transport for Links {
+    fn call(
+        &self,
+        to: Destination,
+        lane: Lane,
+        request: Bytes,
+        limit: Duration,
+    ) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(async move {
+            let (host, storage) = (to.peer.host.as_str(), StorageId::from(to.member));
+            let at = (host, to.peer.port);
+            let asked = self.ask(at, Some(storage), (lane, Subject::Raft), request, limit).await;
+            asked.map(|(_peer, answer)| answer)
+        })
+    }
+}
+
+/// Why a broker could not be identified.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum GreetError {
+    /// No broker answers at that address.
+    #[error("{0}")]
+    NoAnswer(String),
+    /// The broker refused the connection.
+    #[error("{0}")]
+    SentAway(HelloRefusal),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConnectError {
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    #[error("no handshake response within {CONNECT_MAX:?}")]
+    Late,
+    #[error("{0}")]
+    Refused(#[from] HelloRefusal),
+    #[error("not a broker's peer port: {0}")]
+    NoPeer(String),
+}
+
+/// A connection after the handshake.
+#[derive(Debug)]
+pub(super) struct Opened {
+    pub(super) peer: PeerIdentity,
+    pub(super) reader: PeerReader,
+    pub(super) half: WriteHalf,
+    /// Shows whether the other side has closed the connection.
+    pub(super) socket: OwnedFd,
+}
+
+async fn connect(
+    (me, budget, tls): (PeerIdentity, Arc<Semaphore>, Option<&PeerTls>),
+    (host, port): (&str, u16),
+    lane: Lane,
+) -> Result<Opened, ConnectError> {
+    let dial = || async move {
+        let stream = TcpStream::connect((host, port)).await?;
+        frame::prepare(&stream)?;
+        io::Result::Ok(stream)
+    };
+    let stream = match tls {
+        Some(tls) => tls.connect(dial().await?, dial()).await?,
+        None => dial().await?.into(),
+    };
+    let socket = stream.tcp().as_fd().try_clone_to_owned()?;
+    let (read_half, mut half) = stream.into_split();
+    let hello = Hello { protocol: PROTOCOL, from: me, lane }.encode();
+    let mut first = vec![Outgoing::new(Kind::Hello, 0, None, hello)];
+    frame::write_frames(&mut half, &mut first, |_bytes| {}).await?;
+    let mut reader = PeerReader::new(read_half, budget);
+    let no_peer = |why: &dyn std::fmt::Display| ConnectError::NoPeer(why.to_string());
+    let gone = || ConnectError::NoPeer("it closed the connection".into());
+    let answer = reader.next().await.map_err(|why| no_peer(&why))?.ok_or_else(gone)?;
+    if answer.kind != Kind::Welcome {
+        return Err(no_peer(&format!(
+            "received {:?} instead of a handshake response",
+            answer.kind
+        )));
+    }
+    let peer = hello::decode_welcome(&answer.body).map_err(|why| no_peer(&why))??;
+    reader.greeted(lane);
+    Ok(Opened { peer, reader, half, socket })
+}
+
+fn deliver(waiting: &Waiting, frame: Incoming) {
+    if frame.kind != Kind::Answer {
+        return;
+    }
+    let waits = waiting.lock().as_mut().and_then(|waiting| waiting.remove(&frame.number));
+    if let Some(waits) = waits {
+        // The request may have timed out.
+        drop(waits.send(frame.body));
+    }
+}
+
+/// A pending response; dropping it cancels the wait.
+struct Awaited {
+    received: oneshot::Receiver<Bytes>,
+    _turn: Turn,
+}
+
+/// An entry in [`Waiting`], removed on drop.
+struct Turn {
+    waiting: Waiting,
+    number: u64,
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        if let Some(waiting) = self.waiting.lock().as_mut() {
+            waiting.remove(&self.number);
+        }
+    }
+}
+
+impl Live {
+    fn start(said: PeerIdentity, Opened { peer, mut reader, half, socket: _ }: Opened) -> Self {
+        let (queue, frames) = mpsc::channel(QUEUE_MAX);
+        let writer = tokio::spawn(frame::write_all(half, frames));
+        let waiting: Waiting = Arc::new(Mutex::new(Some(HashMap::new())));
+        let answers = Arc::clone(&waiting);
+        let reading = tokio::spawn(async move {
+            while let Ok(Some(frame)) = reader.next().await {
+                deliver(&answers, frame);
+            }
+            // Dropping the senders fails all pending requests.
+            drop(answers.lock().take());
+            writer.abort();
+        });
+        let next = AtomicU64::new(1);
+        Self { said, peer, next, waiting, queue, reader: reading.abort_handle() }
+    }
+
+    fn is_open(&self) -> bool {
+        self.waiting.lock().is_some() && !self.queue.is_closed()
+    }
+
+    fn request(&self, subject: Subject, body: Bytes) -> Result<Awaited, CallError> {
+        let number = self.next.fetch_add(1, Ordering::Relaxed);
+        let (answer, received) = oneshot::channel();
+        let lost = || CallError::NotSent("the connection was lost".into());
+        self.waiting.lock().as_mut().ok_or_else(lost)?.insert(number, answer);
+        let turn = Turn { waiting: Arc::clone(&self.waiting), number };
+        let frame = Outgoing::new(Kind::Request, number, Some(subject), body);
+        // A full queue means that the peer does not read: the request fails at once.
+        self.queue.try_send(frame).map_err(|why| match why {
+            mpsc::error::TrySendError::Full(_) => {
+                CallError::NotSent(format!("limit of {QUEUE_MAX} queued requests reached"))
+            }
+            mpsc::error::TrySendError::Closed(_) => lost(),
+        })?;
+        Ok(Awaited { received, _turn: turn })
+    }
+}
+
+impl Drop for Live {
+    fn drop(&mut self) {
+        self.reader.abort();
+    }
+}

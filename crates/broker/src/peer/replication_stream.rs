@@ -1,0 +1,369 @@
+//! Replication streams: one connection from this broker to every other one, on which leaders send
+//! batches to followers.
+//!
+//! ```text
+//!   leaders ── push ──> queue ── writer ──> socket ──> PeerHandler::pushed, in order
+//!                                                          │
+//!   leaders <── FollowerEvents::answered ── reader <── socket <── ReplySender
+//! ```
+//!
+//! A broker is connected as soon as it is known, and reconnected while it belongs to the cluster.
+//! Unanswered messages may be lost with the connection. So its end is always reported before the
+//! next connection, and leaders then start again from the follower's position.
+//!
+//! This file owns connections and queued bytes. [`Senders`](walrus_replication::Senders) decides
+//! which batch a follower gets.
+
+mod queue;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    os::fd::OwnedFd,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use parking_lot::{Mutex, RwLock};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, sleep},
+};
+use tracing::{debug, warn};
+use walrus_raft::Lane;
+use walrus_replication::{ReplicaId, Writer};
+use walrus_types::{NodeId, StorageId};
+
+use self::queue::Queue;
+use super::{
+    append::{AnswerMessage, AppendMessage, decode_answers},
+    frame::{Kind, PeerReader, Subject},
+    hello::PeerIdentity,
+    link::{ConnectError, Links, Opened},
+};
+use crate::tasks::Tasks;
+
+/// The first pause before a reconnect; it doubles after each failure.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The longest pause before a reconnect.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// After a connection of this duration the pause starts again at the minimum.
+const GOOD_AFTER: Duration = Duration::from_secs(1);
+/// Timeout of [`ReplicationStreams::stop`]; the tasks only have to close a connection.
+const STOP_MAX: Duration = Duration::from_secs(2);
+
+/// The address of a broker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StreamPeer {
+    pub node: NodeId,
+    /// A broker with another disk at this address gets no batches.
+    pub storage: StorageId,
+    /// The address of its peer port.
+    pub host: String,
+    pub port: u16,
+}
+
+/// Receives the events of all streams. Called from the connection's task, so it must not block; it
+/// may push.
+pub trait FollowerEvents: Send + Sync + 'static {
+    /// From now on, pushed messages arrive in order.
+    fn connected(&self, to: PeerIdentity);
+
+    /// Unanswered messages may be lost, and pushes fail. Always called between two calls of
+    /// [`FollowerEvents::connected`] for the same broker.
+    fn disconnected(&self, to: PeerIdentity);
+
+    fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>);
+}
+
+/// The streams to all other brokers.
+pub struct ReplicationStreams {
+    links: Arc<Links>,
+    /// The brokers and the receiver of events; streams start when both are set.
+    setting: Mutex<Setting>,
+    streams: RwLock<BTreeMap<NodeId, Arc<ReplicationStream>>>,
+    tasks: Tasks,
+}
+
+#[derive(Default)]
+struct Setting {
+    events: Option<Arc<dyn FollowerEvents>>,
+    peers: Vec<StreamPeer>,
+}
+
+/// The stream to one broker, with a task of its own.
+struct ReplicationStream {
+    node: NodeId,
+    /// `None` when the broker has left the cluster.
+    wanted: watch::Sender<Option<StreamPeer>>,
+    /// Skips the pause before a reconnect.
+    reconnect: Notify,
+    queue: Queue,
+    /// The socket while connected.
+    socket: Mutex<Weak<OwnedFd>>,
+}
+
+impl std::fmt::Debug for ReplicationStreams {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ReplicationStreams")
+            .field("nodes", &self.streams.read().len())
+            .finish_non_exhaustive()
+    }
+}
+
+/// Why a connection ended or failed.
+#[derive(Debug, thiserror::Error)]
+enum Lost {
+    #[error("{0}")]
+    NotMade(#[from] ConnectError),
+    #[error("broker {there} with storage {storage} answers at this address")]
+    Other { there: NodeId, storage: StorageId },
+    #[error("read failed: {0}")]
+    Read(String),
+    #[error("write failed: {0}")]
+    Write(io::Error),
+    #[error("the follower closed the connection")]
+    Ended,
+    #[error("this broker has a new broker epoch")]
+    Renamed,
+    #[error("the follower has a new address or left the cluster")]
+    Unwanted,
+}
+
+impl Lost {
+    /// Whether an operator has to fix it.
+    fn is_for_a_person(&self) -> bool {
+        matches!(self, Self::NotMade(ConnectError::Refused(_)) | Self::Other { .. })
+    }
+}
+
+impl ReplicationStreams {
+    /// No streams yet.
+    pub fn new(links: Arc<Links>) -> Arc<Self> {
+        let (setting, streams) = (Mutex::default(), RwLock::default());
+        Arc::new(Self { links, setting, streams, tasks: Tasks::default() })
+    }
+
+    /// Starts the streams, which report to `events`. Must be called in a runtime.
+    ///
+    /// # Panics
+    /// When called twice.
+    pub fn start(self: &Arc<Self>, events: Arc<dyn FollowerEvents>) {
+        let mut setting = self.setting.lock();
+        assert!(setting.events.is_none(), "replication streams are started once");
+        setting.events = Some(events);
+        self.apply(&setting);
+    }
+
+    /// Sets the brokers to connect to; this broker is ignored.
+    pub fn set_peers(self: &Arc<Self>, peers: Vec<StreamPeer>) {
+        let mut setting = self.setting.lock();
+        if setting.peers != peers {
+            setting.peers = peers;
+            self.apply(&setting);
+        }
+    }
+
+    fn apply(self: &Arc<Self>, Setting { events, peers }: &Setting) {
+        let Some(events) = events else { return };
+        let me = self.links.me().node;
+        let mut streams = self.streams.write();
+        for stream in streams.values() {
+            let wanted = peers.iter().find(|peer| peer.node == stream.node && peer.node != me);
+            stream.wanted.send_if_modified(|known| {
+                let differs = known.as_ref() != wanted;
+                if differs {
+                    *known = wanted.cloned();
+                }
+                differs
+            });
+        }
+        for peer in peers.iter().filter(|peer| peer.node != me) {
+            streams.entry(peer.node).or_insert_with(|| {
+                let stream = Arc::new(ReplicationStream {
+                    node: peer.node,
+                    wanted: watch::Sender::new(Some(peer.clone())),
+                    reconnect: Notify::new(),
+                    queue: Queue::default(),
+                    socket: Mutex::default(),
+                });
+                let (streams, events) = (Arc::clone(self), Arc::clone(events));
+                let keeps = Arc::clone(&stream);
+                let mut stopping = self.tasks.stopping();
+                self.tasks.spawn("replication stream", async move {
+                    tokio::select! {
+                        () = streams.keep(&keeps, &events) => {}
+                        () = stopping.requested() => {}
+                    }
+                });
+                stream
+            });
+        }
+    }
+
+    /// Queues a message for a follower, without blocking or copying the batch. Returns false when
+    /// that disk is not connected, when this broker connected with another epoch than
+    /// [`Append::from`](walrus_replication::Append), or when the queue is full.
+    pub fn push(&self, to: ReplicaId, message: &AppendMessage) -> bool {
+        let streams = self.streams.read();
+        streams.get(&to.node).is_some_and(|stream| stream.queue.push(to, message))
+    }
+
+    /// The broker is back: reconnects without a pause.
+    pub fn reconnect(&self, node: NodeId) {
+        if let Some(stream) = self.streams.read().get(&node) {
+            stream.reconnect.notify_waiters();
+        }
+    }
+
+    /// Brokers that closed their connection, even if its task has not noticed yet: clients of a
+    /// failed broker may ask here before that task runs.
+    pub fn closed(&self) -> Vec<NodeId> {
+        let open: Vec<(NodeId, Arc<OwnedFd>)> = self
+            .streams
+            .read()
+            .values()
+            .filter_map(|stream| Some((stream.node, stream.socket.lock().upgrade()?)))
+            .collect();
+        let flags = PollFlags::RDHUP;
+        let mut sockets: Vec<PollFd<'_>> =
+            open.iter().map(|(_, socket)| PollFd::new(&**socket, flags)).collect();
+        if poll(&mut sockets, Some(&Timespec::default())).unwrap_or(0) == 0 {
+            return Vec::new();
+        }
+        let ended = PollFlags::RDHUP | PollFlags::HUP | PollFlags::ERR;
+        let closed = open.iter().zip(&sockets).filter(|(_, at)| at.revents().intersects(ended));
+        closed.map(|((node, _), _)| *node).collect()
+    }
+
+    /// Closes all connections and reports each as [`FollowerEvents::disconnected`].
+    pub async fn stop(&self) {
+        for late in self.tasks.stop(STOP_MAX).await {
+            warn!(task = late, "task did not stop in time and was aborted");
+        }
+    }
+
+    /// Waits until a task panics and returns its name.
+    pub async fn panicked(&self) -> &'static str {
+        self.tasks.panicked().await
+    }
+
+    /// Keeps one broker connected until it leaves the cluster.
+    async fn keep(&self, stream: &ReplicationStream, events: &Arc<dyn FollowerEvents>) {
+        let mut wanted = stream.wanted.subscribe();
+        let (mut pause, mut warned) = (PAUSE_MIN, false);
+        loop {
+            let Some(peer) = wanted.borrow_and_update().clone() else {
+                if self.forget(stream) {
+                    return;
+                }
+                continue;
+            };
+            let begun = Instant::now();
+            let lost = tokio::select! {
+                lost = self.stream(&peer, stream, events) => lost,
+                _ = wanted.changed() => Lost::Unwanted,
+            };
+            let StreamPeer { node, host, port, .. } = &peer;
+            if lost.is_for_a_person() && !warned {
+                warn!(%node, host, port, why = %lost, "cannot replicate to a broker");
+                warned = true;
+            } else {
+                debug!(%node, host, port, why = %lost, "replication connection closed");
+            }
+            if let Lost::Unwanted | Lost::Renamed = lost {
+                (pause, warned) = (PAUSE_MIN, false);
+                continue;
+            }
+            if begun.elapsed() >= GOOD_AFTER && !matches!(lost, Lost::NotMade(_)) {
+                (pause, warned) = (PAUSE_MIN, false);
+            }
+            tokio::select! {
+                () = sleep(pause) => pause = (pause * 2).min(PAUSE_MAX),
+                () = stream.reconnect.notified() => pause = PAUSE_MIN,
+                _ = wanted.changed() => pause = PAUSE_MIN,
+            }
+        }
+    }
+
+    /// Removes the stream of a broker that left the cluster. Returns false when it has joined
+    /// again.
+    fn forget(&self, stream: &ReplicationStream) -> bool {
+        // The same lock protects the start of a new stream.
+        let mut streams = self.streams.write();
+        let unwanted = stream.wanted.borrow().is_none();
+        if unwanted {
+            streams.remove(&stream.node);
+        }
+        unwanted
+    }
+
+    /// One connection, from the handshake to its end.
+    async fn stream(
+        &self,
+        peer: &StreamPeer,
+        stream: &ReplicationStream,
+        events: &Arc<dyn FollowerEvents>,
+    ) -> Lost {
+        let mut named = self.links.watch_me();
+        let me = *named.borrow_and_update();
+        let opened = self.links.open(me, (&peer.host, peer.port), Lane::Append).await;
+        let Opened { peer: there, mut reader, mut half, socket } = match opened {
+            Ok(opened) => opened,
+            Err(why) => return why.into(),
+        };
+        if (there.node, there.storage) != (peer.node, peer.storage) {
+            return Lost::Other { there: there.node, storage: there.storage };
+        }
+        let to = ReplicaId { node: there.node, storage: there.storage };
+        stream.queue.open(to, Writer { node: me.node, broker_epoch: me.broker_epoch });
+        let socket = Arc::new(socket);
+        *stream.socket.lock() = Arc::downgrade(&socket);
+        let _ends = Connected { queue: &stream.queue, events, to: there };
+        events.connected(there);
+        tokio::select! {
+            why = read(&mut reader, there, &**events) => why,
+            error = stream.queue.write(&mut half) => Lost::Write(error),
+            _ = named.changed() => Lost::Renamed,
+        }
+    }
+}
+
+async fn read(reader: &mut PeerReader, from: PeerIdentity, events: &dyn FollowerEvents) -> Lost {
+    loop {
+        let frame = match reader.next().await {
+            Ok(Some(frame)) => frame,
+            Ok(None) => return Lost::Ended,
+            Err(why) => return Lost::Read(why.to_string()),
+        };
+        if (frame.kind, frame.subject) != (Kind::Push, Subject::Position.code()) {
+            let (kind, subject) = (frame.kind, frame.subject);
+            return Lost::Read(format!("unexpected {kind:?} frame with subject {subject}"));
+        }
+        match decode_answers(&frame.body) {
+            Ok(answers) => events.answered(from, answers),
+            Err(why) => return Lost::Read(why.to_string()),
+        }
+    }
+}
+
+/// A connection that was reported; the drop reports its end.
+struct Connected<'a> {
+    queue: &'a Queue,
+    events: &'a Arc<dyn FollowerEvents>,
+    to: PeerIdentity,
+}
+
+impl Drop for Connected<'_> {
+    fn drop(&mut self) {
+        // Closed first, so that no message is accepted that would be lost unnoticed.
+        self.queue.close();
+        if !std::thread::panicking() {
+            self.events.disconnected(self.to);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

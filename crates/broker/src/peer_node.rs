@@ -1,0 +1,335 @@
+//! Dispatches requests and messages of other brokers to the part that handles them, and lets new
+//! brokers join the cluster.
+//!
+//! The parts register one by one during the start. Until then the response to a request is empty,
+//! and the sender retries.
+
+use std::{
+    fmt,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tracing::{debug, info, warn};
+use walrus_metadata::NodeState;
+use walrus_raft::{Lane, Quorum, RaftId, RaftPeer};
+use walrus_replication::Refusal;
+use walrus_types::ClusterId;
+
+use crate::{
+    peer::{
+        append::{AnswerMessage, AppendAnswer, AppendMessage},
+        frame::Subject,
+        hello::{Hello, HelloRefusal, PeerIdentity, Welcome},
+        link::Links,
+        server::{PeerHandler, ReplySender},
+    },
+    replica::{Replicas, messages},
+};
+
+/// How long a joining broker waits for one response.
+const JOIN_MAX: Duration = Duration::from_secs(15);
+
+/// Sent by a broker that has not joined a cluster.
+#[derive(Debug, Serialize, Deserialize)]
+enum JoinRequest {
+    /// Asks which cluster the other broker belongs to.
+    Probe,
+    /// Asks to join; other brokers reach the sender at this address.
+    Join(RaftPeer),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum JoinAnswer {
+    /// The broker has not joined a cluster, or has not read its metadata yet.
+    NoCluster,
+    /// The broker's cluster; after [`JoinRequest::Join`] the sender belongs to it too.
+    Cluster(ClusterId),
+    /// The request was refused, with the reason for an operator.
+    Refused(String),
+}
+
+/// Why a broker could not join.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum JoinError {
+    /// No broker answers at that address.
+    #[error("{0}")]
+    NoAnswer(String),
+    /// That broker has not joined a cluster yet.
+    #[error("that broker has not joined a cluster yet")]
+    NoCluster,
+    /// The cluster refused.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// Handles heartbeats.
+pub trait Heartbeats: Send + Sync + 'static {
+    /// Returns the reply to a heartbeat.
+    fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes;
+
+    /// The control connection of a broker ended.
+    fn peer_ended(&self, from: PeerIdentity);
+}
+
+/// Handles roll requests of the controller.
+pub trait RollRequests: Send + Sync + 'static {
+    /// Returns the reply to a roll request.
+    fn order(&self, from: PeerIdentity, bytes: Bytes) -> BoxFuture<'static, Bytes>;
+}
+
+/// Handles [`rpc`](crate::rpc) requests.
+pub trait RpcHandler: Send + Sync + 'static {
+    fn request(&self, from: PeerIdentity, body: Bytes) -> BoxFuture<'static, Bytes>;
+}
+
+/// Handles everything that arrives on the peer port.
+pub struct PeerNode {
+    links: Arc<Links>,
+    group: OnceLock<Quorum>,
+    replicas: OnceLock<Arc<Replicas>>,
+    heartbeats: OnceLock<Arc<dyn Heartbeats>>,
+    rolls: OnceLock<Arc<dyn RollRequests>>,
+    rpc: OnceLock<Arc<dyn RpcHandler>>,
+}
+
+impl PeerNode {
+    /// Accepts connections before the metadata is open; requests get empty responses.
+    pub fn new(links: Arc<Links>) -> Arc<Self> {
+        Arc::new(Self {
+            links,
+            group: OnceLock::new(),
+            replicas: OnceLock::new(),
+            heartbeats: OnceLock::new(),
+            rolls: OnceLock::new(),
+            rpc: OnceLock::new(),
+        })
+    }
+
+    /// Handles messages of the metadata quorum from now on.
+    pub fn register_raft(&self, group: Quorum) {
+        let _there = self.group.set(group);
+    }
+
+    /// Handles appends, fences and copies from now on.
+    pub fn register_replicas(&self, replicas: Arc<Replicas>) {
+        let _there = self.replicas.set(replicas);
+    }
+
+    pub fn register_heartbeats(&self, heartbeats: Arc<dyn Heartbeats>) {
+        let _there = self.heartbeats.set(heartbeats);
+    }
+
+    pub fn register_rolls(&self, rolls: Arc<dyn RollRequests>) {
+        let _there = self.rolls.set(rolls);
+    }
+
+    pub fn register_rpc(&self, rpc: Arc<dyn RpcHandler>) {
+        let _there = self.rpc.set(rpc);
+    }
+
+    /// Whether appends of that broker are handled at all. Called for every append: the replica
+    /// checks who leads, so this only excludes brokers of other clusters.
+    fn keeps_for(&self, from: &PeerIdentity) -> bool {
+        self.replicas.get().is_some()
+            && from.cluster.is_some()
+            && from.cluster == self.links.me().cluster
+    }
+
+    /// Whether that broker is registered in this cluster, with this disk. A broker that is about to
+    /// join can connect too, but only sends join requests.
+    fn is_of_cluster(&self, from: &PeerIdentity) -> bool {
+        let metadata = self.group.get().map(Quorum::state);
+        let known = metadata.as_ref().and_then(|metadata| metadata.node(from.node));
+        known.is_some_and(|known| {
+            known.storage == from.storage
+                && known.state != NodeState::Removed
+                && from.cluster == self.links.me().cluster
+        })
+    }
+
+    fn judge(&self, from: &PeerIdentity) -> Result<(), HelloRefusal> {
+        if let (Some(ours), Some(given)) = (self.links.me().cluster, from.cluster)
+            && ours != given
+        {
+            return Err(HelloRefusal::OtherCluster { ours, given });
+        }
+        let Some(group) = self.group.get() else { return Ok(()) };
+        let metadata = group.state();
+        let needs = metadata.features().level();
+        if from.level < needs {
+            return Err(HelloRefusal::old_program(from, needs));
+        }
+        let PeerIdentity { node, storage, .. } = *from;
+        match metadata.node(node) {
+            // The id of a removed broker may be used again with another disk. Its disk may not
+            // come back.
+            Some(known) if known.state == NodeState::Removed && known.storage == storage => {
+                Err(HelloRefusal::Removed { node, storage })
+            }
+            Some(known) if known.state != NodeState::Removed && known.storage != storage => {
+                Err(HelloRefusal::OtherStorage { node, known: known.storage, given: storage })
+            }
+            _ if metadata.spent(storage).is_some() => Err(HelloRefusal::Removed { node, storage }),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    async fn join(
+        group: Option<Quorum>,
+        cluster: Option<ClusterId>,
+        from: PeerIdentity,
+        body: Bytes,
+    ) -> JoinAnswer {
+        let (Some(group), Some(cluster)) = (group, cluster) else { return JoinAnswer::NoCluster };
+        match postcard::from_bytes(&body) {
+            Ok(JoinRequest::Probe) => JoinAnswer::Cluster(cluster),
+            Ok(JoinRequest::Join(peer)) if peer.node != from.node => JoinAnswer::Refused(format!(
+                "broker {} cannot request that {} joins",
+                from.node, peer.node
+            )),
+            Ok(JoinRequest::Join(peer)) => {
+                match group.add_learner(RaftId::from(from.storage), peer.clone()).await {
+                    Ok(index) => {
+                        info!(node = %peer, storage = %from.storage, index, "a new broker joined the cluster");
+                        JoinAnswer::Cluster(cluster)
+                    }
+                    Err(why) => JoinAnswer::Refused(why.to_string()),
+                }
+            }
+            Err(why) => JoinAnswer::Refused(format!("malformed: {why}")),
+        }
+    }
+}
+
+impl fmt::Debug for PeerNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PeerNode").field("me", &self.links.me()).finish_non_exhaustive()
+    }
+}
+
+impl PeerHandler for PeerNode {
+    fn welcome(&self, hello: &Hello) -> Welcome {
+        self.judge(&hello.from)?;
+        self.links.note(hello.from);
+        Ok(self.links.me())
+    }
+
+    fn answer(
+        &self,
+        from: PeerIdentity,
+        subject: Subject,
+        body: Bytes,
+    ) -> BoxFuture<'static, Bytes> {
+        let nothing = || Box::pin(std::future::ready(Bytes::new()));
+        let (group, cluster) = (self.group.get().cloned(), self.links.me().cluster);
+        match subject {
+            Subject::Raft => match group {
+                Some(group) => Box::pin(async move { group.handle(&body).await }),
+                None => nothing(),
+            },
+            Subject::Join => {
+                Box::pin(
+                    async move { messages::encode(&Self::join(group, cluster, from, body).await) },
+                )
+            }
+            Subject::Heartbeat
+            | Subject::Roll
+            | Subject::Fence
+            | Subject::Copy
+            | Subject::Read
+            | Subject::Rpc
+            | Subject::Repair
+                if !self.is_of_cluster(&from) =>
+            {
+                debug!(peer = %from.node, ?subject, "request from a broker that is not registered yet");
+                nothing()
+            }
+            Subject::Heartbeat => match self.heartbeats.get() {
+                Some(heartbeats) => Box::pin(std::future::ready(heartbeats.heartbeat(from, &body))),
+                None => nothing(),
+            },
+            Subject::Roll => match self.rolls.get() {
+                Some(rolls) => rolls.order(from, body),
+                None => nothing(),
+            },
+            Subject::Rpc => match self.rpc.get() {
+                Some(rpc) => rpc.request(from, body),
+                None => nothing(),
+            },
+            Subject::Fence | Subject::Copy | Subject::Read | Subject::Repair => {
+                match self.replicas.get() {
+                    Some(replicas) => Box::pin(Arc::clone(replicas).answer(subject, body)),
+                    None => nothing(),
+                }
+            }
+            // These are messages, not requests.
+            Subject::Append | Subject::Position => nothing(),
+        }
+    }
+
+    fn pushed(&self, from: PeerIdentity, subject: Subject, body: Bytes, back: &ReplySender) {
+        match (subject, AppendMessage::decode(&from, body)) {
+            (Subject::Append, Ok(message)) if self.keeps_for(&from) => {
+                if let Some(replicas) = self.replicas.get() {
+                    replicas.appended(from, message, back);
+                }
+            }
+            // The replicas are not open yet: the leader retries.
+            (Subject::Append, Ok(AppendMessage { partition, append, .. })) => {
+                let (epoch, stream) = (append.epoch, append.stream);
+                let refusal = Refusal::NotYet { applied: 0 };
+                let answer = AppendAnswer::Refused { epoch, stream, refusal };
+                back.answer(AnswerMessage { partition, answer });
+            }
+            (subject, decoded) => {
+                let why = decoded.err();
+                warn!(peer = %from.node, ?subject, ?why, "invalid message from a broker; closing the connection");
+                back.end();
+            }
+        }
+    }
+
+    fn ended(&self, from: PeerIdentity, lane: Lane) {
+        if let (Lane::Control, Some(heartbeats)) = (lane, self.heartbeats.get()) {
+            heartbeats.peer_ended(from);
+        }
+    }
+}
+
+/// Asks the broker at `at` to let this one, reachable at `me`, join its cluster. Can be repeated
+/// safely.
+pub async fn join(links: &Links, at: (&str, u16), me: RaftPeer) -> Result<ClusterId, JoinError> {
+    ask(links, at, &JoinRequest::Join(me)).await
+}
+
+/// Asks the broker at `at` for its cluster.
+///
+/// # Errors
+/// [`JoinError::NoCluster`] when it has none.
+pub async fn probe(links: &Links, at: (&str, u16)) -> Result<ClusterId, JoinError> {
+    ask(links, at, &JoinRequest::Probe).await
+}
+
+async fn ask(
+    links: &Links,
+    at: (&str, u16),
+    request: &JoinRequest,
+) -> Result<ClusterId, JoinError> {
+    let body = postcard::to_stdvec(request).expect("a request has only plain data");
+    let how = (Lane::Control, Subject::Join);
+    let asked = links.ask(at, None, how, body.into(), JOIN_MAX).await;
+    let (_peer, bytes) = asked.map_err(|why| JoinError::NoAnswer(why.to_string()))?;
+    match postcard::from_bytes(&bytes) {
+        Ok(JoinAnswer::Cluster(cluster)) => Ok(cluster),
+        Ok(JoinAnswer::NoCluster) => Err(JoinError::NoCluster),
+        Ok(JoinAnswer::Refused(why)) => Err(JoinError::Refused(why)),
+        Err(why) => Err(JoinError::NoAnswer(format!("malformed response: {why}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests;

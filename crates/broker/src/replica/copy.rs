@@ -1,0 +1,325 @@
+//! Copies missing records of a segment from other replicas: before the controller seals it, to
+//! complete a sealed one, and to become a replica of it (`repair.rs`).
+
+use std::{fmt::Display, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep, sleep_until, timeout},
+};
+use walrus_metadata::Metadata;
+use walrus_raft::Lane;
+use walrus_replication::{FenceAnswer, Refusal, ReplicaId};
+use walrus_storage::segment::CHUNK_BYTES_MAX;
+use walrus_types::{
+    NodeId, Offset, SegmentId,
+    batch::{self, BatchHeader},
+};
+
+use super::{
+    Replicas,
+    messages::{self, CopyOrder, CopyReply, PeerAddress, ProducersRequest, ReadRequest, Wanted},
+    open::{SegmentState, segment_state},
+    segment::{NotTaken, Replica},
+};
+use crate::peer::{Links, PeerError, Subject};
+
+/// Timeout of a read on another broker.
+const READ_MAX: Duration = Duration::from_secs(10);
+/// How long the store may be busy, and how long a flush may take.
+pub(super) const STORE_MAX: Duration = Duration::from_secs(30);
+/// Pause before a busy store is tried again.
+pub(super) const BUSY_PAUSE: Duration = Duration::from_millis(5);
+
+/// Reads segments and producer state from other brokers.
+pub trait Sources: Send + Sync + 'static {
+    /// Sends `wanted` to the broker at `at`, which must have the disk that `wanted` names.
+    fn read(&self, at: PeerAddress, wanted: Wanted)
+    -> BoxFuture<'static, Result<Bytes, PeerError>>;
+}
+
+/// [`Sources`] over [`Links`].
+#[derive(Debug)]
+pub struct Linked(pub Arc<Links>);
+
+impl Sources for Linked {
+    fn read(
+        &self,
+        (host, port): PeerAddress,
+        wanted: Wanted,
+    ) -> BoxFuture<'static, Result<Bytes, PeerError>> {
+        let links = Arc::clone(&self.0);
+        let storage = match &wanted {
+            Wanted::Batches(ReadRequest { storage, .. })
+            | Wanted::Producers(ProducersRequest { storage, .. }) => *storage,
+        };
+        Box::pin(async move {
+            let how = (Lane::Copy, Subject::Read);
+            let body = messages::encode(&wanted);
+            let asked = links.ask((&host, port), Some(storage), how, body, READ_MAX).await;
+            let (_peer, found) = asked?;
+            messages::decode_found(&found)
+        })
+    }
+}
+
+/// Why records were not copied from a replica.
+#[derive(Debug)]
+pub(super) enum CopyError {
+    /// The source does not have them, or cannot be reached: another replica may have them.
+    Source(String),
+    /// This broker cannot store them, whatever the source.
+    Here(PeerError),
+}
+
+impl CopyError {
+    fn of_source(why: impl Display) -> Self {
+        Self::Source(why.to_string())
+    }
+
+    /// The error when `source` is the only one.
+    fn with_source(self, source: NodeId) -> PeerError {
+        match self {
+            Self::Source(why) => PeerError::Failed(format!("{source}: {why}")),
+            Self::Here(why) => why,
+        }
+    }
+}
+
+/// A segment on this disk that gets copied batches.
+pub(super) trait CopyTarget: Send + Sync {
+    fn id(&self) -> SegmentId;
+
+    /// The log end offset.
+    fn end(&self) -> Result<Offset, PeerError>;
+
+    /// Stores the next batch. `flushed` is notified when it is durable, and dropped if that fails.
+    fn store(
+        &self,
+        header: &BatchHeader,
+        batch: Bytes,
+        flushed: oneshot::Sender<()>,
+    ) -> Result<(), NotStored>;
+}
+
+/// Why a copied batch was not stored.
+#[derive(Debug)]
+pub(super) enum NotStored {
+    /// The store has no room at the moment.
+    Busy,
+    Failed(CopyError),
+}
+
+/// An open replica: its decider checks each batch.
+struct OpenReplica<'a> {
+    replicas: &'a Replicas,
+    replica: &'a Arc<Replica>,
+    to: Offset,
+}
+
+impl CopyTarget for OpenReplica<'_> {
+    fn id(&self) -> SegmentId {
+        self.replica.id()
+    }
+
+    fn end(&self) -> Result<Offset, PeerError> {
+        Ok(self.replica.marks().end)
+    }
+
+    fn store(
+        &self,
+        header: &BatchHeader,
+        batch: Bytes,
+        flushed: oneshot::Sender<()>,
+    ) -> Result<(), NotStored> {
+        let Replicas { me, fences, .. } = self.replicas;
+        let stored = self.replica.copy(me.storage, (header, batch), self.to, fences, flushed);
+        let why = match stored {
+            Ok(_end) => return Ok(()),
+            Err(NotTaken::Refused(Refusal::Busy)) => return Err(NotStored::Busy),
+            Err(NotTaken::Refused(why @ (Refusal::Malformed | Refusal::Gap { .. }))) => {
+                CopyError::of_source(why)
+            }
+            Err(NotTaken::Refused(why)) => CopyError::Here(PeerError::failed(why)),
+            Err(NotTaken::Closed) => {
+                CopyError::Here(PeerError::failed("the segment is not needed here any more"))
+            }
+        };
+        Err(NotStored::Failed(why))
+    }
+}
+
+impl Replicas {
+    /// Copies missing records from another fenced replica, for a controller that seals the segment.
+    pub async fn copy(self: &Arc<Self>, order: CopyOrder) -> Result<CopyReply, PeerError> {
+        let CopyOrder { segment: id, from_member, from_addr, to_storage, from: _, to } = order;
+        self.check_storage(to_storage)?;
+        let replica = self.replica(id).await;
+        let replica = replica.map_err(|why| PeerError::Failed(format!("{id}: {why}")))?;
+        let _turn = self.jobs.pull_turn().await;
+        let copied = self.copy_until_durable(&replica, (from_member, from_addr), to).await;
+        copied.map_err(|why| why.with_source(from_member.node))?;
+        let held = match replica.answer_fence(&self.fences) {
+            Ok(FenceAnswer::Held(held)) => Some(held),
+            Ok(FenceAnswer::LostDisk { .. } | FenceAnswer::Sealed { .. }) | Err(_) => None,
+        };
+        Ok(CopyReply { held })
+    }
+
+    /// Copies the missing part of a sealed segment from any other replica.
+    pub(super) async fn pull(self: &Arc<Self>, replica: &Arc<Replica>) -> Result<(), PeerError> {
+        let (id, metadata) = (replica.id(), self.state());
+        let chain = metadata.partition(id.partition).map(|chain| &**chain);
+        let SegmentState::Sealed(sealed) = segment_state(chain, id) else {
+            return Err(PeerError::failed("the segment is not sealed"));
+        };
+        let mut others: Vec<_> = sealed.replicas.iter().collect();
+        others.retain(|member| member.node != self.me.node);
+        // The former leader usually has all of it.
+        others.sort_by_key(|member| member.node != sealed.leader);
+        let mut failed = "no other broker has a replica".to_owned();
+        for other in others {
+            let source = ReplicaId { node: other.node, storage: other.storage };
+            let Some(at) = peer_address(&metadata, source) else { continue };
+            match self.copy_until_durable(replica, (source, at), sealed.end).await {
+                Ok(()) => return Ok(()),
+                Err(CopyError::Source(why)) => failed = format!("{}: {why}", source.node),
+                Err(CopyError::Here(why)) => return Err(why),
+            }
+        }
+        Err(PeerError::NotReady(failed))
+    }
+
+    /// Copies from `source` until the log ends at `to` and is durable.
+    async fn copy_until_durable(
+        &self,
+        replica: &Arc<Replica>,
+        source: (ReplicaId, PeerAddress),
+        to: Offset,
+    ) -> Result<(), CopyError> {
+        let target = OpenReplica { replicas: self, replica, to };
+        self.copy_from(source, &target, to, None).await?;
+        if replica.marks().durable >= to {
+            return Ok(());
+        }
+        // This flush is queued behind the records in the WAL.
+        self.flush_behind().await.map_err(CopyError::Here)?;
+        let durable = replica.marks().durable;
+        if durable >= to {
+            return Ok(());
+        }
+        let why = format!("records are durable up to {durable}, not to {to}");
+        Err(CopyError::Here(PeerError::Failed(why)))
+    }
+
+    /// Copies from `source` until the log of `target` ends at `to`.
+    pub(super) async fn copy_from<T: CopyTarget>(
+        &self,
+        (source, at): (ReplicaId, PeerAddress),
+        target: &T,
+        to: Offset,
+        mut pace: Option<&mut Pace>,
+    ) -> Result<(), CopyError> {
+        loop {
+            let from = target.end().map_err(CopyError::Here)?;
+            if from >= to {
+                return Ok(());
+            }
+            let wanted = Wanted::Batches(ReadRequest {
+                segment: target.id(),
+                storage: source.storage,
+                from,
+                to,
+                bytes_max: u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX),
+            });
+            let read = self.sources.read(at.clone(), wanted).await;
+            let bytes = read.map_err(CopyError::of_source)?;
+            self.store_batches(target, &bytes, to).await?;
+            if target.end().map_err(CopyError::Here)? <= from {
+                return Err(CopyError::Source(format!("no records from offset {from} on")));
+            }
+            if let Some(pace) = &mut pace {
+                pace.passed(bytes.len()).await;
+            }
+        }
+    }
+
+    /// Checks and stores contiguous batches, and waits until they are durable.
+    async fn store_batches<T: CopyTarget>(
+        &self,
+        target: &T,
+        bytes: &Bytes,
+        to: Offset,
+    ) -> Result<(), CopyError> {
+        let busy = || CopyError::Here(PeerError::not_ready("the store is busy"));
+        let mut last = None;
+        for item in batch::batches(bytes) {
+            let (header, batch) = item.map_err(CopyError::of_source)?;
+            batch::check(batch).map_err(CopyError::of_source)?;
+            if header.end() > to {
+                let end = header.end();
+                return Err(CopyError::Source(format!("a batch ends at {end}, past {to}")));
+            }
+            let storing = self.store_batch(target, &header, bytes.slice_ref(batch));
+            last = Some(timeout(STORE_MAX, storing).await.map_err(|_elapsed| busy())??);
+        }
+        let Some(flushed) = last else { return Ok(()) };
+        match timeout(STORE_MAX, flushed).await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(_dropped)) => {
+                Err(CopyError::Here(PeerError::failed("copied records cannot be flushed")))
+            }
+            Err(_elapsed) => Err(busy()),
+        }
+    }
+
+    /// Stores one batch as soon as the store has room. The receiver is notified when it is durable.
+    async fn store_batch<T: CopyTarget>(
+        &self,
+        target: &T,
+        header: &BatchHeader,
+        batch: Bytes,
+    ) -> Result<oneshot::Receiver<()>, CopyError> {
+        loop {
+            let (flushed, is_durable) = oneshot::channel();
+            match target.store(header, batch.clone(), flushed) {
+                Ok(()) => return Ok(is_durable),
+                Err(NotStored::Busy) => {
+                    self.store.room().await;
+                    sleep(BUSY_PAUSE).await;
+                }
+                Err(NotStored::Failed(why)) => return Err(why),
+            }
+        }
+    }
+}
+
+/// The address of a replica's peer port, if its broker is in the cluster.
+pub(super) fn peer_address(metadata: &Metadata, member: ReplicaId) -> Option<PeerAddress> {
+    let node = metadata.node(member.node).filter(|node| node.storage == member.storage)?;
+    let peer = &node.addresses.peer;
+    Some((peer.host.clone(), peer.port))
+}
+
+/// Limits the rate of a copy.
+pub(super) struct Pace {
+    bytes_per_second: u64,
+    /// When the bytes so far are paid for at this rate.
+    due: Instant,
+}
+
+impl Pace {
+    pub(super) fn new(bytes_per_second: u64) -> Self {
+        Self { bytes_per_second: bytes_per_second.max(1), due: Instant::now() }
+    }
+
+    /// Waits after `bytes` until the rate allows more.
+    async fn passed(&mut self, bytes: usize) {
+        let bytes = u64::try_from(bytes).expect("a length fits");
+        let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
+        self.due += takes;
+        sleep_until(self.due).await;
+    }
+}

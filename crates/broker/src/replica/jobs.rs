@@ -1,0 +1,83 @@
+//! Background tasks of the replicas. None outlives the broker, and panics are logged.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use parking_lot::Mutex;
+use tokio::{
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore},
+    task::JoinSet,
+};
+use tracing::error;
+
+use crate::peer::PeerError;
+
+/// Concurrent tasks that use this disk.
+const TURNS: usize = 8;
+/// Segments that are copied from other brokers at the same time.
+const PULLS: usize = 4;
+
+/// Tasks can be started from any thread, including the WAL thread.
+#[derive(Debug)]
+pub(super) struct Jobs {
+    runtime: Handle,
+    turns: Arc<Semaphore>,
+    pulls: Arc<Semaphore>,
+    /// `None` after [`Jobs::stop`].
+    tasks: Mutex<Option<JoinSet<()>>>,
+}
+
+impl Jobs {
+    /// Tasks run in the current runtime.
+    pub(super) fn start() -> Self {
+        Self {
+            runtime: Handle::current(),
+            turns: Arc::new(Semaphore::new(TURNS)),
+            pulls: Arc::new(Semaphore::new(PULLS)),
+            tasks: Mutex::new(Some(JoinSet::new())),
+        }
+    }
+
+    /// Starts a task without blocking.
+    pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let mut tasks = self.tasks.lock();
+        let Some(tasks) = tasks.as_mut() else { return };
+        while let Some(ended) = tasks.try_join_next() {
+            if let Err(why) = ended {
+                error!(%why, "a replication task failed");
+            }
+        }
+        tasks.spawn_on(task.boxed(), &self.runtime);
+    }
+
+    /// Waits for permission to use the disk, returned on drop.
+    pub(super) async fn turn(&self) -> OwnedSemaphorePermit {
+        let turn = Arc::clone(&self.turns).acquire_owned().await;
+        turn.expect("nobody closes the semaphore")
+    }
+
+    /// Waits for permission to copy from other brokers, returned on drop.
+    pub(super) async fn pull_turn(&self) -> OwnedSemaphorePermit {
+        let turn = Arc::clone(&self.pulls).acquire_owned().await;
+        turn.expect("nobody closes the semaphore")
+    }
+
+    /// Aborts all tasks; later ones are not started.
+    pub(super) async fn stop(&self) {
+        let tasks = self.tasks.lock().take();
+        if let Some(mut tasks) = tasks {
+            tasks.shutdown().await;
+        }
+    }
+}
+
+/// Runs `work` on a blocking thread.
+///
+/// # Errors
+/// The runtime is shutting down, or `work` panicked.
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, PeerError> {
+    tokio::task::spawn_blocking(work).await.map_err(PeerError::failed)
+}

@@ -1,0 +1,310 @@
+//! Carries the producer state (for idempotent producers) from one segment to the next.
+//!
+//! Every replica adds its batches to the producer state and writes it to disk when the segment is
+//! sealed and complete. A follower that opens the next segment earlier stores batches without it,
+//! and loads it later. Without a copy of the previous segment it asks another broker.
+
+use std::{sync::Arc, time::Duration};
+
+use tracing::{debug, warn};
+use walrus_metadata::{Metadata, Partition as Chain, Sealed, SegmentKey};
+use walrus_replication::{ProducerTable, ReplicaId};
+use walrus_storage::segment::{ReadError, Segment};
+use walrus_types::{Offset, SegmentId, TopicPartition};
+
+use super::{
+    Replicas,
+    copy::peer_address,
+    jobs::blocking,
+    messages::{ProducersRequest, Wanted},
+    segment::Replica,
+};
+use crate::peer::PeerError;
+
+/// Batch headers between two cleanups of the producer state.
+const FEED_STRIDE: u32 = 1_000;
+/// Attempts to catch up with a growing log before appends are blocked for the rest.
+const FEED_ROUNDS: usize = 8;
+/// The first pause before the producer state is looked for again; it doubles each time.
+const LOOK_AGAIN_MIN: Duration = Duration::from_millis(20);
+/// The longest pause before the producer state is looked for again.
+const LOOK_AGAIN_MAX: Duration = Duration::from_secs(5);
+
+impl Replicas {
+    /// The producer state at `base`, if this disk has the sealed segment that ends there. May block
+    /// on the disk.
+    pub fn producers_at(&self, id: TopicPartition, base: Offset) -> Option<ProducerTable> {
+        self.table_in_memory(id, base).or_else(|| {
+            let chain = self.chain(id)?;
+            self.table_on_disk(id, &chain, base)
+        })
+    }
+
+    /// Like [`Replicas::producers_at`], but asks other replicas if this disk does not have it.
+    pub async fn fetch_producers(
+        self: &Arc<Self>,
+        id: TopicPartition,
+        base: Offset,
+    ) -> Result<ProducerTable, PeerError> {
+        let replicas = Arc::clone(self);
+        if let Some(table) = blocking(move || replicas.producers_at(id, base)).await? {
+            return Ok(table);
+        }
+        self.ask_for_table(id, base).await
+    }
+
+    /// The producer state for a new segment, if it is available without the disk.
+    pub(super) fn table_before(&self, id: SegmentId) -> Option<ProducerTable> {
+        self.table_in_memory(id.partition, id.base).or_else(|| {
+            let chain = self.chain(id.partition)?;
+            is_first(&chain, id.base).then(|| ProducerTable::starting_at(id.base))
+        })
+    }
+
+    fn table_in_memory(&self, id: TopicPartition, base: Offset) -> Option<ProducerTable> {
+        let opened = self.opened_of(id);
+        let kept = opened.iter().find_map(|replica| replica.producers_at(base));
+        kept.or_else(|| {
+            self.next_tables.lock().get(&id).filter(|table| table.end() == base).cloned()
+        })
+    }
+
+    /// Reads the last saved producer state and adds the batches sealed after it, if all of them are
+    /// on this disk.
+    pub(super) fn table_on_disk(
+        &self,
+        id: TopicPartition,
+        chain: &Chain,
+        base: Offset,
+    ) -> Option<ProducerTable> {
+        let mut unread: Vec<(Arc<Segment>, Offset)> = Vec::new();
+        let mut next = base;
+        let mut table = loop {
+            if is_first(chain, next) {
+                break ProducerTable::starting_at(next);
+            }
+            let (key, sealed) = before(chain, next)?;
+            let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+            let segment = self.store.segment(segment);
+            // The file need not be sealed: the end is decided, and everything below it is valid.
+            if !self.holds(sealed) || segment.end().ok()? < sealed.end {
+                return None;
+            }
+            if let Some(table) = read_state(&segment, sealed.end) {
+                break table;
+            }
+            next = key.base;
+            unread.push((segment, sealed.end));
+        };
+        for (segment, end) in unread.iter().rev() {
+            if let Err(why) = feed(&mut table, segment, (*end, *end)) {
+                warn!(segment = %segment.id(), %why, "cannot rebuild producer state from a segment");
+                return None;
+            }
+        }
+        (table.end() == base).then_some(table)
+    }
+
+    /// The producer state at the end of a complete segment that has not loaded it yet.
+    pub(super) async fn table_of_whole(
+        self: &Arc<Self>,
+        replica: &Arc<Replica>,
+        end: Offset,
+    ) -> Option<ProducerTable> {
+        let (id, base) = (replica.partition(), replica.id().base);
+        let (replicas, fed) = (Arc::clone(self), Arc::clone(replica));
+        let turn = self.jobs.turn().await;
+        let built = blocking(move || {
+            let mut table = replicas.producers_at(id, base)?;
+            feed(&mut table, fed.segment(), (end, end)).ok()?;
+            (table.end() == end).then_some(table)
+        });
+        let built = built.await.ok().flatten();
+        drop(turn);
+        if built.is_some() {
+            return built;
+        }
+        match self.ask_for_table(id, end).await {
+            Ok(table) => Some(table),
+            Err(why) => {
+                // A broker that needs it asks one that has it.
+                debug!(segment = %replica.id(), %why, "sealed a segment without its producer state; it is fetched when needed");
+                None
+            }
+        }
+    }
+
+    /// Starts a task that looks for missing producer state, unless one is running. Never blocks.
+    pub(super) fn start_table_search(self: &Arc<Self>, replica: &Arc<Replica>) {
+        if replica.begin_table_search() {
+            self.jobs.spawn(Arc::clone(self).search_table(Arc::clone(replica)));
+        }
+    }
+
+    async fn search_table(self: Arc<Self>, replica: Arc<Replica>) {
+        let (id, base) = (replica.partition(), replica.id().base);
+        let mut pause = LOOK_AGAIN_MIN;
+        while replica.lacks_producers() {
+            // The topic may have been deleted.
+            self.settle(&replica);
+            // A sealed segment gets its producer state at completion. After a restart the high
+            // watermark is unknown until the leader sends it, and the producer state must remember
+            // all uncommitted batches.
+            let marks = replica.marks();
+            if marks.sealed.is_some() {
+                return;
+            }
+            if (marks.end == base || marks.readable > base)
+                && let Ok(table) = self.look_for_table(id, base, pause > LOOK_AGAIN_MIN).await
+            {
+                let (taught, turn) = (Arc::clone(&replica), self.jobs.turn().await);
+                let is_taught = blocking(move || catch_up(&taught, table)).await;
+                drop(turn);
+                match is_taught {
+                    Ok(Ok(true)) => {
+                        debug!(segment = %replica.id(), "producer state loaded");
+                        return;
+                    }
+                    Ok(Ok(false)) => {}
+                    Ok(Err(why)) => {
+                        warn!(segment = %replica.id(), %why, "cannot read batch headers to rebuild producer state");
+                    }
+                    Err(why) => {
+                        debug!(segment = %replica.id(), %why, "cannot rebuild producer state now; will retry");
+                    }
+                }
+            }
+            // If the wait ends early, there is one more attempt.
+            drop(tokio::time::timeout(pause, replica.wait_for_previous()).await);
+            pause = (pause * 2).min(LOOK_AGAIN_MAX);
+        }
+    }
+
+    async fn look_for_table(
+        self: &Arc<Self>,
+        id: TopicPartition,
+        base: Offset,
+        anywhere: bool,
+    ) -> Result<ProducerTable, PeerError> {
+        if anywhere {
+            return self.fetch_producers(id, base).await;
+        }
+        let (replicas, _turn) = (Arc::clone(self), self.jobs.turn().await);
+        let found = blocking(move || replicas.producers_at(id, base)).await?;
+        found.ok_or_else(|| PeerError::not_ready("not on this broker"))
+    }
+
+    /// Asks the replicas of the segment that ends at `end`.
+    async fn ask_for_table(
+        self: &Arc<Self>,
+        id: TopicPartition,
+        end: Offset,
+    ) -> Result<ProducerTable, PeerError> {
+        let metadata = self.state();
+        let unknown = || PeerError::failed("unknown topic or partition");
+        let chain = metadata.partition(id).ok_or_else(unknown)?;
+        let Some((key, sealed)) = before(chain, end) else {
+            return Err(PeerError::Failed(format!("no sealed segment ends at {end}")));
+        };
+        let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+        let mut failed = "no other broker has a replica".to_owned();
+        for holder in sealed.replicas.iter().filter(|holder| holder.node != self.me.node) {
+            let member = ReplicaId { node: holder.node, storage: holder.storage };
+            match self.ask_member_for_table(&metadata, segment, (member, end)).await {
+                Ok(table) => return Ok(table),
+                Err(why) => failed = format!("{}: {why}", holder.node),
+            }
+        }
+        Err(PeerError::NotReady(failed))
+    }
+
+    /// Asks `holder` for the producer state at the end of `segment`.
+    pub(super) async fn ask_member_for_table(
+        &self,
+        metadata: &Metadata,
+        segment: SegmentId,
+        (holder, end): (ReplicaId, Offset),
+    ) -> Result<ProducerTable, PeerError> {
+        let absent = || PeerError::failed("not in the cluster");
+        let at = peer_address(metadata, holder).ok_or_else(absent)?;
+        let wanted = Wanted::Producers(ProducersRequest { segment, storage: holder.storage });
+        let found = self.sources.read(at, wanted).await?;
+        let table = ProducerTable::decode(&found).map_err(PeerError::failed)?;
+        if table.end() == end {
+            Ok(table)
+        } else {
+            Err(PeerError::Failed(format!("its producer state ends at {}", table.end())))
+        }
+    }
+}
+
+/// Whether the partition has no segment before `base`.
+fn is_first(chain: &Chain, base: Offset) -> bool {
+    let first = chain.sealed().first().map_or(chain.open().key, |(key, _)| *key);
+    first.base == base
+}
+
+fn before(chain: &Chain, end: Offset) -> Option<(SegmentKey, &Sealed)> {
+    let (key, sealed) = chain.sealed().last_where(|key| key.base < end)?;
+    (sealed.end == end).then_some((*key, sealed))
+}
+
+/// The saved producer state, if it matches the end of the segment.
+fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
+    let state = segment.read_state().ok()??;
+    match ProducerTable::decode(&state) {
+        Ok(table) if table.end() == end => Some(table),
+        Ok(_) => {
+            warn!(segment = %segment.id(), "producer state file does not match the segment; rebuilding it");
+            None
+        }
+        Err(why) => {
+            warn!(segment = %segment.id(), %why, "cannot read a producer state file; rebuilding it");
+            None
+        }
+    }
+}
+
+/// Adds the batches of a segment up to `end`; those below `commit` can never be truncated.
+///
+/// # Errors
+/// The disk cannot be read.
+pub fn feed(
+    table: &mut ProducerTable,
+    segment: &Segment,
+    (end, commit): (Offset, Offset),
+) -> Result<(), ReadError> {
+    let from = table.end();
+    if end <= from {
+        return Ok(());
+    }
+    let mut fed = 0_u32;
+    segment.headers(from, end, &mut |header| {
+        table.appended(header);
+        fed += 1;
+        if fed.is_multiple_of(FEED_STRIDE) {
+            table.committed(header.end().min(commit));
+        }
+    })?;
+    table.committed(table.end().min(commit));
+    Ok(())
+}
+
+/// Adds all batches of a segment and sets its producer state. Returns false when the log was
+/// truncated meanwhile.
+fn catch_up(replica: &Replica, mut table: ProducerTable) -> Result<bool, ReadError> {
+    for _ in 0..FEED_ROUNDS {
+        let marks = replica.marks();
+        feed(&mut table, replica.segment(), (marks.end, marks.readable))?;
+        match replica.set_producers(table) {
+            Ok(()) => return Ok(true),
+            Err(back) => table = back,
+        }
+    }
+    // The log grows faster than it is read. The rest is small and in memory.
+    let mut failed = None;
+    let is_taught = replica.set_producers_with(table, |table, end| {
+        failed = feed(table, replica.segment(), (end, table.end())).err();
+    });
+    failed.map_or(Ok(is_taught), Err)
+}

@@ -1,0 +1,166 @@
+//! Requests between brokers for what the metadata does not contain: entries of the text protocol,
+//! consumer lag, node stats, operators' requests to the controller.
+//!
+//! They share one subject of the peer protocol. A broker of an earlier version refuses requests that
+//! it does not know, and closes the connection on an unknown subject.
+//!
+//! Requests are never forwarded: a broker that cannot serve one says so, and the sender reads its
+//! metadata again. [`NodeRequest`] has a variant for each kind; the handlers are in the crates above.
+//!
+//! ```text
+//!  request   postcard(NodeRequest), then the payload of a Put
+//!  response  postcard(Answer), then the entry, or the batches that were read
+//! ```
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use walrus_metadata::Feature;
+use walrus_raft::{CallError, Lane};
+use walrus_types::{NodeId, Offset, TopicId};
+
+use crate::{broker::Broker, peer::Subject};
+
+/// A request to another broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NodeRequest {
+    /// Append the payload that follows. Sent to the partition leader.
+    Put { topic: TopicId, partition: i32 },
+    /// Return the next entry. Sent to the coordinator of the GET cursor.
+    Get { topic: TopicId },
+    /// The client received the entry at that offset. Sent to the coordinator of the GET cursor.
+    Settle { topic: TopicId, partition: i32, offset: Offset },
+    /// Committed batches from an offset on. Sent to the partition leader.
+    Read { topic: TopicId, partition: i32, from: Offset, bytes_max: u32 },
+    /// The state of a topic. Sent to the leader of its first partition.
+    State { topic: TopicId },
+    /// A request about consumer lag follows.
+    Lag,
+    /// A request for node stats follows.
+    Vitals,
+    /// An operator's request follows. Sent to the controller.
+    Operator,
+}
+
+/// The response to a [`NodeRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Answer {
+    /// Success; the result follows.
+    Done,
+    /// The entry follows.
+    Entry { partition: i32, offset: Offset },
+    /// Batches follow.
+    Read {
+        /// The offset of the first batch.
+        from: Offset,
+    },
+    /// There is no entry.
+    Nothing,
+    /// Nothing was done. Another broker may serve the request, or this one later.
+    NotHere(String),
+    /// It failed, or the outcome is unknown.
+    Failed(String),
+}
+
+/// Why a request to another broker failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    /// Nothing was done: read the metadata again and retry.
+    #[error("{0}")]
+    NotHere(String),
+    /// It failed, or the outcome is unknown: a retry may do it twice.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Sends a request to `node` and returns the response with its payload.
+pub async fn ask(
+    broker: &Broker,
+    node: NodeId,
+    request: &NodeRequest,
+    payload: &[u8],
+    limit: Duration,
+) -> Result<(Answer, Bytes), RequestError> {
+    let metadata = broker.metadata();
+    let known = metadata.node(node);
+    let known = known
+        .ok_or_else(|| RequestError::NotHere(format!("broker {node} is not in the cluster")))?;
+    let at = (known.addresses.peer.host.as_str(), known.addresses.peer.port);
+    // A connection of its own, so that nobody waits behind a segment that is copied.
+    let has_lane = metadata.features().allows(Feature::RequestLane);
+    let lane = if has_lane { Lane::Request } else { Lane::Copy };
+    let how = (lane, Subject::Rpc);
+    let asked = broker.links.ask(at, Some(known.storage), how, join(request, payload), limit).await;
+    let (_peer, bytes) = asked.map_err(|why| match why {
+        CallError::NotSent(why) => RequestError::NotHere(format!("{node}: {why}")),
+        CallError::NoAnswer(why) => RequestError::Failed(format!("{node}: {why}")),
+    })?;
+    if bytes.is_empty() {
+        return Err(RequestError::NotHere(format!("{node} is still starting")));
+    }
+    match split(&bytes).map_err(|why| RequestError::Failed(format!("{node}: {why}")))? {
+        (Answer::NotHere(why), _) => Err(RequestError::NotHere(format!("{node}: {why}"))),
+        (Answer::Failed(why), _) => Err(RequestError::Failed(format!("{node}: {why}"))),
+        done => Ok(done),
+    }
+}
+
+/// Serves a request of another broker with `carry_out`.
+pub async fn answer<F: Future<Output = (Answer, Bytes)>>(
+    body: &Bytes,
+    carry_out: impl FnOnce(NodeRequest, Bytes) -> F,
+) -> Bytes {
+    match split::<NodeRequest>(body) {
+        Ok((request, payload)) => {
+            let (answer, brought) = carry_out(request, payload).await;
+            join(&answer, &brought)
+        }
+        Err(why) => join(&Answer::Failed(why.to_string()), &[]),
+    }
+}
+
+fn join(head: &impl Serialize, rest: &[u8]) -> Bytes {
+    let mut bytes = postcard::to_stdvec(head).expect("plain data");
+    bytes.extend_from_slice(rest);
+    bytes.into()
+}
+
+fn split<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), postcard::Error> {
+    let (head, rest) = postcard::take_from_bytes(bytes)?;
+    Ok((head, bytes.slice_ref(rest)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_of_a_later_version_is_answered_and_not_carried_out() {
+        assert!(split::<NodeRequest>(&Bytes::from_static(b"\x63payload")).is_err());
+    }
+
+    #[test]
+    fn a_question_and_its_payload_come_back_as_they_went() {
+        let topic = TopicId::default();
+        for request in [
+            NodeRequest::Put { topic, partition: 3 },
+            NodeRequest::Get { topic },
+            NodeRequest::Settle { topic, partition: 0, offset: Offset(9) },
+            NodeRequest::Read { topic, partition: 1, from: Offset(7), bytes_max: 1 },
+            NodeRequest::State { topic },
+            NodeRequest::Lag,
+            NodeRequest::Vitals,
+            NodeRequest::Operator,
+        ] {
+            for payload in [&b""[..], b"payload\0\xff"] {
+                let joined = join(&request, payload);
+                assert_eq!(split(&joined), Ok((request.clone(), Bytes::copy_from_slice(payload))));
+            }
+            let head = join(&request, b"");
+            for cut in 0..head.len() {
+                assert!(split::<NodeRequest>(&head.slice(..cut)).is_err(), "cut at {cut}");
+            }
+        }
+    }
+}

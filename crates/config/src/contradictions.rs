@@ -1,0 +1,140 @@
+//! Checks that involve settings of several sections.
+
+use super::{Config, Login, Tls, setting::Conflict};
+
+impl Config {
+    /// All contradictions between sections. Each section checks its own settings.
+    pub(super) fn contradictions(&self) -> Vec<Conflict> {
+        let mut found = Vec::new();
+        let mut at_most = |key, value: u64, other: &str, limit: u64, reason: &str| {
+            if value > limit {
+                let why = format!("is {value} and must be at most {limit}, {other}: {reason}");
+                found.push(Conflict { key, why });
+            }
+        };
+        let Self { client, memory, topics, storage, .. } = self;
+        let request = u64::from(client.request_bytes_max);
+        at_most(
+            "client.request-bytes-max",
+            request,
+            "which is memory.requests-bytes-max",
+            memory.requests_bytes_max,
+            "otherwise the largest request would not fit",
+        );
+        at_most(
+            "client.text-frame-bytes-max",
+            client.text_frame_bytes_max.into(),
+            "which is memory.requests-bytes-max",
+            memory.requests_bytes_max,
+            "otherwise the largest request would not fit",
+        );
+        let message = u64::from(topics.message_bytes_max);
+        at_most(
+            "topics.message-bytes-max",
+            message,
+            "which is client.request-bytes-max less 1 KiB",
+            request - 1024,
+            "a request carries the batch",
+        );
+        at_most(
+            "topics.message-bytes-max",
+            message,
+            "which is half of a file of the write-ahead log",
+            storage.wal_ring().file_bytes / 2,
+            "a batch must fit into one file of the write-ahead log",
+        );
+        at_most(
+            "topics.min-insync-replicas",
+            topics.min_insync_replicas.unsigned_abs().into(),
+            "which is topics.replication-factor",
+            topics.replication_factor.unsigned_abs().into(),
+            "otherwise no producer with acks=all could write",
+        );
+        found.extend(self.shared_ports());
+        found.extend(self.unreachable());
+        found.extend(self.impossible_security());
+        found
+    }
+
+    /// Listeners that lack what their TLS or their logins need.
+    fn impossible_security(&self) -> Vec<Conflict> {
+        let (mut found, mut takes_tokens) = (Vec::new(), false);
+        for listener in self.client_listeners() {
+            let (name, (tls, logins)) = (&listener.name, self.security_of(&listener));
+            if tls != Tls::Off && self.security.tls() == Tls::Off {
+                let why = format!(
+                    "has tls={tls} for {name}, and the node has no TLS: set security.tls-dir, and \
+                     security.tls to optional or required"
+                );
+                found.push(Conflict { key: "listeners", why });
+            }
+            if tls == Tls::Off && logins.are_required() && !logins.has(Login::Scram) {
+                let key = if listener.login.is_some() { "listeners" } else { "security.login" };
+                let why = format!(
+                    "lets nobody log in at the listener {name}: plain and oauthbearer work only over \
+                     TLS; turn it on, or use scram"
+                );
+                found.push(Conflict { key, why });
+            }
+            takes_tokens |= logins.has(Login::OauthBearer);
+        }
+        let why = "must be set, because clients log in with oauthbearer";
+        let missing = self.oauth.missing().filter(|_| takes_tokens);
+        found.extend(missing.map(|key| Conflict { key, why: why.into() }));
+        found
+    }
+
+    /// Addresses by which other nodes could not connect to this one. They do not matter for a
+    /// cluster of one.
+    fn unreachable(&self) -> Vec<Conflict> {
+        if !self.cluster.expects_others() {
+            return Vec::new();
+        }
+        let reason = self.cluster.key();
+        let advertised = self.raft.advertised();
+        let host = advertised.host.is_wildcard().then(|| Conflict {
+            key: "raft.advertise-host",
+            why: format!(
+                "must be an address that other nodes can connect to, because {reason} is set, and \
+                 {} is a wildcard: use a host name or an IP address",
+                advertised.host
+            ),
+        });
+        let port = (advertised.port == 0).then(|| Conflict {
+            key: "raft.port",
+            why: format!(
+                "is 0, but {reason} is set: use a fixed port, so that other nodes find this one \
+                 after a restart"
+            ),
+        });
+        host.into_iter().chain(port).collect()
+    }
+
+    /// Ports that two listeners would bind on the same address.
+    fn shared_ports(&self) -> Vec<Conflict> {
+        let mut ports = vec![
+            ("client.port", None, self.client.listen()),
+            ("raft.port", None, self.raft.listen()),
+            ("admin.port", None, self.admin.listen()),
+        ];
+        let further = self.listeners.further.iter();
+        ports.extend(further.map(|one| ("listeners", Some(&*one.name), one.bind.clone())));
+        let mut found = Vec::new();
+        for (at, (key, name, one)) in ports.iter().enumerate() {
+            for (other_key, other_name, other) in &ports[..at] {
+                let meet =
+                    one.host == other.host || one.host.is_wildcard() || other.host.is_wildcard();
+                if one.port != 0 && one.port == other.port && meet {
+                    let other = other_name.unwrap_or(other_key);
+                    let is = match name {
+                        Some(name) => format!("uses port {} for {name}", one.port),
+                        None => format!("is {}", one.port),
+                    };
+                    let why = format!("{is}, and {other} uses the same port: change one of them");
+                    found.push(Conflict { key, why });
+                }
+            }
+        }
+        found
+    }
+}

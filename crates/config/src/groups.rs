@@ -1,0 +1,199 @@
+//! Section `groups`: limits of consumer groups, and how long their offsets are kept.
+
+use walrus_groups::GroupLimits;
+
+use super::{
+    kafka_kind::KafkaKind,
+    setting::{Conflict, Section, Setting, millis, whole},
+};
+
+/// `groups`: limits of consumer groups, and how long their offsets are kept.
+#[derive(Debug, Clone)]
+pub struct GroupsConfig {
+    /// Partitions of `__consumer_offsets`, applied when the topic is created.
+    pub offsets_partitions: i32,
+    /// Shortest session timeout of a member.
+    pub session_ms_min: u32,
+    /// Longest session timeout of a member.
+    pub session_ms_max: u32,
+    /// How long the first rebalance of an empty group waits for more members.
+    pub initial_delay_ms: u32,
+    /// Most members of one group.
+    pub members_max: u32,
+    /// Longest metadata of a committed offset, in bytes.
+    pub metadata_max: u32,
+    /// How long offsets are kept after the last member left.
+    pub retention_minutes: u32,
+    /// How often expired offsets are looked for.
+    pub retention_check_ms: u32,
+    /// How long a commit waits for its replicas.
+    pub commit_timeout_ms: u32,
+    /// Outdated records after which a partition of `__consumer_offsets` is rewritten.
+    pub spent_records_max: u32,
+}
+
+impl Default for GroupsConfig {
+    fn default() -> Self {
+        Self {
+            offsets_partitions: 50,
+            session_ms_min: 6_000,
+            session_ms_max: 1_800_000,
+            initial_delay_ms: 3_000,
+            members_max: 5_000,
+            metadata_max: 4_096,
+            retention_minutes: 7 * 24 * 60,
+            retention_check_ms: 600_000,
+            commit_timeout_ms: 5_000,
+            spent_records_max: 100_000,
+        }
+    }
+}
+
+impl GroupsConfig {
+    /// These limits in the type of the group coordinator.
+    pub fn limits(&self) -> GroupLimits {
+        let length = |max: u32| usize::try_from(max).unwrap_or(usize::MAX);
+        GroupLimits {
+            session_timeout_min_ms: self.session_ms_min,
+            session_timeout_max_ms: self.session_ms_max,
+            initial_delay_ms: self.initial_delay_ms,
+            members_max: length(self.members_max),
+            offset_metadata_max: length(self.metadata_max),
+            offsets_retention_ms: u64::from(self.retention_minutes) * 60_000,
+            commit_timeout_ms: self.commit_timeout_ms,
+        }
+    }
+}
+
+impl Section for GroupsConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self {
+            offsets_partitions,
+            session_ms_min,
+            session_ms_max,
+            initial_delay_ms,
+            members_max,
+            metadata_max,
+            retention_minutes,
+            retention_check_ms,
+            commit_timeout_ms,
+            spent_records_max,
+        } = self;
+        let mut settings = members([session_ms_min, session_ms_max, initial_delay_ms], members_max);
+        settings.extend(offsets(
+            (offsets_partitions, metadata_max),
+            (retention_minutes, retention_check_ms),
+            (commit_timeout_ms, spent_records_max),
+        ));
+        settings
+    }
+
+    fn conflicts(&self) -> Vec<Conflict> {
+        let refuse = || Conflict {
+            key: "groups.session-ms-min",
+            why: "is greater than groups.session-ms-max, so no consumer could join: lower it, or \
+                  raise the other"
+                .into(),
+        };
+        (self.session_ms_min > self.session_ms_max).then(refuse).into_iter().collect()
+    }
+}
+
+/// The settings of group membership.
+fn members<'a>(
+    [session_ms_min, session_ms_max, initial_delay_ms]: [&'a mut u32; 3],
+    members_max: &'a mut u32,
+) -> Vec<Setting<'a>> {
+    vec![
+        Setting::new(
+            "groups.session-ms-min",
+            "Shortest session timeout that a consumer may ask for, in milliseconds",
+            "The default is Kafka's. Lower values find dead consumers sooner and cause more \
+             rebalances.",
+            millis(session_ms_min, 1..=86_400_000),
+        )
+        .kafka("group.min.session.timeout.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.session-ms-max",
+            "Longest session timeout that a consumer may ask for, in milliseconds",
+            "The default is Kafka's. Raise it for consumers that pause for longer than half \
+             an hour.",
+            millis(session_ms_max, 1..=86_400_000),
+        )
+        .kafka("group.max.session.timeout.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.initial-delay-ms",
+            "How long the first rebalance of an empty group waits for more members, in \
+             milliseconds",
+            "The default is Kafka's: consumers that start together cause one rebalance \
+             instead of many. Use 0 in tests and development.",
+            millis(initial_delay_ms, 0..=3_600_000),
+        )
+        .kafka("group.initial.rebalance.delay.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.members-max",
+            "Most members of one consumer group",
+            "The default bounds the time and memory of a rebalance. Raise it only if a group \
+             needs more consumers.",
+            whole(members_max, 1..=100_000),
+        )
+        .kafka("group.max.size", KafkaKind::Int),
+    ]
+}
+
+/// The settings of `__consumer_offsets` and of committed offsets.
+fn offsets<'a>(
+    (offsets_partitions, metadata_max): (&'a mut i32, &'a mut u32),
+    (retention_minutes, retention_check_ms): (&'a mut u32, &'a mut u32),
+    (commit_timeout_ms, spent_records_max): (&'a mut u32, &'a mut u32),
+) -> Vec<Setting<'a>> {
+    vec![
+        Setting::new(
+            "groups.offsets-partitions",
+            "Partitions of the topic __consumer_offsets; has an effect only before the first \
+             group is used",
+            "The default is Kafka's: it spreads the group coordinators over up to 50 nodes.",
+            whole(offsets_partitions, 1..=1_000),
+        )
+        .kafka("offsets.topic.num.partitions", KafkaKind::Int),
+        Setting::new(
+            "groups.metadata-max",
+            "Longest metadata text that a consumer may commit with an offset, in bytes",
+            "The default is Kafka's. Raise it if commits fail with OFFSET_METADATA_TOO_LARGE.",
+            whole(metadata_max, 0..=8_192),
+        )
+        .kafka("offset.metadata.max.bytes", KafkaKind::Int),
+        Setting::new(
+            "groups.retention-minutes",
+            "How long committed offsets are kept after the group's last member left, in \
+             minutes",
+            "The default is Kafka's, 7 days. Raise it if consumers may be off for longer: \
+             without offsets they start at auto.offset.reset.",
+            whole(retention_minutes, 1..=i32::MAX.unsigned_abs()),
+        )
+        .kafka("offsets.retention.minutes", KafkaKind::Int),
+        Setting::new(
+            "groups.retention-check-ms",
+            "How often expired offsets are looked for, in milliseconds",
+            "The default is Kafka's. There is hardly a reason to change it outside of tests.",
+            millis(retention_check_ms, 10..=86_400_000),
+        )
+        .kafka("offsets.retention.check.interval.ms", KafkaKind::Long),
+        Setting::new(
+            "groups.commit-timeout-ms",
+            "How long an offset commit waits for its replicas before the client gets \
+             REQUEST_TIMED_OUT, in milliseconds",
+            "The default is Kafka's. Raise it if commits time out on slow disks.",
+            millis(commit_timeout_ms, 1..=600_000),
+        )
+        .kafka("offsets.commit.timeout.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.spent-records-max",
+            "Outdated records that a partition of __consumer_offsets may collect before its \
+             current state is written to a new segment and the old ones are deleted",
+            "The default keeps the start of a group coordinator short. Raise it if these \
+             rewrites load the disks.",
+            whole(spent_records_max, 10..=100_000_000),
+        ),
+    ]
+}

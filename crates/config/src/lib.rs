@@ -1,0 +1,60 @@
+//! The settings of `walrusd`: flags, environment, an optional YAML file, defaults.
+//!
+//! For each setting a flag overrides the environment, that the file, that the default, and each
+//! value keeps its [`Source`]. All values are parsed and checked before the node opens a socket or
+//! a file. An error names the place, the value and the valid values.
+//!
+//! Each section ([`NodeConfig`], [`StorageConfig`], …) declares its settings once (`setting.rs`):
+//! name, description, range, flag, variable and Kafka's name. Loading, `config print`,
+//! `config keys`, the man page and DescribeConfigs use that declaration. Topic configs are in
+//! [`topic`].
+//!
+//! Start with `load.rs`, then read a section.
+
+mod audit;
+mod client_listeners;
+mod contradictions;
+mod flags;
+mod groups;
+mod kafka;
+mod kafka_kind;
+mod listeners;
+mod live;
+mod load;
+mod log_filter;
+mod man;
+mod memory_limit;
+mod node;
+mod oauth;
+#[cfg(test)]
+mod page;
+mod print;
+mod problem;
+mod security;
+mod setting;
+mod source;
+mod storage;
+pub mod topic;
+mod topics;
+mod variables;
+mod yaml;
+
+pub use audit::AuditConfig;
+pub use client_listeners::{CLIENT, ClientListener, ListenersConfig};
+pub use flags::{Args, Command, ConfigCommand, Flags};
+pub use groups::GroupsConfig;
+pub use kafka::KafkaEntry;
+pub use kafka_kind::KafkaKind;
+pub use listeners::{AdminConfig, ClientConfig, Host, HostPort, NotAnAddress, RaftConfig};
+pub use live::{Changes, CurrentSettings, Live};
+pub use load::Config;
+pub use log_filter::LogFilter;
+pub use man::man_page;
+pub use node::{ClusterConfig, LogConfig, LogFormat, NodeConfig, Rack};
+pub use oauth::{KeySetSource, OauthConfig};
+pub use print::{Output, keys, print};
+pub use problem::{ConfigError, Problem};
+pub use security::{Login, Logins, Rules, SecurityConfig, Tls};
+pub use source::Source;
+pub use storage::{MemoryConfig, StorageConfig, WalRing};
+pub use topics::{Durability, ProducersConfig, SegmentsConfig, TopicsConfig};

@@ -1,0 +1,134 @@
+//! Settings that change while the node runs: SIGHUP reloads them.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
+    time::Duration,
+};
+
+use serde_json::Value;
+
+use super::{ClientConfig, Config, NodeConfig, load::Listed};
+
+/// The settings that SIGHUP changes: those of [`Live`] and the log filter. All others need a
+/// restart.
+const LIVE: [&str; 5] = [
+    "client.connections-max",
+    "client.connections-per-ip-max",
+    "client.idle-ms",
+    "log.filter",
+    "node.stop-ms",
+];
+
+/// The current values of settings that SIGHUP changes. Read them here, not in [`Config`].
+#[derive(Debug)]
+pub struct Live {
+    connections_max: AtomicU32,
+    connections_per_ip_max: AtomicU32,
+    idle_ms: AtomicU64,
+    stop_ms: AtomicU64,
+}
+
+impl Default for Live {
+    fn default() -> Self {
+        let (connections_max, connections_per_ip_max) = (AtomicU32::new(0), AtomicU32::new(0));
+        let (idle_ms, stop_ms) = (AtomicU64::new(0), AtomicU64::new(0));
+        let live = Self { connections_max, connections_per_ip_max, idle_ms, stop_ms };
+        live.set(&ClientConfig::default(), &NodeConfig::default());
+        live
+    }
+}
+
+impl Live {
+    pub(super) fn set(&self, client: &ClientConfig, node: &NodeConfig) {
+        self.connections_max.store(client.connections_max, Relaxed);
+        self.connections_per_ip_max.store(client.connections_per_ip_max, Relaxed);
+        self.idle_ms.store(client.idle_ms, Relaxed);
+        self.stop_ms.store(node.stop_ms, Relaxed);
+    }
+
+    /// Most client connections at once: in all, and from one IP address.
+    pub fn connections_max(&self) -> (usize, usize) {
+        let size = |limit: &AtomicU32| usize::try_from(limit.load(Relaxed)).unwrap_or(usize::MAX);
+        (size(&self.connections_max), size(&self.connections_per_ip_max))
+    }
+
+    /// A client connection without a request for this long is closed.
+    pub fn idle(&self) -> Duration {
+        Duration::from_millis(self.idle_ms.load(Relaxed))
+    }
+
+    /// How long a shutdown waits for leaders to move and for requests to end.
+    pub fn stop(&self) -> Duration {
+        Duration::from_millis(self.stop_ms.load(Relaxed))
+    }
+}
+
+/// The settings that a running node uses.
+#[derive(Debug)]
+pub struct CurrentSettings(BTreeMap<&'static str, Value>);
+
+/// What a reload of the settings changes, each as `key: old -> new`.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Changes {
+    /// Changes that apply at once.
+    pub now: Vec<String>,
+    /// Changes that apply after a restart.
+    pub after_restart: Vec<String>,
+}
+
+impl CurrentSettings {
+    /// The settings with which the node starts.
+    pub fn new(config: &Config) -> Self {
+        Self(values(&config.listed()))
+    }
+
+    /// Applies the settings that can change while the node runs, and returns all differences.
+    pub fn apply(&mut self, read: &Config) -> Changes {
+        self.compare(&values(&read.listed()))
+    }
+
+    fn compare(&mut self, read: &BTreeMap<&'static str, Value>) -> Changes {
+        let mut changes = Changes::default();
+        for (key, new) in read {
+            let Some(old) = self.0.get_mut(key).filter(|old| *old != new) else { continue };
+            let change = format!("{key}: {old} -> {new}");
+            if LIVE.contains(key) {
+                old.clone_from(new);
+                changes.now.push(change);
+            } else {
+                changes.after_restart.push(change);
+            }
+        }
+        changes
+    }
+}
+
+fn values(listed: &[Listed]) -> BTreeMap<&'static str, Value> {
+    listed.iter().map(|one| (one.key, one.value.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reload_applies_live_settings_and_lists_those_that_need_a_restart() {
+        let config = Config::default();
+        let mut current = CurrentSettings::new(&config);
+        assert_eq!(current.apply(&config), Changes::default());
+        let mut read = config;
+        read.client.idle_ms = 5_000;
+        read.client.port = 9;
+        let later = vec!["client.port: 9091 -> 9".to_owned()];
+        let now = vec!["client.idle-ms: 600000 -> 5000".to_owned()];
+        assert_eq!(current.apply(&read), Changes { now, after_restart: later.clone() });
+        assert_eq!(current.apply(&read), Changes { now: Vec::new(), after_restart: later });
+    }
+
+    #[test]
+    fn every_live_key_is_a_setting() {
+        let known = values(&Config::default().listed());
+        assert!(LIVE.iter().all(|key| known.contains_key(key)));
+    }
+}

@@ -1,0 +1,128 @@
+//! The log filter: `RUST_LOG`, `log.filter`.
+
+use std::{fmt, iter, str::FromStr};
+
+use tracing_subscriber::filter::{ParseError, Targets};
+
+/// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
+const PARTS: [&str; 3] = ["walrus_config", "walrus_broker", "walrus_frontend"];
+
+/// Selects log lines by level and module, in the syntax of `RUST_LOG`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogFilter(String);
+
+impl LogFilter {
+    /// The filter in the type of `tracing`.
+    ///
+    /// # Errors
+    /// Never: the text was parsed when the filter was created.
+    pub fn targets(&self) -> Result<Targets, ParseError> {
+        targets(&self.0)
+    }
+}
+
+impl Default for LogFilter {
+    fn default() -> Self {
+        // While a node is down, openraft logs a warning for each heartbeat, ten times a second. The
+        // controller logs once that it fenced the node.
+        Self("info,openraft=error".into())
+    }
+}
+
+impl fmt::Display for LogFilter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl FromStr for LogFilter {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        match targets(given) {
+            Ok(_) if !given.is_empty() => Ok(Self(given.into())),
+            _ => Err(()),
+        }
+    }
+}
+
+/// Parses a filter such as `info,walrus_storage=trace`. Directives for spans
+/// (`walrusd[request]=debug`) are valid and have no effect: Walrus has no spans.
+///
+/// # Errors
+/// A level is unknown, or a directive has no target before its `=`.
+fn targets(filter: &str) -> Result<Targets, ParseError> {
+    let (mut kept, mut depth) = (String::new(), 0_usize);
+    let directives = filter.split(|character| {
+        match character {
+            '[' => depth += 1,
+            ']' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        character == ',' && depth == 0
+    });
+    for directive in directives.map(str::trim).filter(|one| !one.is_empty() && !one.contains('[')) {
+        // The library accepts `=` as the target "" with the level "error". Make it invalid.
+        let directive = if directive.starts_with('=') { "==" } else { directive };
+        let parts =
+            PARTS.iter().filter_map(|part| Some(format!("{part}{}", of_walrusd(directive)?)));
+        for directive in iter::once(directive.to_owned()).chain(parts) {
+            kept.push_str(if kept.is_empty() { "" } else { "," });
+            kept.push_str(&directive);
+        }
+    }
+    if kept.is_empty() { Ok(Targets::new()) } else { kept.parse() }
+}
+
+/// The rest of a directive whose target is `walrusd` or a module of it.
+fn of_walrusd(directive: &str) -> Option<&str> {
+    let rest = directive.strip_prefix("walrusd")?;
+    (rest.is_empty() || rest.starts_with("::") || rest.trim_start().starts_with('='))
+        .then_some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+
+    use super::*;
+
+    #[test]
+    fn a_filter_selects_lines_by_target_and_level() {
+        /// The lines that a filter selects: target and least severe level.
+        type Passes<'a> = &'a [(&'a str, Option<Level>)];
+        let cases: &[(&str, Passes<'_>)] = &[
+            ("info", &[("walrusd::net", Some(Level::INFO)), ("openraft", Some(Level::INFO))]),
+            (
+                "INFO, openraft=error",
+                &[("walrusd", Some(Level::INFO)), ("openraft::raft", Some(Level::ERROR))],
+            ),
+            ("walrusd::net=trace", &[("walrusd::net", Some(Level::TRACE)), ("walrusd", None)]),
+            ("walrusd", &[("walrusd::net", Some(Level::TRACE)), ("openraft", None)]),
+            // For operators all crates of the broker are `walrusd`.
+            ("walrusd=debug", &[("walrus_broker::peer", Some(Level::DEBUG))]),
+            ("walrusd::net=trace", &[("walrus_frontend::net", Some(Level::TRACE))]),
+            ("walrusd", &[("walrus_frontend", Some(Level::TRACE)), ("walrus_raft", None)]),
+            ("walrusd,walrus_broker=warn", &[("walrus_broker", Some(Level::WARN))]),
+            ("off", &[("walrusd", None)]),
+            ("warn,,", &[("walrusd", Some(Level::WARN))]),
+            ("warn,walrusd[ask{a=1,b=2}]=trace", &[("walrusd", Some(Level::WARN))]),
+            ("[ask]=trace", &[("walrusd", None)]),
+        ];
+        let all = [Level::TRACE, Level::DEBUG, Level::INFO, Level::WARN, Level::ERROR];
+        for (filter, expected) in cases {
+            let targets = targets(filter).unwrap();
+            for (target, level) in *expected {
+                let least = all.into_iter().find(|level| targets.would_enable(target, level));
+                assert_eq!(least, *level, "{filter}: {target}");
+            }
+        }
+    }
+
+    #[test]
+    fn an_invalid_filter_is_refused() {
+        for filter in ["=", "=info", "walrusd=loud", "info,walrusd=a=b"] {
+            assert!(targets(filter).is_err(), "{filter}");
+        }
+    }
+}

@@ -1,0 +1,336 @@
+//! Sections `node`, `cluster` and `log`: identity, the cluster to join, and log output.
+
+use std::{fmt, path::PathBuf, str::FromStr};
+
+use walrus_types::NodeId;
+
+use super::{
+    HostPort, LogFilter,
+    kafka_kind::KafkaKind,
+    setting::{
+        Conflict, MaybePlace, Place, Section, Setting, Slot, Switch, ValueList, maybe, millis,
+        parsed,
+    },
+};
+
+/// Most entries of `cluster.peers`. More nodes can join later.
+const PEERS_MAX: usize = 100;
+
+/// The help of `--join`.
+pub(super) const JOIN: &str = "Join the cluster of this node, given by its peer port (--raft-port)";
+/// The help of `--peers`.
+pub(super) const PEERS: &str = "Form a cluster of these nodes, given by their peer ports; the \
+                                first one creates it, the others join";
+
+/// `node`: identity and data folder.
+#[derive(Debug, Clone)]
+pub struct NodeConfig {
+    /// Kafka's broker id.
+    pub id: NodeId,
+    /// Contains `node_<id>/`. Created if it does not exist.
+    pub data_dir: PathBuf,
+    /// Kafka's `broker.rack`.
+    pub rack: Option<Rack>,
+    /// How long a shutdown waits in all: for leaders to move, then for requests and tasks.
+    pub stop_ms: u64,
+    /// Whether the admin port serves fault injection.
+    pub test_hooks: bool,
+}
+
+impl Default for NodeConfig {
+    fn default() -> Self {
+        Self {
+            id: NodeId(1),
+            data_dir: PathBuf::from("./walrus-data"),
+            rack: None,
+            // Docker kills a container ten seconds after SIGTERM.
+            stop_ms: 7_000,
+            test_hooks: false,
+        }
+    }
+}
+
+/// A rack or zone: up to 255 characters, none of them a control character.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rack(String);
+
+impl fmt::Display for Rack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl FromStr for Rack {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        let fits = given.len() <= 255 && !given.chars().any(char::is_control);
+        if fits { Ok(Self(given.into())) } else { Err(()) }
+    }
+}
+
+/// A node id: parsed as `1` or `n1`, shown as `1`, as Kafka does.
+struct Id<'a>(&'a mut NodeId);
+
+impl Slot for Id<'_> {
+    fn put(&mut self, given: &str) -> Result<(), String> {
+        *self.0 = given.parse().ok().ok_or_else(|| self.allowed())?;
+        Ok(())
+    }
+
+    fn show(&self) -> serde_json::Value {
+        self.0.0.into()
+    }
+
+    fn allowed(&self) -> String {
+        "a number from 0 to 2147483647, like 1 or n1".into()
+    }
+
+    fn holds(&self) -> bool {
+        self.0.0 >= 0
+    }
+}
+
+impl Section for NodeConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self { id, data_dir, rack, stop_ms, test_hooks } = self;
+        vec![
+            Setting::new(
+                "node.id",
+                "Number of this node in its cluster: Kafka's broker id",
+                "The default suits a cluster of one. Give every node of a larger cluster its own \
+                 number and never change it: the data folder belongs to that number.",
+                Id(id),
+            )
+            .flag("--node-id")
+            .kafka("node.id", KafkaKind::Int),
+            Setting::new(
+                "node.data-dir",
+                "Folder for all data of the node, in a subfolder node_<id>; created if it does \
+                 not exist",
+                "The default is relative to the working directory, for trying things out. In \
+                 production name an absolute path on a local disk of its own.",
+                Place(data_dir),
+            )
+            .flag("--data-dir")
+            .env("WALRUS_DATA_DIR")
+            .kafka("log.dirs", KafkaKind::String),
+            Setting::new(
+                "node.rack",
+                "Rack or availability zone of the node; replicas of a partition are placed in \
+                 different ones",
+                "Unset, all nodes count as one rack. Set it on every node if the cluster spans \
+                 several racks or zones. Clients see it as broker.rack.",
+                maybe(rack, "up to 255 characters without control characters"),
+            )
+            .flag("--rack")
+            .kafka("broker.rack", KafkaKind::String),
+            Setting::new(
+                "node.stop-ms",
+                "How long a shutdown waits for partition leaders to move and for running requests \
+                 to end, in milliseconds; the final flush comes on top",
+                "The default fits the 10 seconds after which Docker kills a container. Raise it \
+                 together with the grace period of the service manager if partitions have long \
+                 queues of requests.",
+                millis(stop_ms, 0..=3_600_000),
+            ),
+            Setting::new(
+                "node.test-hooks",
+                "Enable the fault-injection routes of the admin port, for tests",
+                "Off, because anyone who reaches the admin port could damage the node with them. \
+                 Never enable it in production.",
+                Switch(test_hooks),
+            )
+            .flag("--enable-test-hooks"),
+        ]
+    }
+}
+
+/// `cluster`: how a node without data finds its cluster. A node that has data already belongs to a
+/// cluster and uses the addresses only to find the other nodes.
+#[derive(Debug, Clone, Default)]
+pub struct ClusterConfig {
+    /// Any node of the cluster to join.
+    pub join: Option<HostPort>,
+    /// All nodes of a cluster that is to be formed, including this one.
+    pub peers: Vec<HostPort>,
+    /// Whether a node without data waits for `walrusctl cluster bootstrap`.
+    pub await_bootstrap: bool,
+    /// Whether a node without data may create a cluster beside the data of another node.
+    pub new: bool,
+}
+
+impl ClusterConfig {
+    /// Whether addresses of other nodes are configured. Such a node never creates a cluster of one
+    /// because they do not respond.
+    pub fn names_others(&self) -> bool {
+        self.join.is_some() || !self.peers.is_empty()
+    }
+
+    /// Whether other nodes will connect to this one, so that it needs an address that they reach.
+    pub fn expects_others(&self) -> bool {
+        self.names_others() || self.await_bootstrap
+    }
+
+    /// The setting because of which [`Self::expects_others`] is true, for error messages.
+    pub(super) fn key(&self) -> &'static str {
+        match (&self.join, self.peers.as_slice()) {
+            (Some(_), _) => "cluster.join",
+            (None, [_, ..]) => "cluster.peers",
+            (None, []) => "cluster.await-bootstrap",
+        }
+    }
+
+    /// Settings that contradict each other, and lists of peers that do not name each node once.
+    fn contradictions(&self) -> Vec<Conflict> {
+        let Self { join, peers, await_bootstrap, new: _ } = self;
+        let refuse = |why: String| Some(Conflict { key: "cluster.peers", why });
+        let waits = (*await_bootstrap && self.names_others()).then(|| Conflict {
+            key: "cluster.await-bootstrap",
+            why: "contradicts cluster.join and cluster.peers, with which a node does not wait: \
+                  remove one of them"
+                .into(),
+        });
+        let both = join.as_ref().filter(|_| !peers.is_empty()).and_then(|join| {
+            refuse(format!(
+                "and cluster.join ({join}) are both set: keep cluster.peers to form a new cluster, \
+                 cluster.join to join one"
+            ))
+        });
+        let again = |(at, peer): (usize, &HostPort)| peers[..at].contains(peer);
+        let twice = peers.iter().enumerate().find(|pair| again(*pair)).and_then(|(_, peer)| {
+            refuse(format!("contains {peer} twice: list every node once, in the same order on all"))
+        });
+        let many = (peers.len() > PEERS_MAX).then_some(()).and_then(|()| {
+            refuse(format!(
+                "lists {} nodes, and {PEERS_MAX} is the maximum: let the others join later with \
+                 cluster.join",
+                peers.len()
+            ))
+        });
+        [waits, both, twice, many].into_iter().flatten().collect()
+    }
+}
+
+impl Section for ClusterConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self { join, peers, await_bootstrap, new } = self;
+        let allowed = "host:peerport, like node1:6001";
+        vec![
+            Setting::new(
+                "cluster.join",
+                JOIN,
+                "Unset, a node without data creates a cluster of its own. Set it to add a node to \
+                 a running cluster; any node of it will do.",
+                maybe(join, allowed),
+            )
+            .flag("--join")
+            .env("WALRUS_JOIN"),
+            Setting::new(
+                "cluster.peers",
+                PEERS,
+                "Unset, a node without data creates a cluster of its own. Set the same list on all \
+                 nodes that start a cluster together.",
+                ValueList { at: peers, allowed: "a list of host:peerport, separated by commas" },
+            )
+            .flag("--peers")
+            .env("WALRUS_PEERS"),
+            Setting::new(
+                "cluster.await-bootstrap",
+                "A node without data waits for walrusctl cluster bootstrap or walrusctl cluster \
+                 join",
+                "Off, so that a node without other settings is a working cluster of one. Enable \
+                 it if an orchestrator starts nodes before it knows their addresses.",
+                Switch(await_bootstrap),
+            )
+            .flag("--await-bootstrap"),
+            Setting::new(
+                "cluster.new",
+                "Create a new cluster even if node.data-dir has the data of another node that is \
+                 not running",
+                "Off, because that data usually means a wrong node.id, and clients would write to \
+                 an empty cluster. Enable it only if you want a second cluster.",
+                Switch(new),
+            )
+            .flag("--new-cluster"),
+        ]
+    }
+
+    fn conflicts(&self) -> Vec<Conflict> {
+        self.contradictions()
+    }
+}
+
+/// The format of log lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum LogFormat {
+    /// One line of text per event, for people.
+    #[default]
+    Text,
+    /// One JSON object per line, for log collectors.
+    Json,
+}
+
+impl fmt::Display for LogFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Text => "text",
+            Self::Json => "json",
+        })
+    }
+}
+
+impl FromStr for LogFormat {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        match given.to_ascii_lowercase().as_str() {
+            "text" => Ok(Self::Text),
+            "json" => Ok(Self::Json),
+            _ => Err(()),
+        }
+    }
+}
+
+/// `log`: log output. Log lines never contain what clients send.
+#[derive(Debug, Clone, Default)]
+pub struct LogConfig {
+    /// The file that is appended to; `None`: standard error.
+    pub file: Option<PathBuf>,
+    /// Set with `--log-format`.
+    pub format: LogFormat,
+    /// Set with `RUST_LOG`; changes with SIGHUP.
+    pub filter: LogFilter,
+}
+
+impl Section for LogConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self { file, format, filter } = self;
+        vec![
+            Setting::new(
+                "log.file",
+                "File to append log lines to; unset: standard error",
+                "Standard error suits containers and systemd, which collect it. With a file, \
+                 rotate it by renaming it and sending SIGHUP.",
+                MaybePlace(file),
+            )
+            .flag("--log-file"),
+            Setting::new(
+                "log.format",
+                "Format of log lines: text or json",
+                "Text is for people. Use json if a log collector reads the lines.",
+                parsed(format, "text or json"),
+            )
+            .flag("--log-format"),
+            Setting::new(
+                "log.filter",
+                "Which log lines are written, by level and module, in the syntax of RUST_LOG",
+                "The default shows what operators need and hides openraft's repeated warnings \
+                 about nodes that are down. Use debug, or a module such as walrusd::net=trace, \
+                 while you look into a problem.",
+                parsed(filter, "a filter like info, debug or info,walrusd::net=trace"),
+            )
+            .env("RUST_LOG"),
+        ]
+    }
+}

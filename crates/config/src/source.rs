@@ -1,0 +1,62 @@
+//! The origin of a setting's value.
+
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+/// The origin of a setting's value, highest precedence first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Source {
+    /// A flag, with its dashes.
+    Flag(&'static str),
+    /// An environment variable.
+    Env(&'static str),
+    /// A line of the file given with `--config`, counted from 1.
+    File {
+        /// The path as given with `--config`.
+        path: Arc<Path>,
+        /// 0 means the file as a whole.
+        line: usize,
+    },
+    /// Not set, and lowered from the default to fit the memory limit of the process, in bytes.
+    MemoryLimit(u64),
+    /// Not set.
+    Default,
+}
+
+impl Source {
+    /// The word in JSON output: `flag`, `env`, `file`, `memory-limit`, `default`.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Flag(_) => "flag",
+            Self::Env(_) => "env",
+            Self::File { .. } => "file",
+            Self::MemoryLimit(_) => "memory-limit",
+            Self::Default => "default",
+        }
+    }
+
+    pub(super) fn line_of(path: &Arc<Path>, line: usize) -> Self {
+        Self::File { path: Arc::clone(path), line }
+    }
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Flag(name) | Self::Env(name) => f.write_str(name),
+            Self::File { path, line: 0 } => write!(f, "{}", path.display()),
+            Self::File { path, line } => write!(f, "{}:{line}", path.display()),
+            Self::MemoryLimit(bytes) => write!(f, "memory limit of {} MiB", bytes >> 20),
+            Self::Default => f.write_str("default"),
+        }
+    }
+}
+
+impl From<&PathBuf> for Source {
+    fn from(path: &PathBuf) -> Self {
+        Self::File { path: Arc::from(path.as_path()), line: 0 }
+    }
+}

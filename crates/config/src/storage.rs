@@ -1,0 +1,199 @@
+//! Sections `storage` and `memory`: the write-ahead log (WAL), the disk reserve and memory limits.
+
+use super::{
+    kafka_kind::KafkaKind,
+    setting::{Conflict, Section, Setting, Switch, bytes, whole},
+};
+
+const MIB: u64 = 1 << 20;
+const GIB: u64 = 1 << 30;
+
+/// The size of a WAL file if the WAL is large enough for [`WAL_FILES_MIN`] of them.
+const WAL_FILE_BYTES: u64 = 64 * MIB;
+/// With eight files or more, most of the WAL stays usable while one file is recycled.
+const WAL_FILES_MIN: u64 = 8;
+/// The size of a WAL file is a multiple of this.
+const WAL_ALIGN: u64 = MIB;
+
+/// `storage`: the disk.
+#[derive(Debug, Clone)]
+pub struct StorageConfig {
+    /// Size of all WAL files together. 64 MiB ..= 64 GiB.
+    pub wal_ring_bytes: u64,
+    /// Memory for batches that are not yet in their segment file. 4 MiB ..= 16 GiB.
+    pub hot_tail_bytes: u64,
+    /// Free disk space that producers cannot use. 16 MiB ..= 1 TiB.
+    pub disk_reserve_bytes: u64,
+    /// Write rate from which segment files bypass the page cache. 0 (always) ..= 1 TiB.
+    pub past_cache_bytes_per_s: u64,
+    /// Segment files that are open at once. 16 ..= 1,000,000.
+    pub open_files_max: u32,
+    /// Whether the WAL is written with pwrite and fdatasync instead of io_uring.
+    pub disable_io_uring: bool,
+}
+
+impl Default for StorageConfig {
+    fn default() -> Self {
+        Self {
+            wal_ring_bytes: 512 * MIB,
+            hot_tail_bytes: 64 * MIB,
+            disk_reserve_bytes: 256 * MIB,
+            past_cache_bytes_per_s: 64 * MIB,
+            open_files_max: 512,
+            disable_io_uring: false,
+        }
+    }
+}
+
+/// The files of the WAL.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WalRing {
+    /// Size of one file, a multiple of 1 MiB.
+    pub file_bytes: u64,
+    /// Number of files, at least eight.
+    pub files: u32,
+}
+
+impl StorageConfig {
+    /// Files of 64 MiB, or eight smaller ones if the WAL is smaller than 512 MiB.
+    pub fn wal_ring(&self) -> WalRing {
+        let cut = (self.wal_ring_bytes / WAL_FILES_MIN).min(WAL_FILE_BYTES);
+        let file_bytes = (cut / WAL_ALIGN).max(1) * WAL_ALIGN;
+        let files = (self.wal_ring_bytes / file_bytes).max(WAL_FILES_MIN);
+        WalRing { file_bytes, files: u32::try_from(files).expect("the ring is bounded") }
+    }
+}
+
+impl Section for StorageConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self {
+            wal_ring_bytes,
+            hot_tail_bytes,
+            disk_reserve_bytes,
+            past_cache_bytes_per_s,
+            open_files_max,
+            disable_io_uring,
+        } = self;
+        vec![
+            Setting::new(
+                "storage.wal-ring-bytes",
+                "Size of the write-ahead log on disk, in bytes; reserved in the background after \
+                 the first start",
+                "The default has room for bursts of several seconds. Raise it together with \
+                 storage.hot-tail-bytes if producers wait for the disk; lower it on small disks.",
+                bytes(wal_ring_bytes, 64 * MIB..=64 * GIB),
+            ),
+            Setting::new(
+                "storage.hot-tail-bytes",
+                "Memory for record batches that are not yet in their segment file, in bytes; when \
+                 it is full, producers wait",
+                "The default serves consumers that keep up from memory. Raise it for longer \
+                 bursts; it may be at most half of storage.wal-ring-bytes.",
+                bytes(hot_tail_bytes, 4 * MIB..=16 * GIB),
+            ),
+            Setting::new(
+                "storage.disk-reserve-bytes",
+                "Free disk space that producers cannot use, in bytes",
+                "The default leaves room to delete segments and to write metadata on a full disk. \
+                 Raise it on file systems that copy on write, such as ZFS.",
+                bytes(disk_reserve_bytes, 16 * MIB..=1024 * GIB),
+            ),
+            Setting::new(
+                "storage.past-cache-bytes-per-s",
+                "Write rate from which segment files bypass the page cache, in bytes a second; 0: \
+                 always",
+                "At high rates the cache loses records before consumers read them and only costs \
+                 CPU time. Raise it if consumers lag by seconds and memory is free.",
+                bytes(past_cache_bytes_per_s, 0..=1024 * GIB),
+            ),
+            Setting::new(
+                "storage.open-files-max",
+                "Segment files that are open at once",
+                "The default fits the usual limit of 1024 open files of a process. Raise both if \
+                 consumers read many old segments at once.",
+                whole(open_files_max, 16..=1_000_000),
+            ),
+            Setting::new(
+                "storage.disable-io-uring",
+                "Write the write-ahead log with pwrite and fdatasync instead of io_uring",
+                "Off, because io_uring is faster. Nodes on kernels and containers without \
+                 io_uring switch by themselves; enable this if io_uring causes trouble.",
+                Switch(disable_io_uring),
+            )
+            .env("WALRUS_DISABLE_IO_URING"),
+        ]
+    }
+
+    fn conflicts(&self) -> Vec<Conflict> {
+        let Self { wal_ring_bytes, hot_tail_bytes, .. } = self;
+        let why = || {
+            format!(
+                "is {hot_tail_bytes} and must be at most half of storage.wal-ring-bytes \
+                 ({wal_ring_bytes}): batches in memory must stay in the write-ahead log until \
+                 their segment file has them"
+            )
+        };
+        let conflict = hot_tail_bytes > &(wal_ring_bytes / 2);
+        conflict
+            .then(|| Conflict { key: "storage.hot-tail-bytes", why: why() })
+            .into_iter()
+            .collect()
+    }
+}
+
+/// Memory for Fetch responses that are being sent, all connections together, unless the memory
+/// limit of the process requires less.
+pub(super) const ANSWERS_BYTES_MAX: usize = 128 << 20;
+
+/// `memory`: memory for requests and responses.
+#[derive(Debug, Clone)]
+pub struct MemoryConfig {
+    /// Requests in progress and responses that are not yet sent, all connections together.
+    /// 8 MiB ..= 64 GiB.
+    pub requests_bytes_max: u64,
+    /// Fetch responses that are being sent. Not a setting: it follows from the memory limit of the
+    /// process.
+    pub answers_bytes_max: usize,
+}
+
+impl Default for MemoryConfig {
+    fn default() -> Self {
+        Self { requests_bytes_max: 256 * MIB, answers_bytes_max: ANSWERS_BYTES_MAX }
+    }
+}
+
+impl Section for MemoryConfig {
+    fn settings(&mut self) -> Vec<Setting<'_>> {
+        let Self { requests_bytes_max, answers_bytes_max: _ } = self;
+        vec![
+            Setting::new(
+                "memory.requests-bytes-max",
+                "Memory for requests and responses of all client connections, in bytes; when it \
+                 is full, no further request is read",
+                "The default has room for two requests of the largest size. Raise it if many \
+                 clients send large batches at once.",
+                bytes(requests_bytes_max, 8 * MIB..=64 * GIB),
+            )
+            .kafka("queued.max.request.bytes", KafkaKind::Long),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_write_ahead_log_has_at_least_eight_files() {
+        for (ring, file_bytes, files) in [
+            (64 * MIB, 8 * MIB, 8),
+            (100 * MIB, 12 * MIB, 8),
+            (512 * MIB, 64 * MIB, 8),
+            (513 * MIB, 64 * MIB, 8),
+            (64 * GIB, 64 * MIB, 1024),
+        ] {
+            let config = StorageConfig { wal_ring_bytes: ring, ..StorageConfig::default() };
+            assert_eq!(config.wal_ring(), WalRing { file_bytes, files }, "{ring}");
+        }
+    }
+}

@@ -1,0 +1,497 @@
+//! The table of topic configs. Requests, tools and docs all use it.
+//!
+//! `docs/topic-configs.md` is generated from it, by `api/configs/page.rs` in the crate `frontend`.
+
+use walrus_types::limits;
+
+use super::{
+    TopicConfig,
+    values::{
+        Values::{self, Boolean, Fraction, Numbers, Replicas, Version, Word, Words},
+        from, from_32,
+    },
+};
+use crate::KafkaKind;
+
+/// What Walrus does with a config.
+#[derive(Debug, Clone, Copy)]
+pub enum Role {
+    /// The config has the same effect as in Kafka.
+    Works(Field),
+    /// Every value that Kafka accepts is stored and shown, and has no effect. The field is Kafka's
+    /// default.
+    Kept(&'static str),
+    /// Only one value is valid, because others would break a guarantee. The fields are that value,
+    /// and what to do instead.
+    Only(&'static str, &'static str),
+}
+
+/// The field of [`TopicConfig`] that has the value.
+#[derive(Debug, Clone, Copy)]
+pub enum Field {
+    /// A number.
+    Number(fn(&mut TopicConfig) -> &mut i64),
+    /// `cleanup.policy`.
+    Cleanup,
+    /// `message.timestamp.type`.
+    Timestamps,
+    /// `walrus.rollover.leader`.
+    RolloverLeader,
+}
+
+/// One config.
+#[derive(Debug, Clone, Copy)]
+pub struct Entry {
+    /// Kafka's name, or one of ours under `walrus.`.
+    pub name: &'static str,
+    /// The type in DescribeConfigs.
+    pub kind: KafkaKind,
+    /// The valid values.
+    pub values: Values,
+    /// Whether the config works.
+    pub role: Role,
+    /// The description in DescribeConfigs and the docs.
+    pub doc: &'static str,
+    /// Kafka's broker config that has the default.
+    pub broker: Option<&'static str>,
+    /// The node's setting that has the default.
+    pub setting: Option<&'static str>,
+    /// Whether only some versions of Kafka have the config. It is shown only if it is set.
+    pub is_of_some_versions: bool,
+    /// The values that nodes of the first feature level support, if those are fewer. For others
+    /// such nodes would use their default.
+    pub before: Option<Values>,
+}
+
+impl Entry {
+    const fn new(
+        name: &'static str,
+        kind: KafkaKind,
+        values: Values,
+        role: Role,
+        doc: &'static str,
+    ) -> Self {
+        Self {
+            name,
+            kind,
+            values,
+            role,
+            doc,
+            broker: None,
+            setting: None,
+            is_of_some_versions: false,
+            before: None,
+        }
+    }
+
+    const fn broker(self, name: &'static str) -> Self {
+        Self { broker: Some(name), ..self }
+    }
+
+    const fn setting(self, key: &'static str) -> Self {
+        Self { setting: Some(key), ..self }
+    }
+
+    const fn before(self, values: Values) -> Self {
+        Self { before: Some(values), ..self }
+    }
+
+    const fn of_some_versions(self) -> Self {
+        Self { is_of_some_versions: true, ..self }
+    }
+}
+
+const fn number(field: fn(&mut TopicConfig) -> &mut i64) -> Role {
+    Role::Works(Field::Number(field))
+}
+
+/// The config that decides who leads the next segment.
+pub const ROLLOVER_LEADER: &str = "walrus.rollover.leader";
+/// The config that decides how old records are removed.
+pub const CLEANUP_POLICY: &str = "cleanup.policy";
+/// The config that limits the size of a batch.
+pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
+
+/// Kafka's default for "never".
+const NEVER: &str = "9223372036854775807";
+const _: () = assert!(limits::BATCH_BYTES_MAX == 32 << 20, "the text of max.message.bytes says so");
+
+/// Every topic config, by name.
+pub const ENTRIES: &[Entry] = &[
+    Entry::new(
+        CLEANUP_POLICY,
+        KafkaKind::List,
+        Words(&["compact", "delete"]),
+        Role::Works(Field::Cleanup),
+        "How old records are removed. delete: retention deletes old segments. compact: records \
+         need a key, and until compaction is available only DeleteRecords removes any. \
+         compact,delete: records need a key, and retention deletes old segments. Empty: only \
+         DeleteRecords removes records.",
+    )
+    .broker("log.cleanup.policy")
+    .before(Word(&["delete"])),
+    Entry::new(
+        "compression.gzip.level",
+        KafkaKind::Int,
+        Numbers(&[(-1, -1), (1, 9)]),
+        Role::Kept("-1"),
+        "No effect: the broker does not compress batches.",
+    )
+    .broker("compression.gzip.level"),
+    Entry::new(
+        "compression.lz4.level",
+        KafkaKind::Int,
+        Numbers(&[(1, 17)]),
+        Role::Kept("9"),
+        "No effect: the broker does not compress batches.",
+    )
+    .broker("compression.lz4.level"),
+    Entry::new(
+        "compression.type",
+        KafkaKind::String,
+        Word(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]),
+        Role::Kept("producer"),
+        "No effect: batches are stored and served as the producer compressed them. Set \
+         compression.type of the producer instead.",
+    )
+    .broker("compression.type"),
+    Entry::new(
+        "compression.zstd.level",
+        KafkaKind::Int,
+        Numbers(&[(-131_072, 22)]),
+        Role::Kept("3"),
+        "No effect: the broker does not compress batches.",
+    )
+    .broker("compression.zstd.level"),
+    Entry::new(
+        "delete.retention.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        Role::Kept("86400000"),
+        "No effect until compaction is available: tombstones are kept.",
+    )
+    .broker("log.cleaner.delete.retention.ms"),
+    Entry::new(
+        "file.delete.delay.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        Role::Kept("60000"),
+        "No effect: the node's setting segments.pruned-keep-ms decides when the files of deleted \
+         segments are removed.",
+    )
+    .broker("log.segment.delete.delay.ms"),
+    Entry::new(
+        "flush.messages",
+        KafkaKind::Long,
+        Numbers(&[from(1)]),
+        Role::Kept(NEVER),
+        "No effect: every batch is flushed to disk before it is acknowledged.",
+    )
+    .broker("log.flush.interval.messages"),
+    Entry::new(
+        "flush.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        Role::Kept(NEVER),
+        "No effect: every batch is flushed to disk before it is acknowledged.",
+    )
+    .broker("log.flush.interval.ms"),
+    Entry::new(
+        "follower.replication.throttled.replicas",
+        KafkaKind::List,
+        Replicas,
+        Role::Kept(""),
+        "No effect: Walrus limits the rate of copies between nodes by itself.",
+    ),
+    Entry::new(
+        "index.interval.bytes",
+        KafkaKind::Int,
+        Numbers(&[from_32(0)]),
+        Role::Kept("4096"),
+        "No effect: the index of every segment has an entry for each 16 KiB.",
+    )
+    .broker("log.index.interval.bytes"),
+    Entry::new(
+        "leader.replication.throttled.replicas",
+        KafkaKind::List,
+        Replicas,
+        Role::Kept(""),
+        "No effect: Walrus limits the rate of copies between nodes by itself.",
+    ),
+    Entry::new(
+        "local.retention.bytes",
+        KafkaKind::Long,
+        Numbers(&[from(-2)]),
+        Role::Kept("-2"),
+        "No effect: there is no tiered storage. retention.bytes limits the partition.",
+    )
+    .broker("log.local.retention.bytes"),
+    Entry::new(
+        "local.retention.ms",
+        KafkaKind::Long,
+        Numbers(&[from(-2)]),
+        Role::Kept("-2"),
+        "No effect: there is no tiered storage. retention.ms limits the age of records.",
+    )
+    .broker("log.local.retention.ms"),
+    Entry::new(
+        "max.compaction.lag.ms",
+        KafkaKind::Long,
+        Numbers(&[from(1)]),
+        Role::Kept(NEVER),
+        "No effect until compaction is available.",
+    )
+    .broker("log.cleaner.max.compaction.lag.ms"),
+    Entry::new(
+        MAX_MESSAGE_BYTES,
+        KafkaKind::Int,
+        Numbers(&[from_32(0)]),
+        number(|c| &mut c.batch_bytes_max),
+        "Largest record batch that is accepted, in bytes after compression. Batches over 33554432 \
+         (32 MiB) are rejected whatever is set here.",
+    )
+    .broker("message.max.bytes")
+    .setting("topics.message-bytes-max")
+    .before(Numbers(&[(0, super::BATCH_BYTES_MAX)])),
+    Entry::new(
+        "message.downconversion.enable",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Kept("true"),
+        "No effect: batches are never converted. Clients since Kafka 0.11 can read them.",
+    )
+    .broker("log.message.downconversion.enable")
+    .of_some_versions(),
+    Entry::new(
+        "message.format.version",
+        KafkaKind::String,
+        Version,
+        Role::Kept("3.0-IV1"),
+        "No effect: batches are stored in format 2, the only one since Kafka 4.",
+    )
+    .broker("log.message.format.version")
+    .of_some_versions(),
+    Entry::new(
+        "message.timestamp.after.max.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        number(|c| &mut c.timestamp_after_max_ms),
+        "How far a producer's timestamp may be in the future, in milliseconds. Does not apply to \
+         LogAppendTime.",
+    )
+    .broker("log.message.timestamp.after.max.ms"),
+    Entry::new(
+        "message.timestamp.before.max.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        number(|c| &mut c.timestamp_before_max_ms),
+        "How far a producer's timestamp may be in the past, in milliseconds. Does not apply to \
+         LogAppendTime.",
+    )
+    .broker("log.message.timestamp.before.max.ms"),
+    Entry::new(
+        "message.timestamp.difference.max.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        number(|c| &mut c.timestamp_difference_max_ms),
+        "Deprecated in Kafka. Applies in place of message.timestamp.before.max.ms and \
+         message.timestamp.after.max.ms if the topic does not set these.",
+    )
+    .broker("log.message.timestamp.difference.max.ms")
+    .of_some_versions(),
+    Entry::new(
+        "message.timestamp.type",
+        KafkaKind::String,
+        Word(&["CreateTime", "LogAppendTime"]),
+        Role::Works(Field::Timestamps),
+        "Who sets the timestamps of records: CreateTime (the producer) or LogAppendTime (the \
+         broker).",
+    )
+    .broker("log.message.timestamp.type"),
+    Entry::new(
+        "min.cleanable.dirty.ratio",
+        KafkaKind::Double,
+        Fraction,
+        Role::Kept("0.5"),
+        "No effect until compaction is available.",
+    )
+    .broker("log.cleaner.min.cleanable.ratio"),
+    Entry::new(
+        "min.compaction.lag.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        Role::Kept("0"),
+        "No effect until compaction is available.",
+    )
+    .broker("log.cleaner.min.compaction.lag.ms"),
+    Entry::new(
+        "min.insync.replicas",
+        KafkaKind::Int,
+        Numbers(&[(1, 1_000)]),
+        number(|c| &mut c.min_insync_replicas),
+        "Replicas that must have a batch on disk before a producer with acks=all gets its \
+         acknowledgement. A new value applies from the next segment on.",
+    )
+    .broker("min.insync.replicas")
+    .setting("topics.min-insync-replicas"),
+    Entry::new(
+        "preallocate",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Kept("false"),
+        "No effect: the write-ahead log is always preallocated, segment files never are.",
+    )
+    .broker("log.preallocate"),
+    Entry::new(
+        "remote.copy.lag.bytes",
+        KafkaKind::Long,
+        Numbers(&[from(-1)]),
+        Role::Kept("0"),
+        "No effect: there is no tiered storage.",
+    )
+    .of_some_versions(),
+    Entry::new(
+        "remote.copy.lag.ms",
+        KafkaKind::Long,
+        Numbers(&[from(-1)]),
+        Role::Kept("0"),
+        "No effect: there is no tiered storage.",
+    )
+    .of_some_versions(),
+    Entry::new(
+        "remote.log.copy.disable",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Kept("false"),
+        "No effect: there is no tiered storage.",
+    ),
+    Entry::new(
+        "remote.log.delete.on.disable",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Kept("false"),
+        "No effect: there is no tiered storage.",
+    ),
+    Entry::new(
+        "remote.storage.enable",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Only(
+            "false",
+            "Walrus has no tiered storage. To save disk space, lower retention.bytes or \
+             retention.ms",
+        ),
+        "Whether old segments are moved to an object store. Walrus has no tiered storage.",
+    ),
+    Entry::new(
+        "retention.bytes",
+        KafkaKind::Long,
+        Numbers(&[from(-1)]),
+        number(|c| &mut c.retention_bytes),
+        "Most bytes that a partition keeps; the oldest segments are deleted first. -1: no limit. \
+         Has no effect without delete in cleanup.policy.",
+    )
+    .broker("log.retention.bytes")
+    .setting("topics.retention-bytes"),
+    Entry::new(
+        "retention.ms",
+        KafkaKind::Long,
+        Numbers(&[from(-1)]),
+        number(|c| &mut c.retention_ms),
+        "A segment is deleted when its newest record is older than this, in milliseconds. -1: no \
+         limit. Has no effect without delete in cleanup.policy.",
+    )
+    .broker("log.retention.ms")
+    .setting("topics.retention-ms"),
+    Entry::new(
+        "segment.bytes",
+        KafkaKind::Int,
+        Numbers(&[from_32(1 << 10)]),
+        number(|c| &mut c.segment_bytes),
+        "Size at which a segment is sealed and the next one opened, in bytes.",
+    )
+    .broker("log.segment.bytes")
+    .setting("segments.bytes-max"),
+    Entry::new(
+        "segment.index.bytes",
+        KafkaKind::Int,
+        Numbers(&[from_32(4)]),
+        Role::Kept("10485760"),
+        "No effect: the index grows with its segment.",
+    )
+    .broker("log.index.size.max.bytes"),
+    Entry::new(
+        "segment.jitter.ms",
+        KafkaKind::Long,
+        Numbers(&[from(0)]),
+        Role::Kept("0"),
+        "No effect: the node limits how many segments roll at once.",
+    )
+    .broker("log.roll.jitter.ms"),
+    Entry::new(
+        "segment.ms",
+        KafkaKind::Long,
+        Numbers(&[from(1)]),
+        number(|c| &mut c.segment_ms),
+        "Age at which a segment is sealed and the next one opened, in milliseconds, counted from \
+         its first record.",
+    )
+    .broker("log.roll.ms")
+    .setting("segments.age-ms-max"),
+    Entry::new(
+        "unclean.leader.election.enable",
+        KafkaKind::Boolean,
+        Boolean,
+        Role::Only(
+            "false",
+            "a replica without all acknowledged records never becomes the leader automatically. If \
+             the other replicas are permanently lost, use walrusctl segment unsafe-seal",
+        ),
+        "Whether a replica without all acknowledged records may become the leader. Only an \
+         operator can decide that, with walrusctl segment unsafe-seal.",
+    )
+    .broker("unclean.leader.election.enable"),
+    Entry::new(
+        "walrus.durability",
+        KafkaKind::String,
+        Word(&["fsync", "interval", "os"]),
+        Role::Only("fsync", "weaker modes are not available yet; remove the config"),
+        "When a batch counts as written: fsync, after it was flushed to disk.",
+    )
+    .setting("topics.durability"),
+    Entry::new(
+        "walrus.retention.generations",
+        KafkaKind::Long,
+        Numbers(&[from(-1)]),
+        number(|c| &mut c.retention_generations),
+        "Most sealed segments that a partition keeps; the oldest are deleted first. -1: no limit. \
+         Has no effect without delete in cleanup.policy.",
+    )
+    .setting("topics.retention-generations"),
+    Entry::new(
+        ROLLOVER_LEADER,
+        KafkaKind::String,
+        Word(&["least-loaded", "rotate", "keep"]),
+        Role::Works(Field::RolloverLeader),
+        "Which replica leads the next segment: least-loaded (the one with the least traffic), \
+         rotate (the next one) or keep (the same one).",
+    ),
+    Entry::new(
+        "walrus.segment.entries",
+        KafkaKind::Long,
+        Numbers(&[from(1)]),
+        number(|c| &mut c.segment_entries),
+        "Offsets after which a segment is sealed and the next one opened.",
+    )
+    .setting("segments.entries-max"),
+];
+
+/// Finds a topic config by its name.
+pub fn entry(name: &str) -> Option<&'static Entry> {
+    ENTRIES.binary_search_by(|entry| entry.name.cmp(name)).ok().map(|at| &ENTRIES[at])
+}
+
+/// Finds the topic config whose default is the broker config `name`.
+pub fn entry_of_broker(name: &str) -> Option<&'static Entry> {
+    ENTRIES.iter().find(|entry| entry.broker == Some(name))
+}

@@ -1,0 +1,101 @@
+//! The right that each request needs: Kafka's table.
+//!
+//! The match is exhaustive, so a new API does not compile until somebody has decided who may use it.
+//! The tables of `docs/security.md` are generated from here.
+
+use walrus_security::Operation::{self, self as O};
+use walrus_wire::Api;
+
+/// The operations that a request needs, by what it names. `None`: it names no such resource, or
+/// everybody may do it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Needs {
+    /// For each topic.
+    pub topic: Option<Operation>,
+    /// For each group.
+    pub group: Option<Operation>,
+    /// For each transactional id.
+    pub transactional_id: Option<Operation>,
+    /// For the whole request.
+    pub cluster: Option<Operation>,
+    /// Whether the right to the cluster replaces that to each topic, instead of being needed too.
+    pub either: bool,
+}
+
+const NOTHING: Needs =
+    Needs { topic: None, group: None, transactional_id: None, cluster: None, either: false };
+
+const fn topic(operation: Operation) -> Needs {
+    Needs { topic: Some(operation), ..NOTHING }
+}
+
+const fn group(operation: Operation) -> Needs {
+    Needs { group: Some(operation), ..NOTHING }
+}
+
+const fn cluster(operation: Operation) -> Needs {
+    Needs { cluster: Some(operation), ..NOTHING }
+}
+
+/// What `api` needs.
+pub const fn needs(api: Api) -> Needs {
+    match api {
+        Api::Produce => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
+        Api::Fetch | Api::DescribeProducers => topic(O::Read),
+        Api::ListOffsets | Api::OffsetForLeaderEpoch | Api::DescribeTopicPartitions => {
+            topic(O::Describe)
+        }
+        // Creating a missing topic is checked like CreateTopics.
+        Api::Metadata => topic(O::Describe),
+        Api::OffsetCommit => Needs { topic: Some(O::Read), ..group(O::Read) },
+        Api::OffsetFetch => Needs { topic: Some(O::Describe), ..group(O::Describe) },
+        Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
+        Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
+        Api::DescribeGroups => group(O::Describe),
+        // Who may describe the cluster sees every group.
+        Api::ListGroups => Needs { cluster: Some(O::Describe), either: true, ..group(O::Describe) },
+        Api::DeleteGroups => group(O::Delete),
+        Api::OffsetDelete => Needs { topic: Some(O::Read), ..group(O::Delete) },
+        Api::CreateTopics => Needs { cluster: Some(O::Create), either: true, ..topic(O::Create) },
+        Api::DeleteTopics => Needs { cluster: Some(O::Delete), either: true, ..topic(O::Delete) },
+        Api::DeleteRecords => topic(O::Delete),
+        Api::CreatePartitions => topic(O::Alter),
+        // Also allowed to who may write to any topic (KIP-679).
+        Api::InitProducerId => {
+            Needs { transactional_id: Some(O::Write), ..cluster(O::IdempotentWrite) }
+        }
+        // The resource of a config is a topic, a group, or a node, which counts as the cluster.
+        Api::DescribeConfigs => Needs {
+            topic: Some(O::DescribeConfigs),
+            group: Some(O::DescribeConfigs),
+            ..cluster(O::DescribeConfigs)
+        },
+        Api::AlterConfigs | Api::IncrementalAlterConfigs => Needs {
+            topic: Some(O::AlterConfigs),
+            group: Some(O::AlterConfigs),
+            ..cluster(O::AlterConfigs)
+        },
+        Api::ListConfigResources | Api::DescribeClientQuotas => cluster(O::DescribeConfigs),
+        Api::DescribeAcls
+        | Api::DescribeUserScramCredentials
+        | Api::DescribeQuorum
+        | Api::ListPartitionReassignments
+        | Api::DescribeLogDirs => cluster(O::Describe),
+        Api::CreateAcls
+        | Api::DeleteAcls
+        | Api::AlterUserScramCredentials
+        | Api::AlterPartitionReassignments
+        | Api::ElectLeaders
+        | Api::UpdateFeatures
+        | Api::UnregisterBroker => cluster(O::Alter),
+        Api::DescribeTransactions | Api::ListTransactions => {
+            Needs { transactional_id: Some(O::Describe), ..NOTHING }
+        }
+        Api::ApiVersions
+        | Api::SaslHandshake
+        | Api::SaslAuthenticate
+        | Api::DescribeCluster
+        | Api::GetTelemetrySubscriptions
+        | Api::PushTelemetry => NOTHING,
+    }
+}

@@ -1,0 +1,57 @@
+//! Generates the tables of `docs/topic-configs.md`.
+//!
+//! The test compares the text between the marks of the page with them. To update the page:
+//! `WALRUS_DOCS=write cargo test -p walrus-frontend configs::page`.
+
+use std::fmt::Write as _;
+
+use walrus_config::{
+    Config,
+    topic::{ENTRIES, Entry, Role, TopicConfig},
+};
+
+use super::node_configs;
+use walrus_testing::docs;
+
+fn rows(out: &mut String, defaults: &TopicConfig, of: impl Fn(&Entry) -> bool) {
+    out.push_str("| Config | Values | Default | What it does |\n|---|---|---|---|\n");
+    for entry in ENTRIES.iter().filter(|entry| of(entry)) {
+        let (name, default) = (entry.name, entry.default(defaults));
+        let default = if default.is_empty() { "empty".into() } else { format!("`{default}`") };
+        let setting = entry.setting.map(|key| format!(" (node setting `{key}`)"));
+        let (values, doc) = (entry.values.expected(), entry.doc);
+        let setting = setting.unwrap_or_default();
+        writeln!(out, "| `{name}` | {values} | {default}{setting} | {doc} |").unwrap();
+    }
+}
+
+fn refused(out: &mut String) {
+    out.push_str("| Config | Only value | Why, and what to do instead |\n|---|---|---|\n");
+    for entry in ENTRIES {
+        if let Role::Only(only, instead) = entry.role {
+            writeln!(out, "| `{}` | `{only}` | {instead} |", entry.name).unwrap();
+        }
+    }
+}
+
+fn of_nodes(out: &mut String) {
+    out.push_str("| Config of a broker | Default | What it does |\n|---|---|---|\n");
+    for (name, default, doc) in node_configs::kept() {
+        let default = if default.is_empty() { "empty".into() } else { format!("`{default}`") };
+        writeln!(out, "| `{name}` | {default} | {doc} |").unwrap();
+    }
+}
+
+#[test]
+fn the_docs_say_what_the_table_says() {
+    let defaults = TopicConfig::defaults(&Config::default());
+    let mut tables = [const { String::new() }; 4];
+    let [works, kept, only, nodes] = &mut tables;
+    rows(works, &defaults, |entry| matches!(entry.role, Role::Works(_)));
+    rows(kept, &defaults, Entry::is_kept);
+    refused(only);
+    of_nodes(nodes);
+    let names = ["configs that work", "configs without effect", "refused", "configs of brokers"];
+    assert!(tables[0].contains("max.message.bytes"));
+    docs::check("topic-configs.md", &names.into_iter().zip(tables).collect::<Vec<_>>());
+}

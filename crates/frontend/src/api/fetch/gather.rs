@@ -1,0 +1,394 @@
+//! Reads the partitions of one Fetch until `min_bytes` are available or `max_wait_ms` is over.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::{Notify, OwnedSemaphorePermit},
+    time::Instant,
+};
+use walrus_broker::{
+    TopicView,
+    partition::{
+        EpochDeadline, Partition,
+        read::{self, FetchFailure},
+        registry::Unavailable,
+        remote_read,
+    },
+};
+use walrus_metadata::Feature;
+use walrus_storage::segment::HeldFor;
+use walrus_types::{Epoch, Offset, TopicPartition};
+use walrus_wire::{
+    fetch::{Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
+    kafka_protocol::{
+        error::ResponseError,
+        messages::{FetchRequest, TopicName},
+        protocol::StrBytes,
+    },
+};
+
+use super::{
+    encode,
+    labels::labelled,
+    sessions::{Key, LastResponse, PartitionRequest, Scope, Session, TopicKey},
+};
+use crate::{
+    api::Head,
+    codes::Refusal,
+    frontend::Frontend,
+    net::{local_endpoint::LocalEndpoint, replies::Frames},
+};
+
+/// Largest response, whatever the client requests (Kafka's broker config `fetch.max.bytes`).
+const ANSWER_BYTES_MAX: usize = 55 << 20;
+/// Longest wait, whatever the client requests.
+const WAIT_MAX: Duration = Duration::from_secs(300);
+/// The isolation level `read_committed`.
+const READ_COMMITTED: i8 = 1;
+
+/// One Fetch request in progress.
+pub(super) struct Gathering {
+    frontend: Arc<Frontend>,
+    local: LocalEndpoint,
+    /// The client, to attribute the memory of its records to.
+    whose: HeldFor,
+    head: Head,
+    scope: Scope,
+    bytes_min: usize,
+    bytes_max: usize,
+    /// Whether the client reads with `read_committed` and needs the list of aborted transactions.
+    committed_only: bool,
+    deadline: Instant,
+    patience: EpochDeadline,
+}
+
+/// The result of one partition in a pass.
+struct PartitionRead {
+    key: Key,
+    wanted: PartitionRequest,
+    topic: Option<TopicView>,
+    outcome: Result<Records, Refusal>,
+    partition: Option<Arc<Partition>>,
+}
+
+/// The records of a partition for this response.
+#[derive(Default)]
+struct Records {
+    pieces: Vec<bytes::Bytes>,
+    total: usize,
+    commit: Offset,
+    log_start: Offset,
+}
+
+/// One read of all partitions.
+struct ReadPass {
+    found: Vec<PartitionRead>,
+    total: usize,
+    failed: bool,
+    /// Memory permits for the records, held until they are sent.
+    charges: Vec<OwnedSemaphorePermit>,
+}
+
+impl Gathering {
+    pub(super) fn new(
+        (frontend, local, whose): (Arc<Frontend>, LocalEndpoint, HeldFor),
+        head: Head,
+        request: &FetchRequest,
+        scope: Scope,
+    ) -> Self {
+        let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+        Self {
+            frontend,
+            local,
+            whose,
+            head,
+            scope,
+            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
+            bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(ANSWER_BYTES_MAX),
+            committed_only: request.isolation_level == READ_COMMITTED,
+            deadline: Instant::now() + wait.min(WAIT_MAX),
+            patience: EpochDeadline::new(),
+        }
+    }
+
+    /// Reads until there is enough, and encodes the response.
+    pub(super) async fn answer(self) -> Frames {
+        let wanted = match &self.scope {
+            Scope::Full(wanted) => wanted.clone(),
+            Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
+        };
+        for of_one_topic in wanted.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
+            if let Ok(view) = self.view(&of_one_topic[0].0.0) {
+                let indexes = of_one_topic.iter().map(|(key, _)| key.1);
+                self.frontend.load_partitions(&view, indexes).await;
+            }
+        }
+        let mut pass = self.pass(&wanted).await;
+        while !self.is_enough(&pass) && Instant::now() < self.deadline {
+            let news = Arc::new(Notify::new());
+            // `watch` also reports commits since the partitions were read.
+            let quiet = pass.found.iter().all(|found| match &found.partition {
+                Some(partition) => partition.watch(found.watch_from(), &news),
+                None => true,
+            });
+            if quiet {
+                tokio::select! {
+                    () = news.notified() => {}
+                    () = tokio::time::sleep_until(self.deadline) => {}
+                    () = self.frontend.draining() => break,
+                }
+            }
+            drop(pass);
+            pass = self.pass(&wanted).await;
+        }
+        self.build(pass)
+    }
+
+    fn is_enough(&self, pass: &ReadPass) -> bool {
+        pass.failed || pass.total >= self.bytes_min || pass.found.is_empty()
+    }
+
+    async fn pass(&self, wanted: &[(Key, PartitionRequest)]) -> ReadPass {
+        let mut pass = ReadPass {
+            found: Vec::with_capacity(wanted.len()),
+            total: 0,
+            failed: false,
+            charges: vec![],
+        };
+        for (key, wanted) in wanted {
+            let (topic, opened) = self.open(key).await;
+            let left = self.bytes_max.saturating_sub(pass.total);
+            let (partition, outcome) = match opened {
+                Ok(partition) => {
+                    let first = pass.total == 0;
+                    let read = self.read(&partition, *wanted, (left, first)).await;
+                    let read = read.map(|(records, charge)| {
+                        pass.charges.extend(charge);
+                        records
+                    });
+                    let read = read.map_err(|why| Refusal::from(&why));
+                    (Some(partition), read)
+                }
+                Err(refusal) => (None, Err(refusal)),
+            };
+            match &outcome {
+                Ok(records) => pass.total += records.total,
+                Err(_) => pass.failed = true,
+            }
+            pass.found.push(PartitionRead {
+                key: key.clone(),
+                wanted: *wanted,
+                topic,
+                outcome,
+                partition,
+            });
+        }
+        pass
+    }
+
+    fn view(&self, topic: &TopicKey) -> Result<TopicView, Refusal> {
+        let access = &self.head.access;
+        match topic {
+            TopicKey::Name(name) => self.frontend.topic_for(access, name),
+            TopicKey::Id(id) => self.frontend.topic_for_id(access, walrus_types::TopicId(*id)),
+        }
+    }
+
+    async fn open(&self, key: &Key) -> (Option<TopicView>, Result<Arc<Partition>, Refusal>) {
+        let (topic, index) = key;
+        match self.view(topic) {
+            Ok(view) => {
+                let opened = self.frontend.partition(&view, *index).await;
+                (Some(view), opened.map_err(|why| Refusal::from(&why)))
+            }
+            Err(refusal) => (None, Err(refusal)),
+        }
+    }
+
+    async fn read(
+        &self,
+        partition: &Arc<Partition>,
+        wanted: PartitionRequest,
+        (left, first): (usize, bool),
+    ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
+        partition.check_lease()?;
+        partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
+        // Read the high watermark before the chain, so that the chain covers all committed offsets.
+        let marks = partition.marks();
+        let metadata = self.frontend.metadata();
+        let chain = metadata.partition(partition.id()).ok_or(Unavailable::Unknown)?;
+        let mut records = Records {
+            commit: marks.high_watermark,
+            log_start: marks.log_start.max(chain.log_start()),
+            ..Records::default()
+        };
+        let (of, from) = ((partition.id(), marks), (wanted.from, &self.whose));
+        let Some(place) = read::locate(&self.frontend.store, chain, of, from)? else {
+            return Ok((records, None));
+        };
+        if left == 0 && !first {
+            return Ok((records, None));
+        }
+        let bytes_max = wanted.bytes_max.min(left);
+        let Some(charge) = self.frontend.charge_fetch(bytes_max, first).await else {
+            // Other responses use the memory. This one is sent with the records that it has.
+            return Ok((records, None));
+        };
+        let mut chunk = place.read_async(wanted.from, bytes_max).await?;
+        if chunk.total == 0 {
+            // The record is committed but missing in this replica: read it from another one.
+            chunk = remote_read::read(&self.frontend, &place, wanted.from, bytes_max).await?;
+        }
+        // As in Kafka, a batch over the limit is returned only if it is the first of the response.
+        if first || chunk.total <= left {
+            records.total = chunk.total;
+            let known = wanted.leader_epoch;
+            let is_newer = known >= 0 && place.segment.id().epoch.0 > known;
+            let may = metadata.features().allows(Feature::LeadershipEpochs);
+            records.pieces =
+                if is_newer && may { labelled(chunk.bytes, Epoch(known)) } else { chunk.bytes };
+        }
+        Ok((records, Some(charge)))
+    }
+
+    fn build(&self, pass: ReadPass) -> Frames {
+        let ReadPass { found, total, charges, .. } = pass;
+        let mut fetched = Fetched::default();
+        let session = match &self.scope {
+            Scope::Full(_) => None,
+            Scope::New(session) | Scope::Incremental(session) => Some(session),
+        };
+        let only_news = matches!(self.scope, Scope::Incremental(_));
+        let mut session = session.map(|session| session.lock());
+        if let Some(session) = &session {
+            fetched.session_id = session.id();
+        }
+        let mut served = None;
+        for found in found {
+            if found.has_records() {
+                served = Some(found.key.clone());
+            }
+            if self.is_told(session.as_deref_mut(), &found, only_news) {
+                self.push(&mut fetched, found);
+            }
+        }
+        if let (Some(session), Some(key)) = (&mut session, served) {
+            session.served(&key);
+        }
+        drop(session);
+        self.frontend.metrics.fetched(total);
+        encode(&self.head, fetched).map_or_else(Frames::default, |frames| frames.charged(charges))
+    }
+
+    /// Whether the response contains the partition.
+    fn is_told(
+        &self,
+        session: Option<&mut Session>,
+        found: &PartitionRead,
+        only_news: bool,
+    ) -> bool {
+        let Some(session) = session else { return true };
+        let told = match &found.outcome {
+            Ok(records) => LastResponse {
+                high_watermark: records.commit.0,
+                log_start: records.log_start.0,
+                error: 0,
+            },
+            Err(refusal) => {
+                LastResponse { high_watermark: -1, log_start: -1, error: refusal.code.code() }
+            }
+        };
+        let news = session.has_news(&found.key, told);
+        news || found.has_records() || !only_news
+    }
+
+    fn push(&self, fetched: &mut Fetched, found: PartitionRead) {
+        let (topic, index) = &found.key;
+        let (name, id) = match topic {
+            TopicKey::Name(name) => {
+                (TopicName(StrBytes::from_string(name.to_string())), uuid::Uuid::nil())
+            }
+            TopicKey::Id(id) => (TopicName::default(), *id),
+        };
+        let answer = match &found.outcome {
+            Ok(records) => FetchedPartition {
+                index: *index,
+                high_watermark: records.commit.0,
+                last_stable_offset: records.commit.0,
+                log_start_offset: records.log_start.0,
+                aborted: self.committed_only.then(Vec::new),
+                records: records.pieces.clone(),
+                ..FetchedPartition::default()
+            },
+            Err(refusal) => self.refused(fetched, *index, &found, refusal),
+        };
+        // A session may start in the middle of a topic, which then appears twice.
+        match fetched.topics.last_mut() {
+            Some(last) if last.name == name && last.id == id => last.partitions.push(answer),
+            _ => fetched.topics.push(FetchedTopic { name, id, partitions: vec![answer] }),
+        }
+    }
+
+    fn refused(
+        &self,
+        fetched: &mut Fetched,
+        index: i32,
+        found: &PartitionRead,
+        refusal: &Refusal,
+    ) -> FetchedPartition {
+        self.frontend.metrics.fetch_refused(refusal.code);
+        // As in Kafka: an empty list for unknown topics, otherwise null.
+        let is_unknown = matches!(
+            refusal.code,
+            ResponseError::UnknownTopicOrPartition | ResponseError::UnknownTopicId
+        );
+        let mut answer = FetchedPartition {
+            index,
+            error_code: refusal.code.code(),
+            aborted: is_unknown.then(Vec::new),
+            ..FetchedPartition::default()
+        };
+        if let Some(topic) = &found.topic
+            && self.head.version >= 12
+        {
+            let partition = TopicPartition {
+                topic: topic.id(),
+                partition: walrus_types::PartitionIndex(index),
+            };
+            if let Some((leader, epoch)) = self.frontend.leader_hint(refusal.code, partition) {
+                answer.current_leader = Some(Leader { id: leader.0, epoch: epoch.0 });
+                if self.head.version >= 16 && fetched.node_endpoints.is_empty() {
+                    fetched.node_endpoints = endpoints_of(&self.frontend, self.local);
+                }
+            }
+        }
+        answer
+    }
+}
+
+impl PartitionRead {
+    fn has_records(&self) -> bool {
+        self.outcome.as_ref().is_ok_and(|records| records.total > 0)
+    }
+
+    /// The offset from which new records are of interest.
+    fn watch_from(&self) -> Offset {
+        match &self.outcome {
+            Ok(records) => records.commit.max(self.wanted.from),
+            Err(_) => self.wanted.from,
+        }
+    }
+}
+
+fn endpoints_of(frontend: &Frontend, local: LocalEndpoint) -> Vec<NodeEndpoint> {
+    frontend
+        .endpoints(local)
+        .into_iter()
+        .map(|node| NodeEndpoint {
+            id: node.id.0,
+            host: StrBytes::from_string(node.host),
+            port: i32::from(node.port),
+            rack: node.rack.map(StrBytes::from_string),
+        })
+        .collect()
+}

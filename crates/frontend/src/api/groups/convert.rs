@@ -1,0 +1,38 @@
+//! Conversions that the requests about consumer groups share.
+
+use walrus_groups::GroupError;
+use walrus_wire::kafka_protocol::protocol::StrBytes;
+
+use crate::{codes::Refusal, groups::Unready};
+
+/// The result of a request about a group, from its coordinator or from before it.
+pub(super) type Refused = Result<(), Refusal>;
+
+/// The error code of a result; 0 without an error.
+pub(super) fn code(outcome: &Refused) -> i16 {
+    outcome.as_ref().err().map_or(0, |refusal| refusal.code.code())
+}
+
+/// A text in a response.
+pub(super) fn text(text: String) -> StrBytes {
+    StrBytes::from_string(text)
+}
+
+/// Copies a text of a request, so that storing it does not keep the request's buffer in memory.
+pub(super) fn kept(text: &StrBytes) -> String {
+    text.as_str().to_owned()
+}
+
+pub(super) fn kept_if(text: Option<&StrBytes>) -> Option<String> {
+    text.map(kept)
+}
+
+/// The coordinator returned the result of another request. This is a bug in Walrus.
+pub(super) fn unexpected() -> Refusal {
+    Refusal::from(&GroupError::NotAvailable)
+}
+
+/// Converts both kinds of errors: of the coordinator, and of finding it.
+pub(super) fn told<T>(answer: Result<Result<T, GroupError>, Unready>) -> Result<T, Refusal> {
+    answer.map_err(|why| Refusal::from(&why))?.map_err(|why| Refusal::from(&why))
+}

@@ -1,0 +1,273 @@
+//! OffsetFetch, versions 1 to 9: the committed offsets of groups; -1 for partitions without one.
+//!
+//! `require_stable` excludes offsets of open transactions, which do not exist yet. Such a client
+//! must not get outdated offsets either. So the response waits until a quorum of replicas has
+//! confirmed that this node was still the coordinator; for other clients its lease is enough (L6).
+
+use std::sync::Arc;
+
+use walrus_groups::CommittedOffset;
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        OffsetFetchRequest, OffsetFetchResponse, TopicName,
+        offset_fetch_response::{
+            OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
+            OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+        },
+    },
+    protocol::StrBytes,
+};
+
+use super::convert::text;
+use crate::{
+    access::Access,
+    api::Head,
+    codes::Refusal,
+    frontend::Frontend,
+    net::{client::Client, replies::Reply},
+};
+
+/// The first version with several groups in one request.
+const MANY_SINCE: i16 = 8;
+/// The first version with an error code for the whole group.
+const GROUP_ERROR_SINCE: i16 = 2;
+/// The first version with `require_stable`.
+const STABLE_SINCE: i16 = 7;
+
+/// Topics and partitions of a request; `None`: all that the group has.
+type RequestedPartitions = Option<Vec<(TopicName, Vec<i32>)>>;
+/// Topics and partitions with their committed offsets.
+type FoundOffsets = Vec<(TopicName, Vec<(i32, Option<CommittedOffset>)>)>;
+
+/// Returns committed offsets.
+pub async fn fetch(
+    frontend: &Arc<Frontend>,
+    client: &Client,
+    head: Head,
+    request: OffsetFetchRequest,
+) -> Reply {
+    // Libraries around it send a name of their own. Older versions do not know unstable offsets.
+    let has_its_name =
+        |software: String| software.contains("rdkafka") || software.starts_with("confluent-kafka");
+    let is_librdkafka =
+        head.version >= STABLE_SINCE && client.connection.software().is_some_and(has_its_name);
+    if head.version < MANY_SINCE {
+        let topics = request.topics.map(|topics| {
+            topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
+        });
+        let of = (&head.access, request.group_id.as_str());
+        let found = find(frontend, of, &topics, request.require_stable).await;
+        return head.ready(&one(&head, is_librdkafka, topics, found));
+    }
+    let mut groups = Vec::with_capacity(request.groups.len());
+    for group in request.groups {
+        let topics = group.topics.map(|topics| {
+            topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
+        });
+        let of = (&head.access, group.group_id.as_str());
+        let found = find(frontend, of, &topics, request.require_stable).await;
+        groups.push(one_of_many(&head, is_librdkafka, topics, found).with_group_id(group.group_id));
+    }
+    head.ready(&OffsetFetchResponse::default().with_groups(groups))
+}
+
+async fn find(
+    frontend: &Arc<Frontend>,
+    (access, group): (&Access, &str),
+    wanted: &RequestedPartitions,
+    surely: bool,
+) -> Result<FoundOffsets, Refusal> {
+    access.group(group)?;
+    let shard = frontend.groups.shard(frontend, group).await.map_err(|why| Refusal::from(&why))?;
+    let found = shard.ask_now(|coordinator, _, _| match wanted {
+        Some(wanted) => {
+            let topic = |(topic, partitions): &(TopicName, Vec<i32>)| {
+                let may = access.topic(topic).is_ok();
+                let offset = |index| coordinator.offset(group, topic, index).filter(|_| may);
+                let of = |index: &i32| (*index, offset(*index).cloned());
+                (topic.clone(), partitions.iter().map(of).collect())
+            };
+            wanted.iter().map(topic).collect()
+        }
+        None => {
+            let mut found: FoundOffsets = Vec::new();
+            let all = coordinator.offsets(group);
+            for (topic, index, offset) in all.filter(|(topic, ..)| access.sees_topic(topic)) {
+                match found.last_mut() {
+                    Some((last, partitions)) if last.as_str() == topic => {
+                        partitions.push((index, Some(offset.clone())));
+                    }
+                    Some(_) | None => {
+                        let name = TopicName(text(topic.to_owned()));
+                        found.push((name, vec![(index, Some(offset.clone()))]));
+                    }
+                }
+            }
+            found
+        }
+    });
+    let found = found.await.map_err(|why| Refusal::from(&why))?;
+    if surely {
+        shard.confirm().await.map_err(|why| Refusal::from(&why))?;
+    }
+    Ok(found)
+}
+
+/// Offset, leader epoch and metadata of a partition as Kafka writes them.
+fn parts(offset: Option<CommittedOffset>) -> (i64, i32, StrBytes) {
+    match offset {
+        Some(offset) => (offset.offset, offset.leader_epoch, text(offset.metadata)),
+        None => (-1, -1, StrBytes::default()),
+    }
+}
+
+/// The error code of a topic whose offsets the client may not see.
+fn code_of(access: &Access, topic: &str) -> i16 {
+    if access.sees_topic(topic) { 0 } else { ResponseError::TopicAuthorizationFailed.code() }
+}
+
+/// The error code for each partition that makes the client repeat a refused request, if it needs one.
+///
+/// When the coordinator has moved, librdkafka finds the new one but does not request the offsets again:
+/// its consumer stays in the group and reads nothing until the next rebalance. It does repeat a request
+/// for offsets that are not stable yet.
+fn code_for_retry(refusal: &Refusal, is_librdkafka: bool) -> Option<i16> {
+    let moved = [ResponseError::NotCoordinator, ResponseError::CoordinatorNotAvailable];
+    (is_librdkafka && moved.contains(&refusal.code))
+        .then(|| ResponseError::UnstableOffsetCommit.code())
+}
+
+fn without_offsets(wanted: RequestedPartitions) -> FoundOffsets {
+    let none = |(topic, indexes): (TopicName, Vec<i32>)| {
+        (topic, indexes.into_iter().map(|index| (index, None)).collect())
+    };
+    wanted.into_iter().flatten().map(none).collect()
+}
+
+fn one(
+    head: &Head,
+    is_librdkafka: bool,
+    wanted: RequestedPartitions,
+    found: Result<FoundOffsets, Refusal>,
+) -> OffsetFetchResponse {
+    let (found, code, for_all) = match found {
+        Ok(found) => (found, 0, None),
+        Err(refusal) => {
+            // A partition without an error would say that the group has never committed.
+            let code = refusal.code.code();
+            (without_offsets(wanted), code, code_for_retry(&refusal, is_librdkafka).or(Some(code)))
+        }
+    };
+    let topics = found.into_iter().map(|(name, partitions)| {
+        let each = for_all.unwrap_or_else(|| code_of(&head.access, &name));
+        let partitions = partitions.into_iter().map(|(index, offset)| {
+            let (offset, epoch, metadata) = parts(offset);
+            OffsetFetchResponsePartition::default()
+                .with_partition_index(index)
+                .with_committed_offset(offset)
+                .with_committed_leader_epoch(epoch)
+                .with_metadata(Some(metadata))
+                .with_error_code(each)
+        });
+        OffsetFetchResponseTopic::default().with_name(name).with_partitions(partitions.collect())
+    });
+    let answer = OffsetFetchResponse::default().with_topics(topics.collect());
+    if head.version < GROUP_ERROR_SINCE { answer } else { answer.with_error_code(code) }
+}
+
+fn one_of_many(
+    head: &Head,
+    is_librdkafka: bool,
+    wanted: RequestedPartitions,
+    found: Result<FoundOffsets, Refusal>,
+) -> OffsetFetchResponseGroup {
+    let (found, code, for_all) = match found {
+        Ok(found) => (found, 0, None),
+        Err(refusal) => {
+            let for_all = code_for_retry(&refusal, is_librdkafka);
+            (without_offsets(for_all.and(wanted)), refusal.code.code(), for_all)
+        }
+    };
+    let topics = found.into_iter().map(|topic| {
+        topic_of_many(for_all.unwrap_or_else(|| code_of(&head.access, &topic.0)), topic)
+    });
+    OffsetFetchResponseGroup::default().with_error_code(code).with_topics(topics.collect())
+}
+
+fn topic_of_many(
+    code: i16,
+    (name, partitions): (TopicName, Vec<(i32, Option<CommittedOffset>)>),
+) -> OffsetFetchResponseTopics {
+    let partitions = partitions.into_iter().map(|(index, offset)| {
+        let (offset, epoch, metadata) = parts(offset);
+        OffsetFetchResponsePartitions::default()
+            .with_error_code(code)
+            .with_partition_index(index)
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(epoch)
+            .with_metadata(Some(metadata))
+    });
+    OffsetFetchResponseTopics::default().with_name(name).with_partitions(partitions.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::TimestampMs;
+    use walrus_wire::{Api, response};
+
+    use super::*;
+
+    fn name() -> TopicName {
+        TopicName(StrBytes::from_static_str("t"))
+    }
+
+    #[test]
+    fn a_missing_offset_is_minus_one_without_an_error() {
+        let offset = CommittedOffset {
+            offset: 5,
+            leader_epoch: 2,
+            metadata: "words".into(),
+            committed_at: TimestampMs(1),
+            expires_at: None,
+        };
+        for version in 1..MANY_SINCE {
+            let found = vec![(name(), vec![(0, Some(offset.clone())), (1, None)])];
+            let head = Head::of_test(Api::OffsetFetch, version);
+            let answer = one(&head, false, None, Ok(found));
+            response::encode(1, version, &answer).unwrap();
+            let told: Vec<_> = answer.topics[0]
+                .partitions
+                .iter()
+                .map(|one| (one.committed_offset, one.error_code, one.metadata.as_deref()))
+                .collect();
+            assert_eq!(told, [(5, 0, Some("words")), (-1, 0, Some(""))], "version {version}");
+        }
+    }
+
+    #[test]
+    fn no_partition_of_a_refused_request_is_without_an_error() {
+        use ResponseError::{GroupAuthorizationFailed as Denied, NotCoordinator};
+        for (version, is_librdkafka, error, expected) in [
+            (1, false, NotCoordinator, (0, Some(16))),
+            (2, false, NotCoordinator, (16, Some(16))),
+            (7, true, NotCoordinator, (16, Some(88))),
+            (7, true, Denied, (30, Some(30))),
+            (9, false, NotCoordinator, (16, None)),
+            (9, true, NotCoordinator, (16, Some(88))),
+            (9, true, Denied, (30, None)),
+        ] {
+            let head = Head::of_test(Api::OffsetFetch, version);
+            let (wanted, refused) = (Some(vec![(name(), vec![0])]), Err(Refusal::new(error, "")));
+            let codes = if version < MANY_SINCE {
+                let answer = one(&head, is_librdkafka, wanted, refused);
+                response::encode(1, version, &answer).unwrap();
+                (answer.error_code, Some(answer.topics[0].partitions[0].error_code))
+            } else {
+                let group = one_of_many(&head, is_librdkafka, wanted, refused);
+                (group.error_code, group.topics.first().map(|one| one.partitions[0].error_code))
+            };
+            assert_eq!(codes, expected, "version {version}, {is_librdkafka}, {error:?}");
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Heartbeat, versions 0 to 4: extends a member's session and reports rebalances.
+
+use std::sync::Arc;
+
+use walrus_groups::Identity;
+use walrus_wire::kafka_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
+
+use super::convert::{code, told};
+use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
+
+/// Extends a member's session.
+pub async fn heartbeat(frontend: &Arc<Frontend>, head: Head, request: HeartbeatRequest) -> Reply {
+    if let Err(refusal) = head.access.group(&request.group_id) {
+        return head.ready(&HeartbeatResponse::default().with_error_code(refusal.code.code()));
+    }
+    let who = Identity {
+        member: &request.member_id,
+        instance: request.group_instance_id.as_deref(),
+        generation: request.generation_id,
+    };
+    let outcome = match frontend.groups.shard(frontend, &request.group_id).await {
+        Ok(shard) => {
+            let ask = shard.ask_now(|coordinator, at, _| {
+                coordinator.heartbeat(&request.group_id, who, at.now)
+            });
+            told(ask.await)
+        }
+        Err(why) => Err(Refusal::from(&why)),
+    };
+    head.ready(&HeartbeatResponse::default().with_error_code(code(&outcome)))
+}

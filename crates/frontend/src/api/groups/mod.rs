@@ -1,0 +1,24 @@
+//! Requests about consumer groups. The coordinator itself is in `groups/`.
+
+mod commit;
+mod convert;
+mod delete;
+mod describe;
+mod fetch;
+mod heartbeat;
+mod join;
+mod leave;
+mod list;
+mod sync;
+
+pub use self::{
+    commit::commit,
+    delete::{delete, delete_offsets},
+    describe::describe,
+    fetch::fetch,
+    heartbeat::heartbeat,
+    join::join,
+    leave::leave,
+    list::list,
+    sync::sync,
+};

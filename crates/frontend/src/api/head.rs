@@ -1,0 +1,63 @@
+//! What a handler knows of a request beside its body: how to respond, and what the client may do.
+
+use tracing::error;
+use walrus_wire::{
+    Api,
+    kafka_protocol::protocol::{Encodable, HeaderVersion},
+    response,
+};
+
+use crate::{
+    access::Access,
+    net::replies::{Frames, Reply},
+};
+
+/// The fields of a request's header that the response needs, and the rights of the client.
+#[derive(Debug, Clone)]
+pub struct Head {
+    /// The API key.
+    pub api: Api,
+    /// The version of request and response.
+    pub version: i16,
+    /// Returned unchanged in the response.
+    pub correlation_id: i32,
+    /// What the client may do with this request.
+    pub access: Access,
+}
+
+impl Head {
+    /// A request of a client that may do everything, for tests.
+    #[cfg(test)]
+    pub(crate) fn of_test(api: Api, version: i16) -> Self {
+        Self { api, version, correlation_id: 1, access: Access::default() }
+    }
+
+    /// Encodes a response. If that fails, which is a bug in Walrus, it is logged and the result is
+    /// empty.
+    pub fn frames<R: Encodable + HeaderVersion>(&self, body: &R) -> Frames {
+        match response::encode(self.correlation_id, self.version, body) {
+            Ok(frame) => frame.into(),
+            Err(why) => {
+                error!(
+                    api = ?self.api, version = self.version, %why,
+                    "a response could not be encoded"
+                );
+                Frames::default()
+            }
+        }
+    }
+
+    /// Encodes a response that can be sent at once. If that fails, the connection is closed.
+    pub fn ready<R: Encodable + HeaderVersion>(&self, body: &R) -> Reply {
+        match response::encode(self.correlation_id, self.version, body) {
+            Ok(frame) => Reply::Ready(frame.into()),
+            Err(why) => {
+                error!(
+                    api = ?self.api, version = self.version, %why,
+                    "a response could not be encoded"
+                );
+                Reply::Close
+            }
+        }
+    }
+}

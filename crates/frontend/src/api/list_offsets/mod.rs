@@ -1,0 +1,229 @@
+//! ListOffsets, versions 1 to 7: the earliest offset, the latest one, or the one at a timestamp.
+//!
+//! Earliest and latest are known in memory. Timestamps are looked up in the log by `search.rs`, on
+//! a thread that may block.
+
+mod search;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_broker::{
+    TopicView,
+    partition::{EpochDeadline, read::blocking},
+};
+use walrus_metadata::{Feature, Partition as Chain};
+use walrus_types::{Offset, TimestampMs};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        ListOffsetsRequest, ListOffsetsResponse,
+        list_offsets_request::ListOffsetsPartition,
+        list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse},
+    },
+};
+
+pub use self::search::SEARCHES_MAX;
+use self::search::{FoundOffset, Log};
+use super::Head;
+use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
+
+/// The first version that can request the record with the greatest timestamp.
+const YOUNGEST_SINCE: i16 = 7;
+/// The first version whose response has the leader epoch.
+const EPOCH_SINCE: i16 = 4;
+
+/// The meaning of a timestamp in a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum OffsetQuery {
+    /// -1: the high watermark.
+    Latest,
+    /// -2: the log start offset.
+    Earliest,
+    /// -3: the record with the greatest timestamp.
+    Youngest,
+    /// The first record with this timestamp or a later one.
+    At(TimestampMs),
+}
+
+/// Looks up all partitions. Later requests of the connection are processed meanwhile.
+pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) -> Reply {
+    let frontend = Arc::clone(frontend);
+    Reply::later(async move {
+        let mut topics = Vec::with_capacity(request.topics.len());
+        let mut seen = BTreeSet::new();
+        let patience = EpochDeadline::new();
+        for topic in request.topics {
+            let view = frontend.topic_for(&head.access, &topic.name);
+            if let Ok(view) = &view {
+                let indexes = topic.partitions.iter().map(|asked| asked.partition_index);
+                frontend.load_partitions(view, indexes).await;
+            }
+            let mut partitions = Vec::with_capacity(topic.partitions.len());
+            for asked in &topic.partitions {
+                let first = seen.insert((topic.name.clone(), asked.partition_index));
+                let found = if first {
+                    look_up(&frontend, (head.version, patience), view.as_ref(), asked).await
+                } else {
+                    Err(Refusal::invalid("the request contains the partition twice"))
+                };
+                partitions.push(answer(head.version, asked.partition_index, found));
+            }
+            let response = ListOffsetsTopicResponse::default().with_name(topic.name);
+            topics.push(response.with_partitions(partitions));
+        }
+        head.frames(&ListOffsetsResponse::default().with_topics(topics))
+    })
+}
+
+/// An offset with its leader epoch; `None` if no record matches.
+type Listed = Option<(FoundOffset, i32)>;
+
+async fn look_up(
+    frontend: &Arc<Frontend>,
+    (version, patience): (i16, EpochDeadline),
+    topic: Result<&TopicView, &Refusal>,
+    partition: &ListOffsetsPartition,
+) -> Result<Listed, Refusal> {
+    let topic = topic.map_err(Refusal::clone)?;
+    let asked = asked(partition.timestamp, version)?;
+    let led = frontend
+        .leased(topic, partition.partition_index)
+        .await
+        .map_err(|why| Refusal::from(&why))?;
+    let known = led.check_epoch(frontend, partition.current_leader_epoch, patience).await;
+    known.map_err(|why| Refusal::from(&why))?;
+    // Read the high watermark before the chain, so that the chain covers all committed offsets.
+    let marks = led.marks();
+    let metadata = frontend.metadata();
+    let chain = metadata.partition(led.id()).ok_or_else(Refusal::unknown_topic)?;
+    let current = chain.open().key.epoch;
+    // As in Fetch: return no newer epoch than the client knows.
+    let may = metadata.features().allows(Feature::LeadershipEpochs);
+    let known = Some(partition.current_leader_epoch).filter(|known| may && *known >= 0);
+    let label = |epoch: i32| known.map_or(epoch, |known| epoch.min(known));
+    let log_start = chain.log_start().max(marks.log_start);
+    let found = match asked {
+        OffsetQuery::Latest => {
+            return Ok(Some((
+                FoundOffset::untimed(marks.high_watermark.max(log_start)),
+                label(current.0),
+            )));
+        }
+        OffsetQuery::Earliest => Some(FoundOffset::untimed(log_start)),
+        OffsetQuery::Youngest | OffsetQuery::At(_) if marks.high_watermark <= log_start => None,
+        OffsetQuery::Youngest | OffsetQuery::At(_) => {
+            let log = Log {
+                store: frontend.store.clone(),
+                id: led.id(),
+                chain: Arc::clone(chain),
+                start: log_start,
+                end: marks.high_watermark,
+            };
+            let search = move || match asked {
+                OffsetQuery::At(at) => log.first_at(at),
+                OffsetQuery::Youngest | OffsetQuery::Latest | OffsetQuery::Earliest => {
+                    log.youngest()
+                }
+            };
+            let _turn = frontend.searches.acquire().await.expect("the semaphore is never closed");
+            blocking(search).await.map_err(|why| Refusal::from(&why))?
+        }
+    };
+    Ok(found.map(|found| (found, label(epoch_of(chain, found.offset)))))
+}
+
+/// The meaning of a timestamp. Unknown negative ones get Kafka's error code, after which clients
+/// fall back to another request.
+fn asked(timestamp: i64, version: i16) -> Result<OffsetQuery, Refusal> {
+    match timestamp {
+        -1 => Ok(OffsetQuery::Latest),
+        -2 => Ok(OffsetQuery::Earliest),
+        -3 if version >= YOUNGEST_SINCE => Ok(OffsetQuery::Youngest),
+        at if at >= 0 => Ok(OffsetQuery::At(TimestampMs(at))),
+        other => Err(Refusal::new(
+            ResponseError::UnsupportedVersion,
+            format!("ListOffsets version {version} does not support the timestamp {other}"),
+        )),
+    }
+}
+
+/// The leader epoch in which an offset was or will be written.
+fn epoch_of(chain: &Chain, offset: Offset) -> i32 {
+    chain.segment_at(offset).map_or(-1, |link| link.key().epoch.0)
+}
+
+fn answer(
+    version: i16,
+    index: i32,
+    found: Result<Listed, Refusal>,
+) -> ListOffsetsPartitionResponse {
+    let answer = ListOffsetsPartitionResponse::default().with_partition_index(index);
+    match found {
+        Ok(Some((found, epoch))) => answer
+            .with_offset(found.offset.0)
+            .with_timestamp(found.timestamp.0)
+            .with_leader_epoch(if version >= EPOCH_SINCE { epoch } else { -1 }),
+        // All fields at their defaults (-1) mean that no record matches.
+        Ok(None) => answer,
+        Err(refusal) => answer.with_error_code(refusal.code.code()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_wire::response;
+
+    use super::*;
+    use crate::api::test_cluster::TestCluster;
+
+    #[test]
+    fn negative_timestamps_depend_on_the_version() {
+        let at = |ms| Some(OffsetQuery::At(TimestampMs(ms)));
+        for (timestamp, version, expected) in [
+            (-1, 1, Some(OffsetQuery::Latest)),
+            (-2, 1, Some(OffsetQuery::Earliest)),
+            (-3, 6, None),
+            (-3, 7, Some(OffsetQuery::Youngest)),
+            (-4, 7, None),
+            (-5, 7, None),
+            (i64::MIN, 7, None),
+            (0, 1, at(0)),
+            (i64::MAX, 7, at(i64::MAX)),
+        ] {
+            let judged = asked(timestamp, version);
+            let code = judged.as_ref().err().map(|refusal| refusal.code);
+            assert_eq!(judged.ok(), expected, "{timestamp} in version {version}");
+            if expected.is_none() {
+                assert_eq!(code, Some(ResponseError::UnsupportedVersion));
+            }
+        }
+    }
+
+    #[test]
+    fn every_version_can_encode_every_result() {
+        let found = FoundOffset { offset: Offset(7), timestamp: TimestampMs(9) };
+        let refusal = Refusal::unknown_topic();
+        for version in 1..=7 {
+            let outcomes = [Ok(Some((found, 3))), Ok(None), Err(refusal.clone())];
+            let told: Vec<_> =
+                outcomes.into_iter().map(|outcome| answer(version, 0, outcome)).collect();
+            assert_eq!((told[0].offset, told[0].timestamp), (7, 9));
+            assert_eq!((told[1].offset, told[1].timestamp, told[1].error_code), (-1, -1, 0));
+            assert_eq!((told[2].offset, told[2].error_code), (-1, 3));
+            let topic = ListOffsetsTopicResponse::default().with_partitions(told);
+            let response = ListOffsetsResponse::default().with_topics(vec![topic]);
+            response::encode(1, version, &response).unwrap();
+        }
+    }
+
+    #[test]
+    fn an_offset_has_the_epoch_of_its_segment() {
+        let mut world = TestCluster::with_topics(&[("t", 1)]);
+        world.roll("t", 5, 0);
+        world.roll("t", 9, 0);
+        let chain = world.metadata.partition(world.partition("t")).unwrap();
+        for (offset, epoch) in [(0, 1), (4, 1), (5, 2), (8, 2), (9, 3), (1_000, 3)] {
+            assert_eq!(epoch_of(chain, Offset(offset)), epoch, "offset {offset}");
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Finds records by timestamp: first the segment, by its greatest timestamp, then the batch, by the
+//! segment's index, then the record.
+//!
+//! Producers write the headers of batches. If a header claims a later timestamp than its records
+//! have, the search continues with the next batch. If records cannot be read, the first offset of
+//! their batch is returned, so that a consumer that starts there misses nothing.
+
+use std::sync::Arc;
+
+use tracing::debug;
+use walrus_broker::partition::read::{FetchFailure, segment_id};
+use walrus_metadata::{Partition as Chain, Segment as Link};
+use walrus_storage::{
+    segment::{Held, Purpose, Segment},
+    store::Store,
+};
+use walrus_types::{
+    Offset, TimestampMs, TopicPartition,
+    batch::{self, BatchHeader},
+};
+use walrus_wire::records::{Record, Records, RecordsError};
+
+/// Most searches at once on a node, because each may hold a decompressed batch in memory.
+pub const SEARCHES_MAX: usize = 4;
+/// Bytes per read while all batches are searched.
+const CHUNK_BYTES: usize = 1 << 20;
+/// Most bytes of the decompressed records of a batch. For a larger batch the first offset is
+/// returned. Together with [`SEARCHES_MAX`] it limits the memory of all searches.
+const INFLATED_BYTES_MAX: usize = 32 << 20;
+
+/// Offset and timestamp of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct FoundOffset {
+    pub(super) offset: Offset,
+    pub(super) timestamp: TimestampMs,
+}
+
+impl FoundOffset {
+    /// An offset without a timestamp.
+    pub(super) const fn untimed(offset: Offset) -> Self {
+        Self { offset, timestamp: TimestampMs::NONE }
+    }
+}
+
+/// The part of a partition that clients can read.
+#[derive(Debug)]
+pub(super) struct Log {
+    pub(super) store: Store,
+    pub(super) id: TopicPartition,
+    pub(super) chain: Arc<Chain>,
+    /// The log start offset.
+    pub(super) start: Offset,
+    /// The high watermark.
+    pub(super) end: Offset,
+}
+
+impl Log {
+    /// The first record with the timestamp `at` or a later one.
+    pub(super) fn first_at(&self, at: TimestampMs) -> Result<Option<FoundOffset>, FetchFailure> {
+        for link in self.chain.chain() {
+            let old = matches!(link, Link::Sealed(_, sealed) if sealed.max_timestamp < at);
+            if old || link.key().base >= self.end {
+                continue;
+            }
+            let found = self.first_in(link, at)?;
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    fn first_in(
+        &self,
+        link: Link<'_>,
+        at: TimestampMs,
+    ) -> Result<Option<FoundOffset>, FetchFailure> {
+        let (segment, from, end) = self.open(link)?;
+        let Some(batch) = segment.find_timestamp(at, end)? else { return Ok(None) };
+        let header = header(&batch)?;
+        let found = if header.end() > from { first_of(&batch, &header, from, at) } else { None };
+        if found.is_some() {
+            return Ok(found);
+        }
+        // The batch lies below the log start, or has no such record: search the batches after it.
+        let mut found = None;
+        walk(&segment, from.max(header.end()), end, &mut |header, batch| {
+            if header.max_timestamp >= at {
+                found = first_of(batch, header, from, at);
+            }
+            found.is_none()
+        })?;
+        Ok(found)
+    }
+
+    /// The first of the records with the greatest timestamp.
+    pub(super) fn youngest(&self) -> Result<Option<FoundOffset>, FetchFailure> {
+        // In the segment that contains the log start, the greatest timestamp may belong to a
+        // deleted record. So its records are read, if it can have the result at all.
+        let (mut whole, mut cut) = (Vec::new(), None);
+        for link in self.chain.chain() {
+            let Some(youngest) = self.youngest_claimed(link)? else { continue };
+            if link.key().base < self.start {
+                cut = Some((youngest, link));
+            } else {
+                whole.push((youngest, link));
+            }
+        }
+        // The sort is stable, so the first of equal timestamps wins. A claimed timestamp may be
+        // greater than those of the records.
+        whole.sort_by_key(|(claimed, _)| std::cmp::Reverse(*claimed));
+        let mut kept: Option<FoundOffset> = None;
+        for (claimed, link) in whole {
+            if kept.is_some_and(|kept| kept.timestamp >= claimed) {
+                break;
+            }
+            let found = self.youngest_whole(link)?;
+            kept = match (kept, found) {
+                (Some(kept), Some(found)) if found.timestamp <= kept.timestamp => Some(kept),
+                (kept, found) => found.or(kept),
+            };
+        }
+        let Some((claimed, link)) = cut else { return Ok(kept) };
+        if kept.is_some_and(|kept| kept.timestamp > claimed) {
+            return Ok(kept);
+        }
+        let (segment, from, end) = self.open(link)?;
+        let read = youngest_read(&segment, from, end)?;
+        Ok(match (read, kept) {
+            // The first of equal timestamps wins, and this segment is the first of the chain.
+            (Some(read), Some(kept)) if kept.timestamp > read.timestamp => Some(kept),
+            (read, kept) => read.or(kept),
+        })
+    }
+
+    /// The greatest timestamp in the batch headers of a segment.
+    fn youngest_claimed(&self, link: Link<'_>) -> Result<Option<TimestampMs>, FetchFailure> {
+        let claimed = match link {
+            Link::Sealed(_, sealed) => Some(sealed.max_timestamp),
+            Link::Open(open) if open.key.base >= self.end => None,
+            Link::Open(_) => {
+                let (segment, _, end) = self.open(link)?;
+                segment.max_timestamp(end)?.map(|(claimed, _batch)| claimed)
+            }
+        };
+        // Records without a timestamp cannot be the result.
+        Ok(claimed.filter(|claimed| *claimed > TimestampMs::NONE))
+    }
+
+    fn youngest_whole(&self, link: Link<'_>) -> Result<Option<FoundOffset>, FetchFailure> {
+        let (segment, from, end) = self.open(link)?;
+        let Some((_, batch)) = segment.max_timestamp(end)? else { return Ok(None) };
+        Ok(youngest_of(&batch, &header(&batch)?, from))
+    }
+
+    /// A segment with the range of offsets that clients can read.
+    fn open(&self, link: Link<'_>) -> Result<(Held, Offset, Offset), FetchFailure> {
+        let segment = self.store.segment_for(segment_id(self.id, link), Purpose::Lookup, None);
+        let end = link.end().unwrap_or(self.end).min(self.end);
+        Ok((segment, self.start.max(link.key().base), end))
+    }
+}
+
+/// The record with the greatest timestamp in `[from, end)`, found by reading every batch.
+fn youngest_read(
+    segment: &Segment,
+    from: Offset,
+    end: Offset,
+) -> Result<Option<FoundOffset>, FetchFailure> {
+    let mut best: Option<FoundOffset> = None;
+    walk(segment, from, end, &mut |header, batch| {
+        if best.is_none_or(|best| header.max_timestamp > best.timestamp)
+            && let Some(found) = youngest_of(batch, header, from)
+            && best.is_none_or(|best| found.timestamp > best.timestamp)
+            && found.timestamp > TimestampMs::NONE
+        {
+            best = Some(found);
+        }
+        true
+    })?;
+    Ok(best)
+}
+
+/// Calls `each` for the batches of `[from, end)` in order, until it returns false.
+fn walk(
+    segment: &Segment,
+    mut from: Offset,
+    end: Offset,
+    each: &mut dyn FnMut(&BatchHeader, &[u8]) -> bool,
+) -> Result<(), FetchFailure> {
+    while from < end {
+        let chunk = segment.read(from, end, CHUNK_BYTES)?;
+        if chunk.next <= from {
+            break;
+        }
+        for bytes in &chunk.bytes {
+            for item in batch::batches(bytes) {
+                let (header, batch) =
+                    item.map_err(|why| FetchFailure::Damaged(why.to_string().into()))?;
+                if !each(&header, batch) {
+                    return Ok(());
+                }
+            }
+        }
+        from = chunk.next;
+    }
+    Ok(())
+}
+
+fn header(batch: &[u8]) -> Result<BatchHeader, FetchFailure> {
+    BatchHeader::parse(batch).map_err(|why| FetchFailure::Damaged(why.to_string().into()))
+}
+
+/// The first record of a batch at or after offset `from` with the timestamp `at` or a later one.
+fn first_of(
+    batch: &[u8],
+    header: &BatchHeader,
+    from: Offset,
+    at: TimestampMs,
+) -> Option<FoundOffset> {
+    let mut first = None;
+    let read = each_record(batch, from, |record| {
+        if record.timestamp >= at {
+            first = Some(FoundOffset { offset: record.offset, timestamp: record.timestamp });
+        }
+        first.is_none()
+    });
+    if read { first } else { Some(unreadable(header, from)) }
+}
+
+/// The record of a batch with the greatest timestamp at or after offset `from`.
+fn youngest_of(batch: &[u8], header: &BatchHeader, from: Offset) -> Option<FoundOffset> {
+    let mut best: Option<FoundOffset> = None;
+    let read = each_record(batch, from, |record| {
+        if best.is_none_or(|best| record.timestamp > best.timestamp) {
+            best = Some(FoundOffset { offset: record.offset, timestamp: record.timestamp });
+        }
+        true
+    });
+    if read { best } else { Some(unreadable(header, from)) }
+}
+
+fn unreadable(header: &BatchHeader, from: Offset) -> FoundOffset {
+    FoundOffset { offset: header.base_offset.max(from), timestamp: header.max_timestamp }
+}
+
+/// Calls `each` for the records at or after offset `from`, until it returns false. Returns false if
+/// the records cannot be read.
+fn each_record(batch: &[u8], from: Offset, mut each: impl FnMut(&Record<'_>) -> bool) -> bool {
+    let mut walk = || -> Result<(), RecordsError> {
+        let records = Records::decode(batch, INFLATED_BYTES_MAX)?;
+        for record in &records {
+            let record = record?;
+            if record.offset >= from && !each(&record) {
+                break;
+            }
+        }
+        Ok(())
+    };
+    let walked = walk();
+    if let Err(why) = &walked {
+        debug!(%why, "a batch's records cannot be read");
+    }
+    walked.is_ok()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,149 @@
+//! Dispatches a request of a Kafka client to its handler.
+//!
+//! The part of a handler that must run in the order of the connection's requests (such as checking
+//! and appending a batch) runs in [`begin`]. The part that may take long (waiting for replicas or
+//! new records) is returned as [`Reply::Later`].
+
+mod changes;
+pub mod configs;
+pub mod delete_records;
+pub mod describe_cluster;
+pub mod failed_nodes;
+pub mod fetch;
+pub mod find_coordinator;
+pub mod groups;
+mod head;
+pub mod init_producer_id;
+pub mod leader_wait;
+pub mod list_offsets;
+pub mod metadata;
+pub mod offset_for_leader_epoch;
+pub mod produce;
+pub mod sasl;
+#[cfg(test)]
+mod test_cluster;
+pub mod tools;
+pub mod topics;
+pub mod versions;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tracing::{debug, info, warn};
+use walrus_wire::{Api, Body, Request, RequestError};
+
+pub use self::head::Head;
+
+use crate::{
+    audit::Event,
+    frontend::Frontend,
+    net::{client::Client, replies::Reply},
+};
+
+/// Processes one request until the next one of the connection may start.
+pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) -> Reply {
+    if client.session.expects_raw() {
+        return sasl::raw_message(frontend, client, &frame).await;
+    }
+    if !sasl::may_ask(client, &frame) {
+        let (address, now) = (client.peer.ip().to_canonical(), frontend.clock.uptime());
+        if let Some(count) = frontend.failed_logins.note(format!("{address} no login"), now) {
+            info!(
+                %address, count,
+                "a client that did not log in was refused; next: set security.protocol=SASL_SSL, or \
+                 a client certificate"
+            );
+        }
+        return Reply::Close;
+    }
+    match walrus_wire::decode(frame) {
+        Ok(request) => {
+            frontend.metrics.request(request.api);
+            client.connection.count_request(request.api, request.client_id.as_deref());
+            dispatch(frontend, client, request).await
+        }
+        Err(refused) => refuse(frontend, client, refused),
+    }
+}
+
+/// Rejects a request that could not be decoded.
+fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
+    frontend.metrics.refused_frame();
+    if let RequestError::UnknownKey { key, version } = &refused {
+        frontend.unsupported_requests.note(client, *key, *version);
+    }
+    match refused {
+        RequestError::UnsupportedVersion { reply: Some(frame), .. } => Reply::Ready(frame.into()),
+        RequestError::UnsupportedVersion { .. }
+        | RequestError::UnknownKey { .. }
+        | RequestError::Malformed { .. }
+        | RequestError::Headless(_) => {
+            warn!(peer = %client.peer, why = %refused, "invalid or unsupported request; the connection is closed");
+            Reply::Close
+        }
+    }
+}
+
+fn audit_change(frontend: &Frontend, client: &Client, api: Api, resource: &str) {
+    let event = Event {
+        event: "request",
+        result: "ok",
+        principal: &client.session.identity().principal,
+        address: Some(client.peer.ip().to_canonical()),
+        method: &format!("{api:?}"),
+        resource,
+        ..Event::default()
+    };
+    frontend.audit.record(frontend.clock.now(), event);
+}
+
+async fn dispatch(frontend: &Arc<Frontend>, client: &mut Client, request: Request) -> Reply {
+    let Request { api, version, correlation_id, client_id, body } = request;
+    let Some(access) = frontend.access(client, api) else {
+        debug!(peer = %client.peer, "the user was deleted; the connection is closed");
+        return Reply::Close;
+    };
+    let head = Head { api, version, correlation_id, access };
+    if let Some(resource) = changes::subjects(&body) {
+        audit_change(frontend, client, api, &resource);
+    }
+    match body {
+        Body::Produce(body) => produce::begin(frontend, client, head, body).await,
+        Body::Fetch(body) => fetch::begin(frontend, client, head, body),
+        Body::ListOffsets(body) => list_offsets::begin(frontend, head, body),
+        Body::Metadata(body) => metadata::begin(frontend, client, head, body).await,
+        Body::FindCoordinator(body) => find_coordinator::begin(frontend, client, head, body),
+        Body::OffsetCommit(body) => groups::commit(frontend, head, body).await,
+        Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).await,
+        Body::JoinGroup(body) => {
+            groups::join(frontend, (client, client_id.as_deref()), head, body).await
+        }
+        Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
+        Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
+        Body::SyncGroup(body) => groups::sync(frontend, head, body).await,
+        Body::DescribeGroups(body) => groups::describe(frontend, head, body).await,
+        Body::ListGroups(body) => groups::list(frontend, head, body).await,
+        Body::DeleteGroups(body) => groups::delete(frontend, head, body).await,
+        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).await,
+        Body::SaslHandshake(body) => sasl::handshake(client, &head, &body),
+        Body::SaslAuthenticate(body) => sasl::authenticate(frontend, client, &head, &body).await,
+        Body::ApiVersions(body) => {
+            versions::begin(frontend, (client, client_id.as_deref()), head, &body)
+        }
+        Body::CreateTopics(body) => topics::create(frontend, head, body).await,
+        Body::DeleteTopics(body) => topics::delete(frontend, head, body).await,
+        Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).await,
+        Body::DeleteRecords(body) => delete_records::begin(frontend, head, body).await,
+        Body::InitProducerId(body) => init_producer_id::begin(frontend, client, head, body).await,
+        Body::OffsetForLeaderEpoch(body) => {
+            offset_for_leader_epoch::begin(frontend, head, body).await
+        }
+        Body::DescribeConfigs(body) => configs::describe(frontend, head, body),
+        Body::AlterConfigs(body) => configs::alter(frontend, head, body).await,
+        Body::IncrementalAlterConfigs(body) => {
+            configs::alter_incrementally(frontend, head, body).await
+        }
+        Body::DescribeCluster(body) => describe_cluster::begin(frontend, client, head, &body),
+        Body::Admin(body) => tools::begin(frontend, client.local, head, body).await,
+    }
+}

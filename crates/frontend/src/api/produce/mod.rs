@@ -1,0 +1,321 @@
+//! Produce, versions 3 to 13: checks batches and appends them.
+//!
+//! Batches are checked and appended in the order of the connection's requests. Waiting for their
+//! acknowledgement comes later, so that several requests of a connection share a flush of the
+//! write-ahead log. Versions 0 to 2 are advertised, because old versions of librdkafka need that,
+//! and rejected in `walrus-wire`.
+//!
+//! `docs/kafka-errors.md` lists the error for each failure.
+
+mod acks_zero;
+mod check;
+mod timestamps_in_seconds;
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::{Bytes, BytesMut};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        BrokerId, ProduceRequest, ProduceResponse, TopicName,
+        produce_request::{PartitionProduceData, TopicProduceData},
+        produce_response::{
+            BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse,
+            TopicProduceResponse,
+        },
+    },
+    protocol::StrBytes,
+};
+
+pub use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
+use walrus_broker::{
+    TopicView,
+    partition::{Acks, AppendFailure, Appended, Prepared, Receipt, registry::Unavailable},
+};
+
+use super::{Head, topics};
+use crate::{
+    codes::Refusal,
+    frontend::Frontend,
+    net::{client::Client, local_endpoint::LocalEndpoint, replies::Reply},
+};
+
+/// The first version with topic ids instead of names (KIP-516).
+const TOPIC_IDS: i16 = 13;
+/// Batches of this size or more are not copied out of the request's buffer.
+const BATCH_KEPT_BYTES_MIN: usize = 16 << 10;
+
+/// The longest that a request with acks=0 waits for a roll.
+const UNANSWERED_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// One partition of the request.
+struct PartitionAppend {
+    topic: usize,
+    partition: TopicPartition,
+    receipt: Result<Receipt, Refusal>,
+}
+
+/// Appends the batches. The response is sent when they are acknowledged as `acks` requires.
+pub async fn begin(
+    frontend: &Arc<Frontend>,
+    client: &Client,
+    head: Head,
+    request: ProduceRequest,
+) -> Reply {
+    let acks = match (request.acks, &request.transactional_id) {
+        (_, Some(_)) => Err(Refusal::new(
+            ResponseError::InvalidRequest,
+            super::find_coordinator::NO_TRANSACTIONS,
+        )),
+        (0, None) => Ok(Acks::None),
+        (1, None) => Ok(Acks::Leader),
+        (-1, None) => Ok(Acks::All),
+        (other, None) => Err(Refusal::new(
+            ResponseError::InvalidRequiredAcks,
+            format!("invalid acks {other}: use 0, 1 or -1 (all)"),
+        )),
+    };
+    // While the disk is too slow, producers wait here, before their batch gets an offset.
+    frontend.store.room().await;
+    let mut answers = Vec::with_capacity(request.topic_data.len());
+    let mut parts = Vec::new();
+    for (at, topic) in request.topic_data.into_iter().enumerate() {
+        let TopicProduceData { name, topic_id, partition_data, .. } = topic;
+        let view = if head.version >= TOPIC_IDS {
+            frontend.topic_for_id(&head.access, TopicId(topic_id))
+        } else {
+            frontend.topic_for(&head.access, &name)
+        };
+        // Copy the name. A slice of the request's buffer would force a copy of the batch.
+        let named = TopicName(StrBytes::from_string(name.to_string()));
+        drop(name);
+        let answer = TopicProduceResponse::default();
+        answers.push(answer.with_name(named).with_topic_id(topic_id));
+        if let Ok(view) = &view {
+            frontend.load_partitions(view, partition_data.iter().map(|data| data.index)).await;
+        }
+        for data in partition_data {
+            let index = data.index;
+            let receipt = match &acks {
+                Ok(acks) => {
+                    let from = (client, head.version);
+                    append(frontend, from, view.as_ref(), data, *acks).await
+                }
+                Err(refusal) => Err(refusal.clone()),
+            };
+            let topic = view.as_ref().map_or_else(|_| TopicId::default(), |view| view.id());
+            let partition = TopicPartition { topic, partition: PartitionIndex(index) };
+            parts.push(PartitionAppend { topic: at, partition, receipt });
+        }
+    }
+    if request.acks == 0 {
+        return without_response(frontend, client.peer, &answers, parts).await;
+    }
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let (frontend, local) = (Arc::clone(frontend), client.local);
+    Reply::later(async move {
+        let answer = collect(&frontend, (head.version, local), answers, parts, timeout).await;
+        head.frames(&answer)
+    })
+}
+
+/// Handles a request with acks=0, which has no response. As in Kafka, an error closes the
+/// connection, so that the client connects again and requests metadata.
+async fn without_response(
+    frontend: &Frontend,
+    client: SocketAddr,
+    topics: &[TopicProduceResponse],
+    parts: Vec<PartitionAppend>,
+) -> Reply {
+    let deadline = tokio::time::Instant::now() + UNANSWERED_WAIT_MAX;
+    let mut reply = Reply::Silent;
+    for PartitionAppend { topic, partition, receipt } in parts {
+        let refusal = match receipt {
+            Ok(receipt) => match receipt.wait(deadline).await {
+                // `Unknown`: the batch still waits for a roll, which is not an error.
+                Ok(_) | Err(AppendFailure::Unknown) => continue,
+                Err(failure) => Refusal::from(&failure),
+            },
+            Err(refusal) => refusal,
+        };
+        frontend.metrics.produce_refused(refusal.code);
+        let by_id = topics[topic].topic_id.to_string();
+        let name = Some(topics[topic].name.as_str()).filter(|name| !name.is_empty());
+        let of = (name.unwrap_or(&by_id), partition.partition.0);
+        frontend.acks_zero_errors.refused(client, of, &refusal, frontend.clock.uptime());
+        reply = Reply::Close;
+    }
+    if matches!(reply, Reply::Close) {
+        frontend.metrics.closed_unanswered();
+    }
+    reply
+}
+
+async fn append(
+    frontend: &Arc<Frontend>,
+    (client, version): (&Client, i16),
+    topic: Result<&TopicView, &Refusal>,
+    data: PartitionProduceData,
+    acks: Acks,
+) -> Result<Receipt, Refusal> {
+    let topic = topic.map_err(Refusal::clone)?;
+    if topics::is_internal(&topic.topic.name) {
+        let why = "the topic is internal: only brokers write to it";
+        return Err(Refusal::new(ResponseError::InvalidTopicException, why));
+    }
+    let bytes = data.records.unwrap_or_default();
+    let of = TopicPartition { topic: topic.id(), partition: PartitionIndex(data.index) };
+    let partition = match frontend.partition(topic, data.index).await {
+        Ok(partition) => partition,
+        Err(why) => {
+            if let (Some(failure), Ok(batch)) = (failure(&why), BatchHeader::parse_prefix(&bytes)) {
+                let now = frontend.clock.uptime();
+                frontend.leader_context().refused.note(of, &batch, &failure, now);
+            }
+            return Err(Refusal::from(&why));
+        }
+    };
+    let now = frontend.clock.now();
+    let sound = check::judge(&bytes, version, &topic.config, now).await?;
+    let mut bytes = own(bytes);
+    let (header, stamped) = sound.stamp(&mut bytes, &topic.config, now)?;
+    if !stamped {
+        frontend.seconds_warnings.check(frontend, topic, client, header.max_timestamp);
+    }
+    frontend.metrics.produced(header.record_count, bytes.len());
+    Ok(partition.append(Prepared { header, bytes, stamped }, acks, frontend.clock.uptime()))
+}
+
+/// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.
+const fn failure(why: &Unavailable) -> Option<AppendFailure> {
+    match why {
+        Unavailable::NotLeader | Unavailable::Sealing | Unavailable::Loading(_) => {
+            Some(AppendFailure::NotLeader)
+        }
+        Unavailable::NoLease => Some(AppendFailure::NoLease),
+        Unavailable::Unknown | Unavailable::UnknownId => None,
+    }
+}
+
+/// The batch in a buffer that the leader can write to. A large batch that fills most of the
+/// request's buffer keeps that buffer. Others are copied, so that a small batch does not keep a
+/// large buffer in memory.
+fn own(batch: Bytes) -> BytesMut {
+    if batch.len() < BATCH_KEPT_BYTES_MIN {
+        return BytesMut::from(&batch[..]);
+    }
+    match batch.try_into_mut() {
+        Ok(own) if own.capacity() <= 2 * own.len() => own,
+        Ok(shared) => BytesMut::from(&shared[..]),
+        Err(shared) => BytesMut::from(&shared[..]),
+    }
+}
+
+/// Waits for all acknowledgements, at most for `timeout`, and builds the response.
+async fn collect(
+    frontend: &Frontend,
+    (version, local): (i16, LocalEndpoint),
+    mut topics: Vec<TopicProduceResponse>,
+    parts: Vec<PartitionAppend>,
+    timeout: Duration,
+) -> ProduceResponse {
+    let deadline = tokio::time::Instant::now() + timeout;
+    let mut endpoints = false;
+    for PartitionAppend { topic, partition, receipt } in parts {
+        let outcome = match receipt {
+            Ok(receipt) => receipt.wait(deadline).await.map_err(|failure| Refusal::from(&failure)),
+            Err(refusal) => Err(refusal),
+        };
+        let index = partition.partition.0;
+        let answer = match outcome {
+            Ok(appended) => accepted(index, appended),
+            Err(refusal) => {
+                frontend.metrics.produce_refused(refusal.code);
+                let answer = refused(index, version, &refusal);
+                match frontend.leader_hint(refusal.code, partition) {
+                    Some((leader, epoch)) if version >= 10 => {
+                        endpoints = true;
+                        let hint = LeaderIdAndEpoch::default()
+                            .with_leader_id(BrokerId(leader.0))
+                            .with_leader_epoch(epoch.0);
+                        answer.with_current_leader(hint)
+                    }
+                    _ => answer,
+                }
+            }
+        };
+        topics[topic].partition_responses.push(answer);
+    }
+    let response = ProduceResponse::default().with_responses(topics);
+    if endpoints { response.with_node_endpoints(endpoints_of(frontend, local)) } else { response }
+}
+
+fn accepted(index: i32, appended: Appended) -> PartitionProduceResponse {
+    PartitionProduceResponse::default()
+        .with_index(index)
+        .with_base_offset(appended.base.0)
+        .with_log_append_time_ms(appended.log_append_time.0)
+        .with_log_start_offset(appended.log_start.0)
+}
+
+fn refused(index: i32, version: i16, refusal: &Refusal) -> PartitionProduceResponse {
+    let answer = PartitionProduceResponse::default()
+        .with_index(index)
+        .with_error_code(refusal.code.code())
+        .with_base_offset(-1)
+        .with_log_append_time_ms(-1);
+    if version < 8 {
+        return answer;
+    }
+    let words = Some(StrBytes::from_string(refusal.message.clone()));
+    let record = |at: &i32| {
+        BatchIndexAndErrorMessage::default()
+            .with_batch_index(*at)
+            .with_batch_index_error_message(words.clone())
+    };
+    let records = refusal.records.iter().map(record).collect();
+    answer.with_error_message(words.clone()).with_record_errors(records)
+}
+
+/// The addresses of the brokers, for clients that get a new leader with an error (KIP-951).
+fn endpoints_of(frontend: &Frontend, local: LocalEndpoint) -> Vec<NodeEndpoint> {
+    frontend
+        .endpoints(local)
+        .into_iter()
+        .map(|node| {
+            NodeEndpoint::default()
+                .with_node_id(BrokerId(node.id.0))
+                .with_host(StrBytes::from_string(node.host))
+                .with_port(i32::from(node.port))
+                .with_rack(node.rack.map(StrBytes::from_string))
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_batches_are_not_copied() {
+        let frame = |bytes: usize| Bytes::from(vec![7; bytes]);
+        let large = frame(BATCH_KEPT_BYTES_MIN);
+        let at = large.as_ptr();
+        assert_eq!(own(large).as_ptr(), at, "the frame has no other user");
+
+        let shared = frame(BATCH_KEPT_BYTES_MIN);
+        assert_ne!(own(shared.clone()).as_ptr(), shared.as_ptr(), "the frame has another user");
+
+        let mut much = frame(4 * BATCH_KEPT_BYTES_MIN);
+        much.truncate(BATCH_KEPT_BYTES_MIN);
+        assert!(
+            own(much).capacity() < 2 * BATCH_KEPT_BYTES_MIN,
+            "it would keep a larger frame in memory"
+        );
+
+        let small = frame(BATCH_KEPT_BYTES_MIN - 1);
+        let at = small.as_ptr();
+        assert_ne!(own(small).as_ptr(), at);
+    }
+}

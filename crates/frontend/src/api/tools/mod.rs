@@ -1,0 +1,68 @@
+//! Requests of Kafka's tools and consoles that ordinary clients do not send, including those about
+//! features that Walrus does not have.
+//!
+//! Dispatches each request to the file of its name.
+
+mod acls;
+mod config_resources;
+mod denied;
+mod elect;
+mod features;
+mod log_dirs;
+mod producers;
+mod quorum;
+mod reassign;
+mod telemetry;
+mod transactions;
+mod unregister;
+mod users;
+
+use std::sync::Arc;
+
+use walrus_wire::AdminBody;
+
+use super::{Head, metadata};
+use crate::{
+    frontend::Frontend,
+    net::{local_endpoint::LocalEndpoint, replies::Reply},
+};
+
+/// Dispatches one request.
+pub async fn begin(
+    frontend: &Arc<Frontend>,
+    local: LocalEndpoint,
+    head: Head,
+    body: AdminBody,
+) -> Reply {
+    if let Err(refusal) = head.access.cluster()
+        && let Some(reply) = denied::respond(&head, &body, &refusal)
+    {
+        return reply;
+    }
+    match body {
+        AdminBody::DescribeAcls(body) => acls::describe(frontend, &head, &body),
+        AdminBody::CreateAcls(body) => acls::create(frontend, &head, &body).await,
+        AdminBody::DeleteAcls(body) => acls::delete(frontend, &head, &body).await,
+        AdminBody::DescribeClientQuotas(_) => users::quotas(&head),
+        AdminBody::DescribeLogDirs(body) => log_dirs::begin(frontend, head, body).await,
+        AdminBody::ElectLeaders(body) => elect::begin(frontend, head, body).await,
+        AdminBody::AlterPartitionReassignments(body) => {
+            reassign::alter(frontend, head, &body).await
+        }
+        AdminBody::ListPartitionReassignments(body) => reassign::list(frontend, head, &body),
+        AdminBody::DescribeUserScramCredentials(body) => users::describe(frontend, &head, &body),
+        AdminBody::AlterUserScramCredentials(body) => users::alter(frontend, &head, &body).await,
+        AdminBody::DescribeQuorum(body) => quorum::begin(frontend, head, &body).await,
+        AdminBody::UpdateFeatures(body) => features::begin(frontend, head, &body).await,
+        AdminBody::DescribeProducers(body) => producers::begin(frontend, head, body).await,
+        AdminBody::UnregisterBroker(body) => unregister::begin(frontend, head, &body).await,
+        AdminBody::DescribeTransactions(body) => transactions::describe(head, body),
+        AdminBody::ListTransactions(body) => transactions::list(head, &body),
+        AdminBody::GetTelemetrySubscriptions(body) => telemetry::subscriptions(head, &body),
+        AdminBody::PushTelemetry(body) => telemetry::push(head, &body),
+        AdminBody::ListConfigResources(body) => config_resources::begin(frontend, head, &body),
+        AdminBody::DescribeTopicPartitions(body) => {
+            metadata::describe(frontend, local, head, &body)
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! ApiVersions: the supported APIs and the feature level (KIP-584). Stores the client's software
+//! name (KIP-511).
+//!
+//! `walrus_wire::versions` has the table, and the response to unsupported versions of this request,
+//! which always has version 0.
+
+use tracing::debug;
+use walrus_metadata::{FeatureLevel, Metadata, features::CONFIG};
+use walrus_wire::{
+    kafka_protocol::{
+        error::ResponseError,
+        messages::{
+            ApiVersionsRequest, ApiVersionsResponse,
+            api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey},
+        },
+        protocol::StrBytes,
+    },
+    versions::api_versions,
+};
+
+use super::Head;
+use crate::{
+    frontend::Frontend,
+    net::{client::Client, replies::Reply},
+};
+
+/// The first version with the client's software name.
+const SOFTWARE_SINCE: i16 = 3;
+/// The first version with features.
+const FEATURES_SINCE: i16 = 3;
+
+/// Returns the supported versions and stores the client's software name.
+pub fn begin(
+    frontend: &Frontend,
+    (client, client_id): (&Client, Option<&str>),
+    head: Head,
+    request: &ApiVersionsRequest,
+) -> Reply {
+    let response = respond(client, client_id, head.version, request);
+    if head.version < FEATURES_SINCE || response.error_code != 0 {
+        return head.ready(&response);
+    }
+    head.ready(&with_features(response, &frontend.metadata()))
+}
+
+/// The feature level as a feature of Kafka.
+fn with_features(response: ApiVersionsResponse, metadata: &Metadata) -> ApiVersionsResponse {
+    let level = |level: FeatureLevel| i16::try_from(level.0).unwrap_or(i16::MAX);
+    let name = StrBytes::from_static_str(CONFIG);
+    let supported = SupportedFeatureKey::default()
+        .with_name(name.clone())
+        .with_min_version(level(FeatureLevel::FIRST))
+        .with_max_version(level(FeatureLevel::NEWEST));
+    let finalized = level(metadata.features().level());
+    let finalized = FinalizedFeatureKey::default()
+        .with_name(name)
+        .with_min_version_level(finalized)
+        .with_max_version_level(finalized);
+    response
+        .with_supported_features(vec![supported])
+        .with_finalized_features(vec![finalized])
+        .with_finalized_features_epoch(i64::try_from(metadata.applied()).unwrap_or(i64::MAX))
+}
+
+fn respond(
+    client: &Client,
+    client_id: Option<&str>,
+    version: i16,
+    request: &ApiVersionsRequest,
+) -> ApiVersionsResponse {
+    if version >= SOFTWARE_SINCE {
+        let (name, version) = (&request.client_software_name, &request.client_software_version);
+        if !(is_software(name) && is_software(version)) {
+            let code = ResponseError::InvalidRequest.code();
+            return ApiVersionsResponse::default().with_error_code(code);
+        }
+        client.connection.set_software(name, version);
+        let software = client.connection.software();
+        debug!(peer = %client.peer, client_id, software, "client software");
+    }
+    api_versions(0)
+}
+
+/// KIP-511's rule for name and version: `[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?`.
+fn is_software(given: &str) -> bool {
+    let bytes = given.as_bytes();
+    let ends = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
+    ends(bytes.first())
+        && ends(bytes.last())
+        && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{Ipv4Addr, SocketAddr};
+
+    use walrus_config::Logins;
+    use walrus_wire::{Api, response};
+
+    use super::*;
+    use crate::{
+        login::Session,
+        net::{
+            clients::Connection,
+            local_endpoint::{ListenerId, LocalEndpoint},
+        },
+    };
+
+    fn ask(version: i16, name: &'static str, software: &'static str) -> (i16, usize, Client) {
+        let here = SocketAddr::from((Ipv4Addr::LOCALHOST, 9091));
+        let local = LocalEndpoint { listener: ListenerId::default(), at: here };
+        let session = Session::new(Logins::default(), false, None);
+        let connection = Connection::outside_list(here);
+        let client = Client { peer: here, local, connection, session };
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name(StrBytes::from_static_str(name))
+            .with_client_software_version(StrBytes::from_static_str(software));
+        let response = respond(&client, Some("test"), version, &request);
+        response::encode(1, version, &response).unwrap();
+        (response.error_code, response.api_keys.len(), client)
+    }
+
+    #[test]
+    fn every_version_gets_the_whole_table() {
+        for version in 0..=4 {
+            let (code, keys, client) = ask(version, "librdkafka", "2.12.1");
+            assert_eq!((code, keys), (0, Api::ALL.len()), "version {version}");
+            let said = (version >= SOFTWARE_SINCE).then(|| "librdkafka 2.12.1".to_owned());
+            assert_eq!(client.connection.software(), said, "version {version}");
+        }
+    }
+
+    #[test]
+    fn every_version_with_features_can_encode_them() {
+        let metadata = Metadata::default();
+        for version in FEATURES_SINCE..=4 {
+            let response = with_features(api_versions(0), &metadata);
+            response::encode(1, version, &response).unwrap();
+            let [supported] = &response.supported_features[..] else { panic!("{response:?}") };
+            assert_eq!((supported.min_version, supported.max_version), (1, 2));
+            assert_eq!(response.finalized_features[0].max_version_level, 1);
+        }
+    }
+
+    #[test]
+    fn invalid_names_of_client_software_are_refused() {
+        for (name, version, sound) in [
+            ("a", "1", true),
+            ("apache-kafka-java", "4.1.0-SNAPSHOT", true),
+            ("", "1", false),
+            ("a", "", false),
+            ("-a", "1", false),
+            ("a-", "1", false),
+            ("a b", "1", false),
+            ("a", "1.", false),
+            ("a\nb", "1", false),
+            ("ä", "1", false),
+        ] {
+            let (code, _, client) = ask(3, name, version);
+            assert_eq!(code == 0, sound, "{name:?} {version:?}");
+            assert_eq!(client.connection.software().is_some(), sound, "{name:?} {version:?}");
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! A client connection: detects its protocol and reads its requests.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use tokio::{
+    net::TcpStream,
+    sync::mpsc,
+    time::{Instant, timeout_at},
+};
+use tracing::{debug, info, warn};
+use walrus_broker::frames::{Frame, FrameError, FrameReader};
+use walrus_types::limits;
+use walrus_wire::{
+    frame::{self, FrameLimits, LENGTH_BYTES, Measure},
+    text,
+};
+
+use crate::{
+    api,
+    frontend::Frontend,
+    login::Session,
+    net::{
+        client::Client,
+        encryption,
+        local_endpoint::{ListenerId, LocalEndpoint},
+        replies::{self, Reply},
+    },
+    text as text_api,
+};
+
+/// Bytes that are enough to detect the protocol: usually five, in one case six.
+const SNIFF_BYTES: [usize; 2] = [5, 6];
+
+/// The longest time for a login: the first one, or the next one after a session has expired.
+const LOGIN_MAX: Duration = Duration::from_secs(10);
+/// The largest frame before that.
+const LOGIN_BYTES_MAX: usize = 64 << 10;
+/// The longest time for which a client may read the last response before the node closes the
+/// connection.
+const LAST_REPLY_MAX: Duration = Duration::from_secs(1);
+
+/// Serves `stream` until the client disconnects, sends something invalid, or the node shuts down.
+pub async fn serve(
+    frontend: Arc<Frontend>,
+    listener: ListenerId,
+    (stream, peer): (TcpStream, SocketAddr),
+) {
+    let Ok(at) = stream.local_addr() else { return };
+    let local = LocalEndpoint { listener, at };
+    let begun = tokio::select! {
+        begun = encryption::begin(&frontend, listener, (stream, peer)) => begun,
+        () = frontend.draining() => None,
+    };
+    let Some((stream, session)) = begun else { return };
+    let listed = frontend.clients.enter(peer, session.is_encrypted(), frontend.clock.uptime());
+    if session.has_login() {
+        listed.connection().set_user(session.identity());
+        debug!(%peer, user = %session.identity().principal, "client connected with a certificate");
+    }
+    let mut client = Client { peer, local, connection: Arc::clone(listed.connection()), session };
+    let (read_half, write_half) = stream.into_split();
+    let idle_max = frontend.config.live.idle();
+    let mut reader = FrameReader::new(read_half, Arc::clone(&frontend.request_budget), idle_max);
+    let (queue, replies) = mpsc::channel(limits::REQUESTS_IN_FLIGHT_MAX);
+    let writer =
+        tokio::spawn(replies::write_in_order(write_half, replies, Arc::clone(listed.connection())));
+
+    let ended = tokio::select! {
+        ended = read_requests(&frontend, &mut client, &mut reader, &queue) => ended,
+        () = frontend.draining() => Ok(Ended::Quietly),
+        // The writer ends early only if the client does not read its responses.
+        () = queue.closed() => Ok(Ended::Quietly),
+    };
+    if matches!(ended, Ok(Ended::AfterLastReply)) {
+        // Some clients drop what they have received if the connection ends right behind it.
+        reader.wait_for_end(LAST_REPLY_MAX).await;
+    }
+    drop(queue);
+    match ended {
+        Ok(_) => {}
+        Err(FrameError::Refused(why)) => {
+            warn!(%peer, %why, "client connection closed because of an invalid request");
+        }
+        Err(FrameError::Idle(_) | FrameError::Stalled(_) | FrameError::Io(_)) => {
+            debug!(%peer, "connection ended");
+        }
+        Err(error @ FrameError::Cut { .. }) => debug!(%peer, %error, "connection ended"),
+    }
+    // Send the responses of requests that were already accepted.
+    match writer.await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => debug!(%peer, %error, "responses could not be sent"),
+        Err(error) => warn!(%peer, %error, "internal error: the writer of a connection failed"),
+    }
+}
+
+/// How the requests of a connection ended.
+enum Ended {
+    Quietly,
+    /// The response says why the node closes the connection.
+    AfterLastReply,
+}
+
+/// A client that has to log in gets little time and little memory until it has.
+#[derive(Default)]
+struct LoginLimits {
+    /// `None`: the client does not have to log in now.
+    deadline: Option<Instant>,
+}
+
+impl LoginLimits {
+    fn update(&mut self, session: &Session) {
+        let deadline = || self.deadline.unwrap_or_else(|| Instant::now() + LOGIN_MAX);
+        self.deadline = (!session.is_open()).then(deadline);
+    }
+
+    fn bytes_max(&self) -> usize {
+        if self.deadline.is_some() { LOGIN_BYTES_MAX } else { usize::MAX }
+    }
+
+    async fn in_time<T>(
+        &self,
+        read: impl Future<Output = Result<T, FrameError>>,
+    ) -> Result<T, FrameError> {
+        let Some(deadline) = self.deadline else { return read.await };
+        timeout_at(deadline, read).await.map_err(|_elapsed| FrameError::Stalled(LOGIN_MAX))?
+    }
+}
+
+async fn read_requests(
+    frontend: &Arc<Frontend>,
+    client: &mut Client,
+    reader: &mut FrameReader,
+    queue: &mpsc::Sender<Reply>,
+) -> Result<Ended, FrameError> {
+    let mut protocol = None;
+    let mut login = LoginLimits::default();
+    login.update(&client.session);
+    for count in SNIFF_BYTES {
+        let first = login.in_time(reader.peek(count)).await?;
+        if first.is_empty() {
+            return Ok(Ended::Quietly);
+        }
+        protocol = protocol.or_else(|| text::sniff(first));
+        if protocol.is_some() {
+            break;
+        }
+    }
+    match protocol.unwrap_or(text::Protocol::Unknown) {
+        text::Protocol::Kafka => read_kafka(frontend, client, reader, queue, login).await,
+        text::Protocol::Text => read_text(frontend, client, reader, queue, login).await,
+        text::Protocol::Http => {
+            let admin = frontend.config.admin.listen();
+            info!(
+                peer = %client.peer, %admin,
+                "an HTTP client connected to the port for Kafka clients; HTTP is on the admin port"
+            );
+            send(queue, Reply::Last(http_refusal(&admin.to_string()).into())).await;
+            Ok(Ended::AfterLastReply)
+        }
+        text::Protocol::Tls => Err(FrameError::Refused(
+            "the client uses TLS, and this port does not: set security.protocol=PLAINTEXT in the \
+             client, or start walrusd with --tls-dir"
+                .into(),
+        )),
+        text::Protocol::Unknown => Err(FrameError::Refused(
+            "the first bytes belong neither to the Kafka protocol nor to the text protocol".into(),
+        )),
+    }
+}
+
+async fn read_kafka(
+    frontend: &Arc<Frontend>,
+    client: &mut Client,
+    reader: &mut FrameReader,
+    queue: &mpsc::Sender<Reply>,
+    mut login: LoginLimits,
+) -> Result<Ended, FrameError> {
+    loop {
+        login.update(&client.session);
+        let FrameLimits { produce, control } = frontend.frame_limits();
+        let bytes_max = login.bytes_max();
+        let limits =
+            FrameLimits { produce: produce.min(bytes_max), control: control.min(bytes_max) };
+        let is_raw = client.session.expects_raw();
+        let measure =
+            |bytes: &[u8]| if is_raw { measure_raw(bytes) } else { measure(bytes, limits) };
+        let next = login.in_time(reader.next(measure)).await?;
+        let Some(Frame { bytes, charge }) = next else { break };
+        client.connection.count_received(bytes.len(), frontend.clock.uptime());
+        let reply = api::begin(frontend, client, bytes).await;
+        drop(charge);
+        let ends = matches!(reply, Reply::Close);
+        let is_last = matches!(reply, Reply::Last(_));
+        if !send(queue, reply).await || ends {
+            break;
+        }
+        if is_last {
+            return Ok(Ended::AfterLastReply);
+        }
+    }
+    Ok(Ended::Quietly)
+}
+
+fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, String> {
+    frame::measure(bytes, limits).map_err(|refused| refused.to_string())
+}
+
+/// The length of a login message without Kafka's header.
+fn measure_raw(bytes: &[u8]) -> Result<Measure, String> {
+    let Some(length) = bytes.first_chunk() else { return Ok(Measure::Need(LENGTH_BYTES)) };
+    match usize::try_from(i32::from_be_bytes(*length)) {
+        Ok(length) if length <= LOGIN_BYTES_MAX => Ok(Measure::Frame(LENGTH_BYTES + length)),
+        Ok(_) | Err(_) => Err("a login message is too long".into()),
+    }
+}
+
+async fn read_text(
+    frontend: &Arc<Frontend>,
+    client: &mut Client,
+    reader: &mut FrameReader,
+    queue: &mpsc::Sender<Reply>,
+    mut login: LoginLimits,
+) -> Result<Ended, FrameError> {
+    let bytes_max =
+        usize::try_from(frontend.config.client.text_frame_bytes_max).unwrap_or(usize::MAX);
+    loop {
+        login.update(&client.session);
+        let bytes_max = bytes_max.min(login.bytes_max());
+        let measure =
+            |bytes: &[u8]| text::measure(bytes, bytes_max).map_err(|refused| refused.to_string());
+        match login.in_time(reader.next(measure)).await {
+            Ok(Some(Frame { bytes, charge })) => {
+                client.connection.count_received(bytes.len(), frontend.clock.uptime());
+                let reply = text_api::begin(frontend, client, bytes).await;
+                drop(charge);
+                let is_last = matches!(reply, Reply::Last(_));
+                if !send(queue, reply).await {
+                    return Ok(Ended::Quietly);
+                }
+                if is_last {
+                    return Ok(Ended::AfterLastReply);
+                }
+            }
+            Ok(None) => return Ok(Ended::Quietly),
+            // Close the connection after the error: the rest of an oversized request must not be
+            // read as commands.
+            Err(FrameError::Refused(why)) => {
+                send(queue, Reply::Ready(text::Reply::Err(&why).encode().into())).await;
+                return Err(FrameError::Refused(why));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Queues a reply. Returns false if the writer has ended.
+async fn send(queue: &mpsc::Sender<Reply>, reply: Reply) -> bool {
+    queue.send(reply).await.is_ok()
+}
+
+fn http_refusal(admin: &str) -> Bytes {
+    let body = format!(
+        "This port is for Kafka clients. The admin API is at http://{admin}/ (try /healthz).\n"
+    );
+    Bytes::from(format!(
+        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: {}\r\n\
+         Connection: close\r\n\r\n{body}",
+        body.len()
+    ))
+}
+
+/// During shutdown, how long clients have to read their last responses.
+pub const DRAIN_MAX: Duration = Duration::from_secs(5);

@@ -1,0 +1,207 @@
+//! Who the client of a connection is, and for how long.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use walrus_config::{Login, Logins};
+use walrus_login::{Mechanism, oauth::Bearer};
+use walrus_security::{PrincipalRules, Role, Security, user};
+use walrus_tls::{Certificate, folder};
+
+use super::exchange::{Exchange, LoginError, Proof};
+use crate::access::anonymous;
+
+/// A login is accepted again after this time, so that it cannot keep the node busy.
+const AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// The longest session of a token, whenever it expires.
+const TOKEN_SESSION_MAX: Duration = Duration::from_secs(86_400);
+
+/// What a login has proved.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Identity {
+    /// `User:` and the name.
+    pub principal: Arc<str>,
+    /// The role that a certificate gives. Administrators are above the rules.
+    pub role: Option<Role>,
+    /// Whether the user has a password in the cluster, which can be deleted.
+    has_password: bool,
+}
+
+impl Identity {
+    fn nobody() -> Self {
+        Self { principal: anonymous(), role: None, has_password: false }
+    }
+
+    /// The owner of a certificate. `None` if it has no role and no rule matches its name.
+    pub fn of_certificate(certificate: &Certificate, rules: &PrincipalRules) -> Option<Self> {
+        let has = |name: &str| certificate.organisations.iter().any(|one| one == name);
+        let role = [
+            (folder::ADMINS, Role::Admin),
+            (folder::OPERATORS, Role::Operator),
+            (folder::VIEWERS, Role::Viewer),
+        ];
+        let role = role.into_iter().find(|(name, _)| has(name)).map(|(_, role)| role);
+        // Rules that were written for clients must not lock the operators out.
+        let whole = || role.map(|_| certificate.subject.clone());
+        let name = rules.apply(&certificate.subject).or_else(whole)?;
+        Some(Self { principal: user(&name).into(), role, has_password: false })
+    }
+
+    /// Whether the user can be deleted in the cluster.
+    pub fn has_password(&self) -> bool {
+        self.has_password
+    }
+
+    /// Whether no rule applies.
+    pub fn is_administrator(&self) -> bool {
+        self.role == Some(Role::Admin)
+    }
+
+    /// Whether the user may have been deleted meanwhile.
+    fn is_gone(&self, security: &Security) -> bool {
+        let name = self.principal.strip_prefix("User:").unwrap_or(&self.principal);
+        self.has_password
+            && security.users().get(name).is_none_or(|user| user.credentials.is_empty())
+    }
+}
+
+/// Whether a principal is the whole name of an administrator's certificate.
+pub fn is_administrator(principal: &str) -> bool {
+    principal.split(',').any(|part| part.strip_prefix("O=") == Some(folder::ADMINS))
+}
+
+/// The login of a connection.
+#[derive(Debug)]
+pub struct Session {
+    logins: Logins,
+    is_encrypted: bool,
+    identity: Identity,
+    /// Whether the client has logged in with SASL or a certificate.
+    is_known: bool,
+    exchange: Option<Exchange>,
+    /// Messages come without Kafka's header.
+    is_raw: bool,
+    since: Option<Instant>,
+    expires: Option<Instant>,
+    /// The users when this one was checked last.
+    seen: Option<Arc<Security>>,
+}
+
+impl Session {
+    /// A new connection. `shown` is who the client is by its certificate.
+    pub fn new(logins: Logins, is_encrypted: bool, shown: Option<Identity>) -> Self {
+        Self {
+            logins,
+            is_encrypted,
+            is_known: shown.is_some(),
+            identity: shown.unwrap_or_else(Identity::nobody),
+            exchange: None,
+            is_raw: false,
+            since: None,
+            expires: None,
+            seen: None,
+        }
+    }
+
+    pub fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// Whether the client has logged in.
+    pub fn has_login(&self) -> bool {
+        self.is_known
+    }
+
+    /// Whether the client can send requests other than those of a login.
+    pub fn is_open(&self) -> bool {
+        let has_expired = self.expires.is_some_and(|at| at <= Instant::now());
+        !has_expired && (self.is_known || !self.logins.are_required())
+    }
+
+    /// Whether the next frame is a message without Kafka's header.
+    pub fn expects_raw(&self) -> bool {
+        self.is_raw && self.exchange.is_some()
+    }
+
+    pub fn is_encrypted(&self) -> bool {
+        self.is_encrypted
+    }
+
+    /// The logins that the client can begin. Neither a password nor a token is accepted where others
+    /// can read it.
+    pub fn offers(&self) -> Vec<Exchange> {
+        let scram = Mechanism::ALL.map(|one| (Login::Scram, Exchange::Scram(one)));
+        let readable =
+            [(Login::Plain, Exchange::Plain), (Login::OauthBearer, Exchange::OauthBearer)];
+        let all = scram.into_iter().chain(readable.into_iter().filter(|_| self.is_encrypted));
+        all.filter(|(login, _)| self.logins.has(*login)).map(|(_, exchange)| exchange).collect()
+    }
+
+    /// False on a listener that is for tokens only.
+    pub fn accepts_passwords(&self) -> bool {
+        !self.logins.are_required()
+            || self.logins.has(Login::Scram)
+            || self.logins.has(Login::Plain)
+    }
+
+    /// Whether a login may begin now.
+    pub fn may_begin(&self) -> bool {
+        self.since.is_none_or(|since| self.expires.is_some() && since.elapsed() >= AGAIN_AFTER)
+    }
+
+    pub fn begin(&mut self, exchange: Exchange, is_raw: bool) {
+        (self.exchange, self.is_raw) = (Some(exchange), is_raw);
+    }
+
+    pub fn exchange(&mut self) -> Option<Exchange> {
+        self.exchange.take()
+    }
+
+    pub fn goes_on(&mut self, exchange: Exchange) {
+        self.exchange = Some(exchange);
+    }
+
+    /// The client has proved who it is. The session ends after `session_max`, or with its token.
+    ///
+    /// # Errors
+    /// It was another user before.
+    pub fn finish(
+        &mut self,
+        proof: &Proof,
+        session_max: Option<Duration>,
+    ) -> Result<(), LoginError> {
+        let (name, valid, has_password) = match proof {
+            Proof::Password(name) => (name, session_max, true),
+            Proof::Token(Bearer { user, valid }) => {
+                (user, Some(session_max.unwrap_or(TOKEN_SESSION_MAX).min(*valid)), false)
+            }
+        };
+        let identity = Identity { principal: user(name).into(), role: None, has_password };
+        if self.since.is_some() && identity.principal != self.identity.principal {
+            return Err(LoginError::OtherUser);
+        }
+        let now = Instant::now();
+        self.expires = valid.map(|valid| now + valid);
+        // The user may have been deleted during the exchange.
+        self.seen = None;
+        (self.identity, self.is_known, self.since) = (identity, true, Some(now));
+        Ok(())
+    }
+
+    /// How long the login is valid, as SaslAuthenticate returns it; 0: for ever.
+    pub fn lifetime_ms(&self) -> u64 {
+        let left = self.expires.map(|at| at.saturating_duration_since(Instant::now()));
+        left.map_or(0, |left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX).max(1))
+    }
+
+    /// Whether the user was deleted. Looks only if users have changed.
+    pub fn is_deleted(&mut self, security: &Arc<Security>) -> bool {
+        if self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, security)) {
+            return false;
+        }
+        self.seen = Some(Arc::clone(security));
+        self.identity.is_gone(security)
+    }
+}

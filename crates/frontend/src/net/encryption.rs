@@ -1,0 +1,82 @@
+//! Begins a client connection: with TLS, without, or not at all.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use tokio::{net::TcpStream, time::timeout};
+use tracing::info;
+use walrus_config::Tls;
+use walrus_tls::{Acceptor, Certificate, FIRST_BYTE, Stream};
+
+use crate::{
+    frontend::Frontend,
+    login::{Identity, LoginError, Session},
+    net::{handshakes, local_endpoint::ListenerId},
+};
+
+/// The longest time until a client has begun and finished its handshake.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+
+/// The connection after its handshake, and who the client is so far. `None` if it was refused.
+pub async fn begin(
+    frontend: &Arc<Frontend>,
+    listener: ListenerId,
+    (stream, peer): (TcpStream, SocketAddr),
+) -> Option<(Stream, Session)> {
+    let (tls, logins) = frontend.security_of(listener);
+    let Some(acceptor) = frontend.tls.as_ref().filter(|_| tls != Tls::Off) else {
+        return Some((stream.into(), Session::new(logins, false, None)));
+    };
+    let mut first = [0];
+    if !matches!(timeout(HANDSHAKE_MAX, stream.peek(&mut first)).await, Ok(Ok(1))) {
+        return None;
+    }
+    if first == [FIRST_BYTE] {
+        let (stream, shown) = encrypted(frontend, acceptor, (stream, peer)).await?;
+        let shown = shown.and_then(|shown| identify(frontend, &shown, peer));
+        return Some((stream, Session::new(logins, true, shown)));
+    }
+    if tls == Tls::Optional {
+        return Some((stream.into(), Session::new(logins, false, None)));
+    }
+    // Not a byte is sent: the client would read an alert of TLS as the length of a response.
+    frontend.metrics.handshake_failed();
+    let (address, now) = (peer.ip().to_canonical(), frontend.clock.uptime());
+    if let Some(count) = frontend.failed_logins.note(format!("{address} no TLS"), now) {
+        info!(
+            %address, count,
+            "a client without TLS was refused; next: set security.protocol=SSL or SASL_SSL in the \
+             client"
+        );
+    }
+    walrus_tls::close(stream).await;
+    None
+}
+
+/// The owner of a certificate. Without one the client has not logged in, and still can with SASL.
+fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Option<Identity> {
+    let identity = Identity::of_certificate(shown, &frontend.config.security.principal_rules);
+    if identity.is_none() {
+        let why = "no rule of security.principal-rules matches the name in the certificate".into();
+        let why = LoginError::Credentials { user: shown.subject.clone(), why };
+        frontend.login_failed(peer.ip(), "certificate", &why);
+    }
+    identity
+}
+
+async fn encrypted(
+    frontend: &Frontend,
+    acceptor: &Arc<Acceptor>,
+    (stream, peer): (TcpStream, SocketAddr),
+) -> Option<(Stream, Option<Certificate>)> {
+    let why = match timeout(HANDSHAKE_MAX, handshakes::accept(acceptor, stream)).await {
+        Ok(Ok(accepted)) => return Some(accepted),
+        Ok(Err(why)) => why.to_string(),
+        Err(_elapsed) => format!("it was not finished within {HANDSHAKE_MAX:?}"),
+    };
+    frontend.metrics.handshake_failed();
+    let (address, now) = (peer.ip().to_canonical(), frontend.clock.uptime());
+    if let Some(count) = frontend.failed_logins.note(format!("{address} TLS {why}"), now) {
+        info!(%address, why, count, "a TLS handshake failed");
+    }
+    None
+}

@@ -1,0 +1,55 @@
+//! Calculates the TLS handshakes of clients on threads of their own.
+//!
+//! Thousands of clients may reconnect at once. Their handshakes queue for these threads, which have a
+//! low priority, and not in front of the requests of connected clients. A handshake that waits for its
+//! client occupies no thread, so slow clients delay nobody. `client.connections-max` limits their
+//! number.
+
+use std::{
+    io,
+    num::NonZero,
+    sync::{Arc, LazyLock},
+    thread,
+};
+
+use tokio::{
+    net::TcpStream,
+    runtime::{Builder, Handle, Runtime},
+    task::JoinSet,
+};
+use tracing::{debug, warn};
+use walrus_tls::{Acceptor, Certificate, Stream};
+
+/// There is one thread for this number of cores.
+const CORES_PER_THREAD: usize = 4;
+/// A thread with this niceness still gets a quarter of a busy core.
+const NICENESS: i32 = 5;
+
+/// Started by the first handshake. The sockets stay registered with the runtime of the node.
+static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+    Builder::new_multi_thread()
+        .worker_threads(cores.div_ceil(CORES_PER_THREAD))
+        .thread_name("tls-handshakes")
+        .on_thread_start(|| {
+            // Linux applies it to this thread alone.
+            if let Err(error) = rustix::process::nice(NICENESS) {
+                debug!(%error, "TLS handshakes keep the priority of requests");
+            }
+        })
+        .build()
+        .inspect_err(|error| warn!(%error, "TLS handshakes share their threads with requests"))
+        .ok()
+});
+
+/// [`Acceptor::accept`] on those threads. Dropping the future ends the handshake.
+pub(super) async fn accept(
+    acceptor: &Arc<Acceptor>,
+    stream: TcpStream,
+) -> io::Result<(Stream, Option<Certificate>)> {
+    let threads = THREADS.as_ref().map_or_else(Handle::current, |own| own.handle().clone());
+    let acceptor = Arc::clone(acceptor);
+    let mut task = JoinSet::new();
+    task.spawn_on(async move { acceptor.accept(stream).await }, &threads);
+    task.join_next().await.expect("the set has one task")?
+}

@@ -1,0 +1,13 @@
+//! Client connections, independent of the protocol.
+//!
+//! [`listener`] accepts and limits connections, [`encryption`] begins them, [`clients`] lists them, [`client`] describes the
+//! sender of a request, [`local_endpoint`] the listener that it uses, and [`replies`] sends responses in
+//! the order of the requests.
+
+pub mod client;
+pub mod clients;
+pub mod encryption;
+mod handshakes;
+pub mod listener;
+pub mod local_endpoint;
+pub mod replies;

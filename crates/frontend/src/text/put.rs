@@ -1,0 +1,155 @@
+//! PUT: writes an entry as a batch of one record, at the leader of the partition.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::{Bytes, BytesMut};
+use tokio::time::{Instant, timeout};
+use walrus_broker::{
+    TopicView,
+    partition::{AppendFailure, Outcome, Prepared, Receipt, registry::Unavailable},
+    rpc::{self, NodeRequest, RequestError},
+};
+use walrus_replication::Acks;
+use walrus_types::{PartitionIndex, TopicPartition, batch::BatchHeader};
+use walrus_wire::records::{NewRecord, build_batch};
+
+use crate::frontend::Frontend;
+
+/// Timeout of a PUT.
+pub(super) const PUT_MAX: Duration = Duration::from_secs(30);
+/// The time between two attempts, unless the metadata changes earlier.
+pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(50);
+
+/// An entry that is being written.
+#[derive(Debug, Clone)]
+pub(super) struct Put {
+    pub(super) topic: TopicView,
+    pub(super) partition: i32,
+    pub(super) payload: Bytes,
+    pub(super) deadline: Instant,
+}
+
+impl Put {
+    /// Chooses the partition: round robin over all connections.
+    pub(super) fn new(topic: TopicView, payload: Bytes) -> Self {
+        static TURN: AtomicUsize = AtomicUsize::new(0);
+        let partitions = topic.topic.partitions().len().max(1);
+        let index = TURN.fetch_add(1, Ordering::Relaxed) % partitions;
+        let partition = i32::try_from(index).expect("a topic has few partitions");
+        Self { topic, partition, payload, deadline: Instant::now() + PUT_MAX }
+    }
+
+    /// Appends the entry at the leader, on this node or another, and waits for the commit. Retries
+    /// only if the entry is certainly not stored.
+    ///
+    /// # Errors
+    /// The message for the client. The entry may still be stored.
+    pub(super) async fn anywhere(&self, frontend: &Arc<Frontend>) -> Result<(), String> {
+        let (topic, partition) = (self.topic.id(), PartitionIndex(self.partition));
+        loop {
+            let metadata = frontend.metadata();
+            let chain = metadata.partition(TopicPartition { topic, partition });
+            let Some(chain) = chain else { return Err("the topic was deleted".into()) };
+            let leader = chain.open().leader.node;
+            let tried = if leader == frontend.identity.node {
+                here(frontend, &self.topic, self.partition, &self.payload, self.deadline).await
+            } else {
+                let request = NodeRequest::Put { topic, partition: self.partition };
+                let left = self.deadline.saturating_duration_since(Instant::now());
+                let asked = rpc::ask(frontend, leader, &request, &self.payload, left).await;
+                asked.map(|(_done, _nothing)| ())
+            };
+            match tried {
+                Ok(()) => return Ok(()),
+                Err(RequestError::NotHere(_)) if Instant::now() + LOOK_AGAIN < self.deadline => {
+                    wait_for_change(frontend).await;
+                }
+                Err(RequestError::NotHere(why) | RequestError::Failed(why)) => return Err(why),
+            }
+        }
+    }
+}
+
+/// Waits until the metadata changes, at most for [`LOOK_AGAIN`].
+pub(super) async fn wait_for_change(frontend: &Frontend) {
+    let mut metadata = frontend.raft.watch();
+    metadata.mark_unchanged();
+    // A timeout is as good as a change.
+    drop(timeout(LOOK_AGAIN, metadata.changed()).await);
+}
+
+/// Appends at this node, the leader, and waits for the commit.
+///
+/// # Errors
+/// [`RequestError`].
+pub(super) async fn here(
+    frontend: &Arc<Frontend>,
+    topic: &TopicView,
+    partition: i32,
+    payload: &[u8],
+    deadline: Instant,
+) -> Result<(), RequestError> {
+    let receipt = begin_here(frontend, topic, partition, payload).await?;
+    judge(receipt.wait(deadline).await)
+}
+
+/// Appends at this node without waiting for the commit.
+///
+/// # Errors
+/// [`RequestError`]. The entry is not stored.
+pub(super) async fn begin_here(
+    frontend: &Arc<Frontend>,
+    topic: &TopicView,
+    partition: i32,
+    payload: &[u8],
+) -> Result<Receipt, RequestError> {
+    let led = frontend.partition(topic, partition).await.map_err(|why| match why {
+        Unavailable::NotLeader | Unavailable::NoLease | Unavailable::Sealing => {
+            RequestError::NotHere(why.to_string())
+        }
+        Unavailable::Unknown | Unavailable::UnknownId | Unavailable::Loading(_) => {
+            RequestError::Failed(why.to_string())
+        }
+    })?;
+    if topic.config.cleanup.compact {
+        return Err(RequestError::Failed(format!(
+            "topic {} has cleanup.policy=compact, which needs records with keys, and PUT has none: \
+             use a Kafka client instead",
+            topic.topic.name
+        )));
+    }
+    let timestamp = frontend.clock.now();
+    let record = NewRecord { timestamp, key: None, value: Some(payload), headers: &[] };
+    let bytes = build_batch(&[record]);
+    let limit = topic.config.batch_bytes_max;
+    if i64::try_from(bytes.len()).unwrap_or(i64::MAX) > limit {
+        let size = payload.len();
+        let why = format!(
+            "the entry has {size} bytes, and max.message.bytes of the topic is {limit}: send a \
+             smaller one or raise the limit"
+        );
+        return Err(RequestError::Failed(why));
+    }
+    let header = BatchHeader::parse(&bytes).map_err(|why| RequestError::Failed(why.to_string()))?;
+    frontend.metrics.produced(1, bytes.len());
+    let batch = Prepared { header, bytes: BytesMut::from(&bytes[..]), stamped: false };
+    Ok(led.append(batch, Acks::All, frontend.clock.uptime()))
+}
+
+/// Converts the result of an append. `NotHere` means that the entry is certainly not stored and can
+/// be sent to the new leader.
+pub(super) fn judge(outcome: Outcome) -> Result<(), RequestError> {
+    match outcome {
+        Ok(_appended) => Ok(()),
+        Err(why @ (AppendFailure::NotLeader | AppendFailure::NoLease)) => {
+            Err(RequestError::NotHere(why.to_string()))
+        }
+        Err(why) => Err(RequestError::Failed(why.to_string())),
+    }
+}

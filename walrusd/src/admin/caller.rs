@@ -1,0 +1,204 @@
+//! Who sends a request to the admin port, and what that person or program may do.
+//!
+//! | proof | role |
+//! |---|---|
+//! | a client certificate | by its organisation, or that of the user |
+//! | `Authorization: Bearer TOKEN` | that of the token |
+//! | `Authorization: Basic` | that of the user |
+//! | none, if the port needs no TLS | administrator, as before there were logins |
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use axum::{
+    extract::connect_info::Connected,
+    http::{HeaderMap, header},
+    serve::IncomingStream,
+};
+use parking_lot::Mutex;
+use walrus_admin::{ApiError, Code};
+use walrus_config::Tls;
+use walrus_frontend::login::{self, Identity};
+use walrus_metadata::security::{Role, Security, user};
+
+use super::{listener::Bounded, sources::Sources};
+use crate::operator::Operator;
+
+/// A password that was right is accepted again for this time, because checking it takes long.
+const REMEMBERED: Duration = Duration::from_secs(30);
+/// Passwords that are remembered.
+const REMEMBERED_MAX: usize = 64;
+
+/// The other end of a connection.
+#[derive(Debug, Clone)]
+pub(super) struct Caller {
+    pub(super) address: SocketAddr,
+    /// The address of this node that it connected to.
+    pub(super) local: SocketAddr,
+    pub(super) is_encrypted: bool,
+    /// What its certificate proves.
+    pub(super) certificate: Option<Identity>,
+}
+
+impl Connected<IncomingStream<'_, Bounded>> for Caller {
+    fn connect_info(stream: IncomingStream<'_, Bounded>) -> Self {
+        stream.remote_addr().clone()
+    }
+}
+
+/// Who sends a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Who {
+    /// The user or token; `None` without a login.
+    name: Option<String>,
+    pub(super) role: Role,
+}
+
+impl Who {
+    /// The name that is recorded: the proved one, else the one that the request claims.
+    pub(super) fn actor(&self, claimed: String) -> String {
+        self.name.clone().unwrap_or(claimed)
+    }
+
+    /// Checks the role.
+    ///
+    /// # Errors
+    /// The role is too small.
+    pub(super) fn need(&self, role: Role) -> Result<(), ApiError> {
+        if self.role >= role {
+            return Ok(());
+        }
+        let who = self.name.as_deref().unwrap_or("this client");
+        let why = format!("{who} has the role {}, and this needs {role}", self.role);
+        let next = match who.strip_prefix(TOKEN) {
+            Some(name) => format!("walrusctl token create {name} --role {role}"),
+            None => format!("walrusctl user role {} {role}", name_of(who)),
+        };
+        Err(ApiError::new(Code::NoRight, why)
+            .hint(format!("an administrator can change it: {next}")))
+    }
+}
+
+/// What stands before the name of a token.
+const TOKEN: &str = "token ";
+
+fn name_of(principal: &str) -> &str {
+    principal.strip_prefix("User:").unwrap_or(principal)
+}
+
+fn starting() -> ApiError {
+    let why = "the node is starting and knows no users yet: only certificates are accepted";
+    ApiError::new(Code::Starting, why).hint("try again in a moment")
+}
+
+fn no_role(principal: &str) -> ApiError {
+    let name = name_of(principal);
+    ApiError::new(Code::NoRight, format!("{principal} has no role in the admin API"))
+        .hint(format!("an administrator can give one: walrusctl user role {name} viewer"))
+}
+
+/// Passwords that were right a moment ago, by the digest of the header.
+#[derive(Debug, Default)]
+pub(super) struct Remembered(Mutex<BTreeMap<[u8; 32], Known>>);
+
+/// When the password was checked, with the users of that moment.
+type Known = (Instant, Arc<Security>, Who);
+
+/// Finds out who sends a request.
+///
+/// # Errors
+/// There is no valid login, and the port needs one.
+pub(super) async fn identify(
+    (sources, tls): (&Sources, Tls),
+    remembered: &Remembered,
+    caller: &Caller,
+    headers: &HeaderMap,
+) -> Result<Who, ApiError> {
+    let operator = sources.operator.get().and_then(Weak::upgrade);
+    if let Some(identity) = &caller.certificate {
+        let role = identity.role.or_else(|| role_of(operator.as_deref()?, &identity.principal));
+        if let Some(role) = role {
+            return Ok(Who { name: Some(identity.principal.to_string()), role });
+        }
+    }
+    let given = headers.get(header::AUTHORIZATION).and_then(|given| given.to_str().ok());
+    if let Some(given) = given {
+        let who = match &operator {
+            Some(operator) => of_header(operator, remembered, caller.address.ip(), given).await,
+            None => Err(starting()),
+        };
+        // A proxy in front of an open port passes on logins that are its own.
+        if who.is_ok() || tls != Tls::Off {
+            return who;
+        }
+    }
+    if tls != Tls::Required {
+        return Ok(Who { name: None, role: Role::Admin });
+    }
+    if let Some(identity) = &caller.certificate {
+        return Err(no_role(&identity.principal));
+    }
+    Err(ApiError::new(Code::NotLoggedIn, "this port needs a login")
+        .hint("walrusctl --tls-dir DIR, a context with a login, or Authorization: Bearer TOKEN"))
+}
+
+/// The role of a user: a super user is an administrator.
+fn role_of(operator: &Operator, principal: &str) -> Option<Role> {
+    if operator.config.security.super_users.iter().any(|one| one == principal) {
+        return Some(Role::Admin);
+    }
+    let name = principal.strip_prefix("User:")?;
+    operator.metadata().security().users().get(name)?.role
+}
+
+async fn of_header(
+    operator: &Operator,
+    remembered: &Remembered,
+    address: IpAddr,
+    given: &str,
+) -> Result<Who, ApiError> {
+    let refused = || {
+        ApiError::new(Code::NotLoggedIn, "the login is not valid, or has expired")
+            .hint("check user and password, or make a new token: walrusctl token create NAME")
+    };
+    let digest = login::token_digest(given);
+    let metadata = operator.metadata();
+    let security = metadata.security();
+    let (scheme, secret) = given.split_once(' ').ok_or_else(refused)?;
+    if scheme.eq_ignore_ascii_case("bearer") {
+        let digest = login::token_digest(secret.trim());
+        let now = operator.clock.now();
+        let valid = |(_, token): &(&String, &walrus_metadata::security::Token)| {
+            login::is_equal(&token.digest, &digest) && token.expires_at > now
+        };
+        let (name, token) = security.tokens().iter().find(valid).ok_or_else(refused)?;
+        return Ok(Who { name: Some(format!("{TOKEN}{name}")), role: token.role });
+    }
+    if !scheme.eq_ignore_ascii_case("basic") {
+        return Err(refused());
+    }
+    if let Some((at, seen, who)) = remembered.0.lock().get(&digest)
+        && at.elapsed() < REMEMBERED
+        && Arc::ptr_eq(seen, security)
+    {
+        return Ok(who.clone());
+    }
+    let (name, password) = login::basic(secret.trim()).ok_or_else(refused)?;
+    if let Err(why) = login::check_password(&operator.users(), &name, password).await {
+        operator.login_failed(address, "admin port", &why);
+        return Err(refused());
+    }
+    let principal = user(&name);
+    let role = role_of(operator, &principal).ok_or_else(|| no_role(&principal))?;
+    let who = Who { name: Some(principal), role };
+    let mut remembered = remembered.0.lock();
+    remembered.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);
+    if remembered.len() < REMEMBERED_MAX {
+        remembered.insert(digest, (Instant::now(), Arc::clone(security), who.clone()));
+    }
+    Ok(who)
+}

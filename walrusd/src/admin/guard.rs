@@ -1,0 +1,291 @@
+//! Stands before every route of the admin port: checks where a request comes from, and who sends it.
+
+use std::{
+    net::IpAddr,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use axum::{
+    body::Body,
+    extract::{ConnectInfo, Request, State as Extract},
+    http::{HeaderMap, Method, Uri, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use futures::StreamExt as _;
+use walrus_admin::{ApiError, Code};
+use walrus_config::{Config, Tls};
+use walrus_frontend::audit::Event;
+use walrus_metadata::security::{PrincipalRules, Role};
+
+use super::{
+    caller::{Caller, Remembered, Who, identify},
+    sources::Sources,
+    v1::Refused,
+};
+
+/// The route whose response has no end.
+const STREAM: &str = "/v1/stream";
+/// The interval at which the login of an open stream is checked again.
+const STREAM_CHECK: Duration = Duration::from_secs(2);
+
+/// What the port lets in.
+#[derive(Clone)]
+pub(super) struct Guard {
+    sources: Sources,
+    policy: Arc<Policy>,
+    remembered: Arc<Remembered>,
+}
+
+/// The settings of the port.
+#[derive(Debug, Default)]
+pub struct Policy {
+    pub(super) tls: Option<Tls>,
+    /// Names that requests to a loopback address may have in `Host`.
+    hosts: Vec<String>,
+    /// Whether `/metrics` needs no login.
+    open_metrics: bool,
+    /// From the name in a certificate to the user.
+    pub(super) principal_rules: PrincipalRules,
+}
+
+impl Policy {
+    pub fn new(config: &Config) -> Self {
+        let advertised = config.client_listeners().into_iter().filter_map(|one| one.advertised());
+        let advertised = advertised.map(|at| at.host);
+        let own = [config.admin.host.clone(), config.raft.advertised().host];
+        let hosts = own.into_iter().chain(advertised).chain(config.admin.hosts.iter().cloned());
+        let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+        Self {
+            tls: Some(config.security.tls()),
+            hosts: hosts.map(|host| host.as_str().to_owned()).chain([hostname]).collect(),
+            open_metrics: config.admin.open_metrics,
+            principal_rules: config.security.principal_rules.clone(),
+        }
+    }
+
+    /// A page in a browser can make its own name point to this machine, and so reach ports that are
+    /// open for this machine only. Its requests still have that name in `Host`.
+    fn check_host(&self, caller: &Caller, headers: &HeaderMap) -> Result<(), ApiError> {
+        let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else {
+            return Ok(());
+        };
+        let name = host_of(host);
+        let is_known = name.parse::<IpAddr>().is_ok()
+            || name.eq_ignore_ascii_case("localhost")
+            || self.hosts.iter().any(|known| known.eq_ignore_ascii_case(name));
+        if is_known || !caller.local.ip().to_canonical().is_loopback() {
+            return Ok(());
+        }
+        let why = format!("{name:?} is not a name of this node");
+        Err(ApiError::new(Code::Forbidden, why)
+            .hint("use an IP address or localhost, or add the name to the setting admin.hosts"))
+    }
+}
+
+/// The host without its port and brackets.
+fn host_of(host: &str) -> &str {
+    let without_port = match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        Some(_) | None => host,
+    };
+    // An IPv6 address without a port ends with a bracket.
+    let whole = if host.ends_with(']') { host } else { without_port };
+    whole.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(whole)
+}
+
+/// Only other origins are a danger: a page that this node has sent does not exist.
+fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
+    if !headers.contains_key(header::ORIGIN) {
+        return Ok(());
+    }
+    let why = "requests of web pages are not accepted";
+    Err(ApiError::new(Code::Forbidden, why).hint("use walrusctl"))
+}
+
+/// Whether a request only asks for the state of the node, which everybody may know. Probes need no
+/// TLS either, because they do not know the names in the certificate.
+fn is_probe(uri: &Uri) -> bool {
+    matches!(uri.path(), "/healthz" | "/readyz")
+}
+
+/// The smallest role that may send the request. `None`: everybody may.
+fn needed(method: &Method, uri: &Uri, open_metrics: bool) -> Option<Role> {
+    let path = uri.path();
+    match (method.as_str(), path) {
+        ("GET" | "HEAD", _) if is_probe(uri) => None,
+        ("GET" | "HEAD", "/metrics") if open_metrics => None,
+        ("GET" | "HEAD", _) => Some(Role::Viewer),
+        // What such a request may do depends on its plan: see `v1/operations.rs`.
+        ("POST", "/v1/plans" | "/v1/rules/test") => Some(Role::Viewer),
+        ("POST" | "PUT", path)
+            if ["/v1/plans/", "/v1/operations/", "/v1/playbooks/", "/v1/gc/"]
+                .iter()
+                .any(|start| path.starts_with(start)) =>
+        {
+            Some(Role::Operator)
+        }
+        _ => Some(Role::Admin),
+    }
+}
+
+impl Guard {
+    pub(super) fn new(sources: Sources, policy: Arc<Policy>) -> Self {
+        Self { sources, policy, remembered: Arc::default() }
+    }
+
+    async fn check(&self, caller: &Caller, request: &mut Request) -> Result<(), ApiError> {
+        let Policy { tls, open_metrics, .. } = &*self.policy;
+        let needed = needed(request.method(), request.uri(), *open_metrics);
+        if *tls == Some(Tls::Required) && !caller.is_encrypted && !is_probe(request.uri()) {
+            return Err(ApiError::new(Code::NotLoggedIn, "this port uses TLS")
+                .hint("walrusctl --tls-dir DIR, or https:// with the ca.pem of that folder"));
+        }
+        let Some(role) = needed else { return Ok(()) };
+        self.policy.check_host(caller, request.headers())?;
+        check_origin(request.headers())?;
+        let tls = tls.unwrap_or(Tls::Off);
+        let headers = request.headers();
+        let who = identify((&self.sources, tls), &self.remembered, caller, headers).await?;
+        who.need(role)?;
+        request.extensions_mut().insert(who);
+        Ok(())
+    }
+
+    /// Returns when the login of a request has expired, was deleted, or has lost its role.
+    async fn login_ended(self, caller: Caller, headers: HeaderMap) {
+        let port = (&self.sources, Tls::Required);
+        while identify(port, &self.remembered, &caller, &headers).await.is_ok() {
+            tokio::time::sleep(STREAM_CHECK).await;
+        }
+    }
+
+    /// Writes a change, or a refused request, to the audit log. Refusals that repeat are logged once a
+    /// minute, so that nobody can push older lines out of the log.
+    fn record(&self, caller: &Caller, what: &str, who: Option<&Who>, refused: Option<&ApiError>) {
+        let Some(operator) = self.sources.operator.get().and_then(Weak::upgrade) else { return };
+        let principal = who.map_or_else(String::new, |who| who.actor(String::new()));
+        let why = refused.map_or_else(String::new, ToString::to_string);
+        let address = caller.address.ip().to_canonical();
+        let mut count = None;
+        if let Some(refused) = refused {
+            let repeated = format!("{address} {what} {why}");
+            count = operator.failed_logins.note(repeated, operator.clock.uptime());
+            if count.is_none() {
+                return;
+            }
+            if matches!(refused.code, Code::NotLoggedIn | Code::NoRight) {
+                tracing::warn!(%address, what, why, count, "a request to the admin port was refused");
+            }
+        }
+        let event = Event {
+            event: "request",
+            result: if refused.is_some() { "refused" } else { "ok" },
+            principal: &principal,
+            address: Some(address),
+            method: what,
+            why: &why,
+            count,
+            ..Event::default()
+        };
+        operator.audit.record(operator.clock.now(), event);
+    }
+}
+
+/// Checks a request before its route.
+pub(super) async fn check(
+    Extract(guard): Extract<Guard>,
+    ConnectInfo(caller): ConnectInfo<Caller>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let what = format!("{} {}", request.method(), request.uri().path());
+    let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
+    match guard.check(&caller, &mut request).await {
+        Ok(()) => {
+            if changes {
+                guard.record(&caller, &what, request.extensions().get(), None);
+            }
+            if request.uri().path() != STREAM || guard.policy.tls != Some(Tls::Required) {
+                return next.run(request).await;
+            }
+            let ended = guard.login_ended(caller, request.headers().clone());
+            let response = next.run(request).await;
+            response.map(|body| Body::from_stream(body.into_data_stream().take_until(ended)))
+        }
+        Err(why) => {
+            guard.record(&caller, &what, None, Some(&why));
+            let is_login = why.code == Code::NotLoggedIn;
+            let mut response = Refused(why).into_response();
+            if is_login {
+                let how = header::HeaderValue::from_static("Bearer, Basic");
+                response.headers_mut().insert(header::WWW_AUTHENTICATE, how);
+            }
+            response
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_read_without_port_and_brackets() {
+        for (given, expected) in [
+            ("localhost", "localhost"),
+            ("localhost:7071", "localhost"),
+            ("127.0.0.1:7071", "127.0.0.1"),
+            ("[::1]:7071", "::1"),
+            ("[::1]", "::1"),
+        ] {
+            assert_eq!(host_of(given), expected);
+        }
+    }
+
+    #[test]
+    fn whoever_reaches_this_machine_by_another_name_is_a_browser() {
+        let policy = Policy { hosts: vec!["node1".into()], ..Policy::default() };
+        for (host, local, expected) in [
+            ("127.0.0.1:7071", "127.0.0.1:7071", true),
+            ("localhost:7071", "127.0.0.1:7071", true),
+            ("NODE1:7071", "127.0.0.1:7071", true),
+            ("evil.example.org", "127.0.0.1:7071", false),
+            ("evil.example.org", "[::1]:7071", false),
+            // Not a port for this machine only: a proxy or a service may have any name.
+            ("walrus.example.org", "10.0.0.1:7071", true),
+        ] {
+            let address = "127.0.0.1:9".parse().unwrap();
+            let caller = Caller {
+                address,
+                local: local.parse().unwrap(),
+                is_encrypted: false,
+                certificate: None,
+            };
+            let mut headers = HeaderMap::new();
+            headers.insert(header::HOST, host.parse().unwrap());
+            assert_eq!(policy.check_host(&caller, &headers).is_ok(), expected, "{host} {local}");
+        }
+    }
+
+    #[test]
+    fn reading_needs_the_smallest_role_and_unknown_changes_the_greatest() {
+        for (method, path, expected) in [
+            ("GET", "/healthz", None),
+            ("GET", "/metrics", Some(Role::Viewer)),
+            ("GET", "/v1/users", Some(Role::Viewer)),
+            ("POST", "/v1/plans", Some(Role::Viewer)),
+            ("POST", "/v1/plans/7/run", Some(Role::Operator)),
+            ("POST", "/v1/operations/7/cancel", Some(Role::Operator)),
+            ("POST", "/v1/cluster/join", Some(Role::Admin)),
+            ("PUT", "/v1/users/alice", Some(Role::Admin)),
+            ("POST", "/test/fail", Some(Role::Admin)),
+            ("DELETE", "/healthz", Some(Role::Admin)),
+        ] {
+            let found = needed(&method.parse().unwrap(), &path.parse().unwrap(), false);
+            assert_eq!(found, expected, "{method} {path}");
+        }
+        assert_eq!(needed(&Method::GET, &"/metrics".parse().unwrap(), true), None);
+    }
+}

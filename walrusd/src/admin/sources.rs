@@ -1,0 +1,25 @@
+//! What the handlers of the admin port read. The node adds its parts as it starts.
+
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock, Weak},
+};
+
+use walrus_broker::counters::Metrics;
+
+use super::{BootstrapSignal, Health};
+use crate::{metrics::Facts, operator::Operator};
+
+/// The state of the handlers. Clones share it.
+#[derive(Clone)]
+pub(super) struct Sources {
+    pub(super) health: Health,
+    pub(super) metrics: Metrics,
+    /// Set when the node has opened its log and metadata.
+    pub(super) facts: Arc<OnceLock<Arc<dyn Facts>>>,
+    /// Set when the node serves clients.
+    pub(super) operator: Arc<OnceLock<Weak<Operator>>>,
+    pub(super) bootstrap: BootstrapSignal,
+    /// The address of the admin port, with the port that the system chose.
+    pub(super) address: SocketAddr,
+}

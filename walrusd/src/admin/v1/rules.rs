@@ -1,0 +1,116 @@
+//! Rules (ACLs): who may do what.
+
+use std::{
+    net::{IpAddr, Ipv4Addr},
+    sync::Arc,
+};
+
+use axum::{Extension, http::Uri};
+use walrus_admin::{
+    ApiError, Code,
+    security::{Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged},
+};
+use walrus_frontend::login;
+use walrus_metadata::security::{self, Because, Change, Requester};
+use walrus_tls::folder::ADMINS;
+
+use super::{
+    answer::{Answer, Live, Reply, Sent, parameters},
+    users::change,
+};
+use crate::admin::caller::Who;
+
+fn shown(rule: &security::Rule) -> Rule {
+    Rule {
+        permission: rule.permission.to_string(),
+        principal: rule.principal.clone(),
+        operation: rule.operation.to_string(),
+        resource: rule.resource.to_string(),
+        name: rule.name.clone(),
+        pattern: rule.pattern.to_string(),
+        host: rule.host.clone(),
+    }
+}
+
+fn read<T: std::str::FromStr<Err: std::fmt::Display>>(
+    what: &str,
+    given: &str,
+) -> Result<T, ApiError> {
+    given.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{what}: {why}")))
+}
+
+fn rule(given: Rule) -> Result<security::Rule, ApiError> {
+    Ok(security::Rule {
+        resource: read("resource", &given.resource)?,
+        pattern: read("pattern", &given.pattern)?,
+        operation: read("operation", &given.operation)?,
+        permission: read("permission", &given.permission)?,
+        name: given.name,
+        principal: given.principal,
+        host: given.host,
+    })
+}
+
+pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<RuleList> {
+    parameters(&uri, &[])?;
+    let metadata = operator.metadata();
+    let items = metadata.security().rules().iter().map(shown).collect();
+    Ok(Reply(RuleList { mode: operator.config.security.rules().to_string(), items }))
+}
+
+pub(super) async fn alter(
+    Live(operator): Live,
+    Extension(who): Extension<Who>,
+    Sent(RuleRequest { add, remove }): Sent<RuleRequest>,
+) -> Answer<RulesChanged> {
+    let add: Vec<_> = add.into_iter().map(rule).collect::<Result<_, _>>()?;
+    let remove: Vec<_> = remove.into_iter().map(rule).collect::<Result<_, _>>()?;
+    let metadata = operator.metadata();
+    let known = metadata.security().rules();
+    let count = |rules: &[security::Rule], is_known| {
+        let changed = rules.iter().filter(|rule| known.contains(*rule) == is_known).count();
+        u64::try_from(changed).unwrap_or(u64::MAX)
+    };
+    let changed = RulesChanged { added: count(&add, false), removed: count(&remove, true) };
+    let by = who.actor(String::new());
+    for rule in &add {
+        tracing::info!(%rule, by, "a rule was added");
+    }
+    for rule in &remove {
+        tracing::info!(%rule, by, "a rule was removed");
+    }
+    let removed = remove.into_iter().map(Change::RemoveRule);
+    change(&operator, removed.chain(add.into_iter().map(Change::AddRule)).collect()).await?;
+    Ok(Reply(changed))
+}
+
+/// Says what the rules decide, without doing anything.
+pub(super) async fn test(
+    Live(operator): Live,
+    Sent(question): Sent<RuleQuestion>,
+) -> Answer<RuleDecision> {
+    let RuleQuestion { principal, operation, resource, name, host } = question;
+    let host = match host {
+        Some(host) => read("host", &host)?,
+        None => IpAddr::V4(Ipv4Addr::LOCALHOST),
+    };
+    let rights = operator.authorizer.rights(operator.metadata().security());
+    let of = (read("resource", &resource)?, name.as_str());
+    let who = Requester { principal: &principal, host };
+    let operation = read("operation", &operation)?;
+    if login::is_administrator(&principal) {
+        let because = format!("certificates with O={ADMINS} are above the rules");
+        return Ok(Reply(RuleDecision { allowed: true, because, rule: None }));
+    }
+    let decision = rights.decide(who, operation, of);
+    let (because, rule) = match &decision.because {
+        Because::SuperUser => ("a super user may do everything".to_owned(), None),
+        Because::Rule(rule) => (rule.to_string(), Some(Arc::clone(rule))),
+        Because::NoRule => ("no rule allows it".to_owned(), None),
+        Because::Unprotected => {
+            ("no rule protects it, and security.allow-unprotected is set".to_owned(), None)
+        }
+    };
+    let rule = rule.as_deref().map(shown);
+    Ok(Reply(RuleDecision { allowed: decision.allowed, because, rule }))
+}

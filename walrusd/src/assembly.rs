@@ -1,0 +1,99 @@
+//! Creates the parts of a running node and connects them.
+
+use std::sync::Arc;
+
+use walrus_broker::{
+    Broker, Parts,
+    clock::{Clock, Timekeeper},
+    controller::{ControllerState, broker_cluster::RollHandler},
+    counters::Metrics,
+    lease::Lease,
+    partition::{
+        follower_events::Partitions,
+        leader_context::{LeaderContext, ScheduledTicks},
+        roll::{self, RollWorker},
+    },
+    peer::replication_stream::ReplicationStreams,
+    replica::{self, Linked, Replicas},
+    tasks::Tasks,
+};
+use walrus_config::Config;
+use walrus_controller::liveness::LeaseTimes;
+use walrus_frontend::{Frontend, login::Provider};
+use walrus_replication::{ReplicaId, Writer};
+
+use crate::{
+    certificates::Certificates,
+    operator::Operator,
+    requests::RequestHandler,
+    startup::{Opened, Peers},
+};
+
+/// Work that partitions schedule.
+pub(crate) struct Scheduled {
+    pub(crate) rolls: RollWorker,
+    pub(crate) ticks: ScheduledTicks,
+}
+
+/// Creates the parts of a node and registers them for requests of other nodes.
+pub(crate) fn assemble(
+    (config, metrics, tasks): (&Arc<Config>, Metrics, &Tasks),
+    (certificates, provider): (Option<&Certificates>, &Arc<Provider>),
+    (clock, time): (Clock, Timekeeper),
+    opened: Opened,
+    peers: &Peers,
+) -> (Arc<Operator>, Scheduled) {
+    let Opened { identity, raft, store, backend, .. } = opened;
+    let me = ReplicaId { node: identity.node, storage: identity.storage };
+    let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
+    let links = Arc::clone(&peers.links);
+    let (streams, lease) =
+        (ReplicationStreams::new(Arc::clone(&links)), Arc::new(Lease::new(LeaseTimes::default())));
+    // The node has just registered, which counts as a heartbeat.
+    lease.contacted(clock.uptime());
+    let controller = ControllerState::new(identity.node, clock);
+    let replicas = Replicas::open(replica::Parts {
+        store: store.clone(),
+        metadata: raft.watch(),
+        me,
+        broker_epoch: identity.broker_epoch,
+        sources: Arc::new(Linked(Arc::clone(&links))),
+        // All records are flushed before they are acknowledged, so an unclean stop loses none.
+        unclean_stop: false,
+        metrics: metrics.clone(),
+    });
+    let (rolls, roll_worker) = roll::orders();
+    let ways = (rolls, Arc::clone(&streams));
+    let (leader_context, ticks) = LeaderContext::new(writer, ways, (Arc::clone(&lease), clock));
+    let config = Arc::clone(config);
+    if let Some(opened) = raft.state().newest_opening() {
+        time.knew(opened);
+    }
+    let broker = Broker::new(Parts {
+        config,
+        identity,
+        clock,
+        time,
+        store,
+        backend,
+        raft,
+        metrics,
+        replicas,
+        lease,
+        controller,
+        links,
+        streams,
+        leader_context,
+    });
+    let partitions = Partitions::of(&broker);
+    broker.replicas.set_own_leadership(Arc::<Partitions>::clone(&partitions));
+    broker.streams.start(partitions);
+    peers.node.register_replicas(Arc::clone(&broker.replicas));
+    peers.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
+    peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
+    let tls = certificates.map(|all| Arc::clone(&all.server));
+    let frontend = Frontend::new(broker, tls, Arc::clone(provider));
+    let operator = Operator::new(frontend, tasks.clone(), certificates.cloned());
+    peers.node.register_rpc(Arc::new(RequestHandler(Arc::downgrade(&operator))));
+    (operator, Scheduled { rolls: roll_worker, ticks })
+}

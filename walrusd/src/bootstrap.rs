@@ -1,0 +1,354 @@
+//! How a node gets its cluster: it belongs to one already, joins one, or creates one, alone or with
+//! others.
+//!
+//! | data directory | settings | result |
+//! |---|---|---|
+//! | belongs to a cluster | any | continues in that cluster; `--join` and `--peers` are only
+//! checked |
+//! | empty | `--join host:port` | asks that node until it has joined |
+//! | empty | `--peers a,b,c` | joins the cluster of any of these; if all respond and have none, the
+//! first of the list creates one |
+//! | empty | none | creates a cluster of one node |
+//!
+//! A node whose settings name others never creates a cluster because these do not respond: that
+//! would be a second one under the same addresses (M14). To find out whether an address is its own,
+//! the node connects to it, because it may be listed under any of its names.
+//!
+//! The order in which the data directory gets the cluster id matters: a node that creates a cluster
+//! saves the id first, a node that joins saves it when it has the metadata. So a data directory
+//! with a cluster id has the metadata too, unless no other node ever saw the cluster. One without
+//! an id never creates the cluster that it was joining.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use futures::future::join_all;
+use tracing::{info, warn};
+use uuid::Uuid;
+use walrus_broker::{
+    peer::{GreetError, HelloRefusal, Links, PeerIdentity},
+    peer_node::join,
+};
+use walrus_config::{ClusterConfig, HostPort};
+use walrus_metadata::FeatureLevel;
+use walrus_raft::{MetadataNode, RaftPeer, Start};
+use walrus_types::{ClusterId, NodeId};
+
+/// The delay before the other nodes are asked again.
+const ASK_AGAIN: Duration = Duration::from_millis(100);
+/// The interval of log lines while the node waits.
+const LOG_EVERY: Duration = Duration::from_secs(5);
+/// The time limit for the check of `--join` and `--peers` by a node that has a cluster.
+const HINTS_MAX: Duration = Duration::from_millis(500);
+
+/// What the data directory knows of a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Folder {
+    Empty,
+    /// The node was joining this cluster, and may have been accepted.
+    Joining(ClusterId),
+    /// The node belongs to this cluster.
+    In(ClusterId),
+}
+
+/// The cluster of a node, and how its part of the metadata quorum starts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Bootstrapped {
+    pub cluster: ClusterId,
+    /// Applies if the data directory has no metadata log.
+    pub start: Start,
+    /// The feature level of a new cluster: the newest that all its first nodes support.
+    pub level: FeatureLevel,
+}
+
+impl Bootstrapped {
+    /// An existing cluster.
+    const fn existing(cluster: ClusterId, start: Start) -> Self {
+        Self { cluster, start, level: FeatureLevel::FIRST }
+    }
+
+    /// Whether other nodes have the metadata and send it to this one.
+    pub fn joins(&self) -> bool {
+        self.start == Start::Join
+    }
+}
+
+/// Why a node cannot get a cluster, however long it waits.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum BootstrapError {
+    /// Another node rejects the connection.
+    #[error("the node at {at} rejects this one: {why}\n  next: {}", next_step(.why))]
+    SentAway { at: HostPort, why: HelloRefusal },
+    /// `--join` names this node.
+    #[error(
+        "{at} is this node itself\n  next: give --join another node of the cluster, or omit it \
+         to create a cluster of one node"
+    )]
+    Itself { at: HostPort },
+    /// Another node has the same id.
+    #[error(
+        "the node at {at} has the same id, {node}\n  next: give each node its own --node-id, like {} \
+         for this one", .node.0.saturating_add(1)
+    )]
+    SameNumber { at: HostPort, node: NodeId },
+    /// The named nodes belong to different clusters.
+    #[error(
+        "the node at {at} belongs to cluster {cluster}, the one at {other_at} to cluster {other}\n  \
+         next: name nodes of one cluster only; if a node created a cluster by mistake, start it \
+         again with an empty --data-dir"
+    )]
+    TwoClusters { at: HostPort, cluster: ClusterId, other_at: HostPort, other: ClusterId },
+    /// The node was joining another cluster.
+    #[error(
+        "this data directory was joining cluster {ours}, but the settings name cluster {given}\n  \
+         next: to join that one, start the node with an empty --data-dir"
+    )]
+    OtherCluster { ours: ClusterId, given: ClusterId },
+}
+
+/// The next step for a removed node.
+pub const REMOVED_NEXT: &str = "to use this node again, start it with an empty --data-dir";
+
+fn next_step(why: &HelloRefusal) -> String {
+    match why {
+        HelloRefusal::OtherProtocol { .. } => "run the same version of walrusd on all nodes".into(),
+        HelloRefusal::OtherCluster { ours, .. } => format!(
+            "to move this node to cluster {ours}, start it with an empty --data-dir; to keep it in \
+             its own cluster, correct --join or --peers"
+        ),
+        HelloRefusal::OtherStorage { node, known, .. } => format!(
+            "start {node} with the data directory of storage {known}; if it is lost, remove {node} \
+             from the cluster first; if this is a new node, give it another --node-id"
+        ),
+        HelloRefusal::Removed { .. } => REMOVED_NEXT.into(),
+        HelloRefusal::OldProgram { .. } => {
+            "install the new version of walrusd and start the node again".into()
+        }
+        HelloRefusal::Malformed(_) => "run the same version of walrusd on all nodes".into(),
+    }
+}
+
+/// Finds the cluster of this node or creates it. Waits for other nodes as long as necessary, and
+/// passes the reason to `waiting`.
+///
+/// # Errors
+/// [`BootstrapError`].
+pub async fn form(
+    config: &ClusterConfig,
+    links: &Links,
+    me: &RaftPeer,
+    folder: Folder,
+    waiting: impl Fn(&str),
+) -> Result<Bootstrapped, BootstrapError> {
+    match folder {
+        Folder::In(cluster) => {
+            heed_hints(config, links).await?;
+            return Ok(Bootstrapped::existing(cluster, Start::Bootstrap(me.clone())));
+        }
+        // The node that accepted it sends the metadata.
+        Folder::Joining(cluster) if !config.names_others() => {
+            return Ok(Bootstrapped::existing(cluster, Start::Join));
+        }
+        Folder::Joining(_) | Folder::Empty => {}
+    }
+    let mut patience = Patience::default();
+    loop {
+        let look = match (&config.join, config.peers.as_slice()) {
+            (Some(at), _) => knock(links, at, me).await?,
+            (None, []) => Look::Founds(FeatureLevel::NEWEST),
+            (None, peers) => meet(links, peers, me).await?,
+        };
+        let why = match (look, folder) {
+            (Look::Joined(given), Folder::Joining(ours)) if given != ours => {
+                return Err(BootstrapError::OtherCluster { ours, given });
+            }
+            (Look::Joined(cluster), _) => {
+                info!(%cluster, "joined a cluster");
+                return Ok(Bootstrapped::existing(cluster, Start::Join));
+            }
+            (Look::Founds(_), Folder::Joining(ours)) => {
+                format!("no node of --peers belongs to cluster {ours}, which this node was joining")
+            }
+            (Look::Founds(level), _) => {
+                let cluster = ClusterId(Uuid::new_v4());
+                info!(%cluster, feature_level = %level, "creating a new cluster");
+                return Ok(Bootstrapped { cluster, start: Start::Bootstrap(me.clone()), level });
+            }
+            (Look::Waits(why), _) => why,
+        };
+        waiting(&why);
+        patience.wait(&why).await;
+    }
+}
+
+/// Waits until a node that joined has received the cluster's metadata.
+pub async fn metadata_came(raft: &MetadataNode, cluster: ClusterId, me: &RaftPeer) {
+    let mut patience = Patience::default();
+    let mut views = raft.watch();
+    loop {
+        let came = views.wait_for(|view| view.cluster() == Some(cluster));
+        match tokio::time::timeout(LOG_EVERY, came).await {
+            Ok(Ok(_)) => return,
+            // The metadata log has failed. Another task reports this.
+            Ok(Err(_)) => std::future::pending().await,
+            Err(_elapsed) => {
+                let why = format!(
+                    "the metadata does not arrive; check that the other nodes can connect to {me}"
+                );
+                patience.log(&why);
+            }
+        }
+    }
+}
+
+/// The result of one attempt.
+#[derive(Debug, PartialEq, Eq)]
+enum Look {
+    /// This node has joined a cluster.
+    Joined(ClusterId),
+    /// There is no cluster, and this node has to create it. All its nodes support this feature
+    /// level.
+    Founds(FeatureLevel),
+    /// Neither, with the reason.
+    Waits(String),
+}
+
+/// Asks one node to accept this one.
+async fn knock(links: &Links, at: &HostPort, me: &RaftPeer) -> Result<Look, BootstrapError> {
+    match greet(links, at).await? {
+        Met::Silent(why) => Ok(Look::Waits(format!("{at}: {why}"))),
+        Met::Itself => Err(BootstrapError::Itself { at: at.clone() }),
+        Met::Other(PeerIdentity { cluster: None, .. }) => {
+            Ok(Look::Waits(format!("the node at {at} has no cluster yet")))
+        }
+        Met::Other(_) => Ok(ask_to_join(links, at, me).await),
+    }
+}
+
+/// Asks all `peers`: joins the cluster of the first that has one. Creates a cluster if this node is
+/// the first of the list and all others respond and have none.
+async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
+    let met = join_all(peers.iter().map(|at| greet(links, at))).await;
+    let mut clusters: BTreeMap<ClusterId, &HostPort> = BTreeMap::new();
+    let (mut silent, mut mine, mut level) = (Vec::new(), None, FeatureLevel::NEWEST);
+    for (at, met) in peers.iter().zip(met) {
+        match met? {
+            Met::Silent(why) => silent.push(format!("{at}: {why}")),
+            Met::Itself => mine = mine.or(Some(at)),
+            Met::Other(there) => {
+                level = level.min(there.level);
+                if let Some(cluster) = there.cluster {
+                    clusters.entry(cluster).or_insert(at);
+                }
+            }
+        }
+    }
+    let mut clusters = clusters.into_iter();
+    match (clusters.next(), clusters.next()) {
+        (Some((cluster, at)), Some((other, other_at))) => {
+            let (at, other_at) = (at.clone(), other_at.clone());
+            return Err(BootstrapError::TwoClusters { at, cluster, other_at, other });
+        }
+        (Some((_cluster, at)), None) => return Ok(ask_to_join(links, at, me).await),
+        (None, _) => {}
+    }
+    if !silent.is_empty() {
+        return Ok(Look::Waits(silent.join("; ")));
+    }
+    Ok(match (peers.first(), mine) {
+        (Some(first), Some(mine)) if first == mine => Look::Founds(level),
+        (Some(first), Some(_)) => Look::Waits(format!("waiting for {first} to create the cluster")),
+        (_, None) => Look::Waits(format!(
+            "--peers does not name this node, which others reach as {me}, and none of its nodes \
+             has a cluster"
+        )),
+        (None, Some(_)) => unreachable!("this node was found in the list"),
+    })
+}
+
+async fn ask_to_join(links: &Links, at: &HostPort, me: &RaftPeer) -> Look {
+    match join(links, (at.host.as_str(), at.port), me.clone()).await {
+        Ok(cluster) => Look::Joined(cluster),
+        Err(why) => Look::Waits(format!("{at}: {why}")),
+    }
+}
+
+/// The node at an address.
+enum Met {
+    /// No response, with the reason.
+    Silent(String),
+    Itself,
+    Other(PeerIdentity),
+}
+
+async fn greet(links: &Links, at: &HostPort) -> Result<Met, BootstrapError> {
+    let PeerIdentity { node, storage, .. } = links.me();
+    match links.greet((at.host.as_str(), at.port)).await {
+        Ok(there) if there.storage == storage => Ok(Met::Itself),
+        Ok(there) if there.node == node => Err(BootstrapError::SameNumber { at: at.clone(), node }),
+        Ok(there) => Ok(Met::Other(there)),
+        Err(GreetError::SentAway(why)) => Err(BootstrapError::SentAway { at: at.clone(), why }),
+        Err(GreetError::NoAnswer(why)) => Ok(Met::Silent(why)),
+    }
+}
+
+/// A node with a cluster needs no names of others. But if a named node belongs to another cluster,
+/// the settings are wrong.
+async fn heed_hints(config: &ClusterConfig, links: &Links) -> Result<(), BootstrapError> {
+    let hints: Vec<&HostPort> = config.join.iter().chain(&config.peers).collect();
+    let met = join_all(hints.into_iter().map(|at| async move {
+        match tokio::time::timeout(HINTS_MAX, greet(links, at)).await {
+            // Other nodes may have old metadata about this one, but they know their own cluster.
+            Ok(Err(
+                refused @ BootstrapError::SentAway {
+                    why: HelloRefusal::OtherCluster { .. }, ..
+                },
+            )) => Err(refused),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }));
+    met.await.into_iter().collect()
+}
+
+/// Whether one of these nodes, which belong to the same cluster, rejects this one.
+pub async fn sent_away(
+    links: &Links,
+    others: impl Iterator<Item = RaftPeer>,
+) -> Option<BootstrapError> {
+    let me = links.me().node;
+    let met = join_all(others.filter(|peer| peer.node != me).map(|peer| async move {
+        match links.greet((peer.host.as_str(), peer.port)).await {
+            Err(GreetError::SentAway(why)) => {
+                let host = peer.host.parse().ok()?;
+                Some(BootstrapError::SentAway { at: HostPort { host, port: peer.port }, why })
+            }
+            Ok(_) | Err(GreetError::NoAnswer(_)) => None,
+        }
+    }));
+    met.await.into_iter().flatten().next()
+}
+
+/// Delays the next attempt and logs the reason now and then.
+#[derive(Debug, Default)]
+pub struct Patience {
+    logged_at: Option<Instant>,
+}
+
+impl Patience {
+    pub async fn wait(&mut self, why: &str) {
+        self.log(why);
+        tokio::time::sleep(ASK_AGAIN).await;
+    }
+
+    fn log(&mut self, why: &str) {
+        if self.logged_at.is_none_or(|at| at.elapsed() >= LOG_EVERY) {
+            warn!(why, "waiting for the cluster");
+            self.logged_at = Some(Instant::now());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

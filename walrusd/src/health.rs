@@ -1,0 +1,175 @@
+//! The state of the node, for `/healthz`, `/readyz` and systemd.
+//!
+//! ```text
+//! starting --> ready --> draining
+//!     \          |          /
+//!      +-----> failed <----+        final: a failed node stops
+//! ```
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use crate::notify::Systemd;
+
+/// The state of a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum State {
+    /// Not serving yet. With the current step.
+    Starting(String),
+    /// Serves clients.
+    Ready,
+    /// Accepts no new requests and finishes those in progress.
+    Draining,
+    /// Stopped serving for good. With the reason, like a failed flush or a lost task.
+    Failed(String),
+}
+
+impl State {
+    /// The name in JSON and metrics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Starting(_) => "starting",
+            Self::Ready => "ready",
+            Self::Draining => "draining",
+            Self::Failed(_) => "failed",
+        }
+    }
+
+    /// Why the node does not serve clients; `None` if it does.
+    pub fn reason(&self) -> Option<String> {
+        match self {
+            Self::Starting(what) => Some(format!("starting: {what}")),
+            Self::Ready => None,
+            Self::Draining => Some("draining: the node is stopping".into()),
+            Self::Failed(why) => Some(format!("failed: {why}")),
+        }
+    }
+}
+
+/// The current state of the node. Clones share it.
+#[derive(Debug, Clone)]
+pub struct Health {
+    state: Arc<watch::Sender<State>>,
+    systemd: Systemd,
+}
+
+impl Health {
+    /// A node that starts with this step.
+    pub fn new(what: &str) -> Self {
+        let state = Arc::new(watch::Sender::new(State::Starting(what.into())));
+        Self { state, systemd: Systemd::default() }
+    }
+
+    /// Reports the state to systemd too.
+    #[must_use]
+    pub fn reported_to(self, systemd: Systemd) -> Self {
+        let health = Self { systemd, ..self };
+        health.report();
+        health
+    }
+
+    /// Sets the current step of the start. Ignored after the start.
+    pub fn starting(&self, what: &str) {
+        self.step(|state| matches!(state, State::Starting(_)), State::Starting(what.into()));
+    }
+
+    /// Ignored if the node is draining or has failed.
+    pub fn ready(&self) {
+        self.step(|state| matches!(state, State::Starting(_)), State::Ready);
+    }
+
+    pub fn drain(&self) {
+        self.step(|state| !matches!(state, State::Failed(_)), State::Draining);
+    }
+
+    /// The first reason stays.
+    pub fn fail(&self, why: impl Into<String>) {
+        self.step(|state| !matches!(state, State::Failed(_)), State::Failed(why.into()));
+    }
+
+    pub fn state(&self) -> State {
+        self.state.borrow().clone()
+    }
+
+    /// Waits until the node fails and returns the reason.
+    pub async fn failed(&self) -> String {
+        let mut changes = self.state.subscribe();
+        let failed = changes.wait_for(|state| matches!(state, State::Failed(_))).await;
+        match failed.as_deref() {
+            Ok(State::Failed(why)) => why.clone(),
+            Ok(_) | Err(_) => {
+                unreachable!("the sender lives in self, and only Failed is waited for")
+            }
+        }
+    }
+
+    fn step(&self, from: impl Fn(&State) -> bool, to: State) {
+        let changed = self.state.send_if_modified(|state| {
+            let goes = from(state) && *state != to;
+            if goes {
+                *state = to;
+            }
+            goes
+        });
+        if changed {
+            self.report();
+        }
+    }
+
+    fn report(&self) {
+        let state = self.state();
+        let status = state.reason().unwrap_or_else(|| "ready: clients are served".into());
+        match state {
+            State::Starting(_) => self.systemd.starting(&status),
+            State::Ready => self.systemd.ready(&status),
+            State::Draining | State::Failed(_) => self.systemd.stopping(&status),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[track_caller]
+    fn check(steps: &str, expected: &str) {
+        let health = Health::new("disk");
+        for step in steps.split(", ").filter(|step| !step.is_empty()) {
+            match step {
+                "ready" => health.ready(),
+                "drain" => health.drain(),
+                "log" => health.starting("log"),
+                why => health.fail(why),
+            }
+        }
+        let state = health.state();
+        let shown = state.reason().unwrap_or_else(|| state.name().into());
+        assert!(shown.starts_with(expected), "{steps}: {shown}");
+    }
+
+    #[test]
+    fn a_node_never_comes_back_from_draining_or_from_a_failure() {
+        check("", "starting: disk");
+        check("log", "starting: log");
+        check("ready", "ready");
+        check("ready, log", "ready");
+        check("drain, ready", "draining");
+        check("ready, drain, log", "draining");
+        check("torn, drain, ready, worn", "failed: torn");
+        check("ready, drain, torn", "failed: torn");
+    }
+
+    #[tokio::test]
+    async fn whoever_waits_for_the_failure_hears_of_it() {
+        let health = Health::new("disk");
+        let waits = tokio::spawn({
+            let health = health.clone();
+            async move { health.failed().await }
+        });
+        health.ready();
+        health.fail("torn");
+        assert_eq!(waits.await.unwrap(), "torn");
+        assert_eq!(health.failed().await, "torn");
+    }
+}

@@ -1,0 +1,135 @@
+//! Reads the public keys of the identity provider: at the start, at intervals, and when a token has
+//! an unknown key. If that fails, the earlier keys stay in use.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use anyhow::{Context as _, Result, ensure};
+use axum::body::{Body, to_bytes};
+use hyper::{Request, header};
+use hyper_util::rt::TokioIo;
+use tokio::{
+    net::TcpStream,
+    time::{sleep, timeout},
+};
+use tracing::{info, warn};
+use walrus_admin::{Endpoint, settings};
+use walrus_config::{KeySetSource, OauthConfig};
+use walrus_frontend::login::Provider;
+use walrus_login::oauth::KeySet;
+use walrus_tls::Connector;
+
+/// The shortest time between two reads, so that clients cannot make the node flood the provider.
+const PAUSE: Duration = Duration::from_secs(5);
+const DOWNLOAD_MAX: Duration = Duration::from_secs(5);
+const DOWNLOAD_BYTES_MAX: usize = 1 << 20;
+/// Where Debian, Red Hat, SUSE and Alpine keep the authorities that they trust.
+const SYSTEM_AUTHORITIES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// Reads the keys, and keeps them current until the process ends.
+///
+/// # Errors
+/// A file cannot be used. A provider that is down does not stop the node: other clients need it.
+pub(crate) async fn start(config: &OauthConfig) -> Result<Arc<Provider>> {
+    let provider = Arc::new(Provider::new(config.clone()));
+    let Some(source) = config.key_set.clone() else { return Ok(provider) };
+    let config = config.clone();
+    let mut reader = Reader { source, config, provider: Arc::clone(&provider), problem: None };
+    let usable = match &reader.source {
+        KeySetSource::File(_) => reader.read().await.map(drop),
+        KeySetSource::Https { .. } => reader.connector().map(drop),
+    };
+    usable.with_context(|| format!("cannot use {} as oauth.key-set", reader.source))?;
+    reader.refresh().await;
+    tokio::spawn(reader.follow());
+    Ok(provider)
+}
+
+struct Reader {
+    source: KeySetSource,
+    config: OauthConfig,
+    provider: Arc<Provider>,
+    /// Why the last read failed.
+    problem: Option<String>,
+}
+
+impl Reader {
+    async fn follow(mut self) {
+        let interval = Duration::from_millis(self.config.refresh_ms).saturating_sub(PAUSE);
+        loop {
+            sleep(PAUSE).await;
+            if self.problem.is_none() {
+                let _requested_or_due = timeout(interval, self.provider.refresh_requested()).await;
+            }
+            self.refresh().await;
+        }
+    }
+
+    /// Reads the keys, and logs what has changed.
+    async fn refresh(&mut self) {
+        let (read, source, earlier) = (self.read().await, &self.source, self.problem.take());
+        match read {
+            Ok(keys) => {
+                if self.provider.set_keys(&keys) || earlier.is_some() {
+                    info!(%source, keys = ?keys.ids(), "read the keys of the identity provider");
+                }
+            }
+            Err(why) => {
+                let why = format!("{why:#}");
+                if earlier.as_ref() != Some(&why) {
+                    warn!(
+                        %source, why,
+                        "cannot read oauth.key-set: the node accepts only keys that it has read \
+                         before, and tries again every {PAUSE:?}"
+                    );
+                }
+                self.problem = Some(why);
+            }
+        }
+    }
+
+    async fn read(&self) -> Result<KeySet> {
+        let text = match &self.source {
+            KeySetSource::File(path) => settings::read(path)?,
+            KeySetSource::Https { host, endpoint, path } => {
+                let download = Box::pin(self.download(endpoint, host, path));
+                let text = timeout(DOWNLOAD_MAX, download).await.ok();
+                text.with_context(|| format!("no response within {DOWNLOAD_MAX:?}"))??
+            }
+        };
+        Ok(KeySet::read(&text)?)
+    }
+
+    fn connector(&self) -> Result<Connector> {
+        let of_system = || SYSTEM_AUTHORITIES.map(Path::new).into_iter().find(|at| at.is_file());
+        let authorities = self.config.ca.as_deref().or_else(of_system).context(
+            "this machine has no list of trusted authorities; next: install ca-certificates, or set \
+             oauth.ca",
+        )?;
+        Ok(Connector::trusting(authorities)?)
+    }
+
+    async fn download(&self, at: &Endpoint, host: &str, path: &str) -> Result<String> {
+        let stream = TcpStream::connect((at.host(), at.port())).await?;
+        let stream = self.connector()?.connect(at.host(), stream).await?;
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        let request = Request::get(path)
+            .header(header::HOST, host)
+            .header(header::USER_AGENT, concat!("walrusd/", env!("CARGO_PKG_VERSION")))
+            .header(header::CONNECTION, "close")
+            .body(Body::empty())?;
+        let exchange = async move {
+            let response = sender.send_request(request).await?;
+            ensure!(response.status().is_success(), "the server returned {}", response.status());
+            let body = to_bytes(Body::new(response.into_body()), DOWNLOAD_BYTES_MAX).await?;
+            Ok(settings::text(&body)?)
+        };
+        // An error of the connection is one of the exchange too.
+        tokio::join!(exchange, connection).0
+    }
+}

@@ -1,0 +1,35 @@
+//! The tables of `docs/metrics.md`, written from the table of metrics. To renew them:
+//! `WALRUS_DOCS=write cargo test -p walrusd --lib metrics::page`.
+
+use std::fmt::Write as _;
+
+use walrus_testing::docs;
+
+use super::table::{Family, Kind, SUBJECTS, families};
+
+fn row(out: &mut String, family: &Family) {
+    let Family { name, labels, .. } = family;
+    let labels =
+        if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+    let kind = match family.kind {
+        Kind::Counter => "counter",
+        Kind::Gauge => "gauge",
+        Kind::Histogram => "histogram",
+    };
+    let (unit, help) = (family.unit().unwrap_or(""), family.help());
+    writeln!(out, "| `{name}{labels}` | {kind} | {unit} | {help} |").unwrap();
+}
+
+#[test]
+fn the_docs_have_every_metric() {
+    let (mut current, mut old) = (String::new(), String::new());
+    for (subject, families) in SUBJECTS {
+        writeln!(current, "### {subject}\n\n| Metric | Type | Unit | Value |\n|---|---|---|---|")
+            .unwrap();
+        families.iter().filter(|one| !one.is_old()).for_each(|one| row(&mut current, one));
+        current.push('\n');
+    }
+    old.push_str("| Metric | Type | Unit | Value |\n|---|---|---|---|\n");
+    families().filter(|one| one.is_old()).for_each(|one| row(&mut old, one));
+    docs::check("metrics.md", &[("metrics", current.trim_end().to_owned() + "\n"), ("old", old)]);
+}

@@ -1,0 +1,136 @@
+//! Metrics of the node and of its clients.
+
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use super::{Family, Samples, Scrape};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+pub(super) const NODE: &[Family] = &[
+    Family::gauge("walrus_build_info", "Always 1; the label is the running version", |_, out| {
+        out.of(&[VERSION], 1);
+    })
+    .by(&["version"]),
+    Family::old("walrus_build", "walrus_build_info", |_, out| out.of(&[VERSION], 1))
+        .by(&["version"]),
+    Family::gauge("walrus_state", "1 for the state of the node, 0 for the others", |node, out| {
+        for name in ["starting", "ready", "draining", "failed"] {
+            out.of(&[name], u64::from(name == node.state.name()));
+        }
+    })
+    .by(&["state"]),
+];
+
+pub(super) const CLIENTS: &[Family] = &[
+    Family::gauge("walrus_connections", "Open client connections", |node, out| {
+        out.one(node.counts.connections);
+    }),
+    Family::counter(
+        "walrus_connections_accepted_total",
+        "Client connections accepted",
+        |node, out| out.one(node.counts.connections_accepted),
+    ),
+    Family::counter(
+        "walrus_connections_refused_total",
+        "Client connections rejected by a limit",
+        |node, out| out.one(node.counts.connections_refused),
+    ),
+    Family::counter("walrus_requests_total", "Kafka requests received", |node, out| {
+        for (api, count) in &node.counts.requests {
+            out.of(&[&format!("{api:?}")], *count);
+        }
+    })
+    .by(&["api"]),
+    Family::histogram(
+        "walrus_request_seconds",
+        "Time from the last byte of a request to its response; Fetch includes the wait for records",
+        |node, out| {
+            for (api, took) in &node.counts.took {
+                out.latency(&[&format!("{api:?}")], took);
+            }
+        },
+    )
+    .by(&["api"]),
+    Family::counter(
+        "walrus_request_errors_total",
+        "Errors in responses to Produce and Fetch, one for each partition, by Kafka's error name",
+        |node, out| {
+            errors(out, "Produce", &node.counts.produce_refused);
+            errors(out, "Fetch", &node.counts.fetch_refused);
+        },
+    )
+    .by(&["api", "error"]),
+    Family::counter(
+        "walrus_request_frames_refused_total",
+        "Frames from clients that are not a supported request",
+        |node, out| out.one(node.counts.frames_refused),
+    ),
+    Family::counter(
+        "walrus_tls_handshakes_failed_total",
+        "Client connections that ended in their TLS handshake, or had none where it is required",
+        |node, out| out.one(node.counts.handshakes_failed),
+    ),
+    Family::counter(
+        "walrus_logins_failed_total",
+        "Logins with a wrong password or an unknown user",
+        |node, out| out.one(node.counts.logins_failed),
+    ),
+    Family::counter(
+        "walrus_requests_denied_total",
+        "Uses of a topic, group or the cluster that the rules denied, or would have",
+        |node, out| out.known(node.facts.denied),
+    ),
+    Family::counter(
+        "walrus_audit_events_dropped_total",
+        "Events that the audit log lacks, because its disk was too slow",
+        |node, out| out.known(node.facts.audit_dropped),
+    ),
+    Family::gauge(
+        "walrus_certificate_days",
+        "Days until the certificate for clients expires",
+        |node, out| out.known(node.facts.certificate_days),
+    ),
+    Family::counter(
+        "walrus_produce_unanswered_closed_total",
+        "Connections closed because a Produce with acks=0 failed",
+        |node, out| out.one(node.counts.closed_unanswered),
+    ),
+    Family::counter("walrus_text_commands_total", "Commands of the text protocol", |node, out| {
+        for (name, count) in &node.counts.text_commands {
+            out.of(&[name], *count);
+        }
+    })
+    .by(&["command"]),
+    Family::counter("walrus_produced_records_total", "Records received from producers", produced),
+    Family::counter(
+        "walrus_produced_bytes_total",
+        "Bytes of record batches received from producers",
+        |node, out| out.one(node.counts.produced_bytes),
+    ),
+    Family::counter(
+        "walrus_fetched_bytes_total",
+        "Bytes of record batches sent to consumers",
+        |node, out| out.one(node.counts.fetched_bytes),
+    ),
+    Family::gauge(
+        "walrus_request_memory_bytes",
+        "Memory that requests in progress hold",
+        |node, out| out.known(node.facts.request_bytes),
+    ),
+];
+
+fn produced(node: &Scrape<'_>, out: &mut Samples<'_>) {
+    out.one(node.counts.produced_records);
+}
+
+fn errors(out: &mut Samples<'_>, api: &str, counts: &[(i16, u64)]) {
+    for (code, count) in counts {
+        out.of(&[api, &error_name(*code)], *count);
+    }
+}
+
+/// Kafka's name of an error code.
+fn error_name(code: i16) -> String {
+    ResponseError::try_from_code(code)
+        .map_or_else(|| code.to_string(), |error| format!("{error:?}"))
+}

@@ -1,0 +1,102 @@
+//! Collects the state of the node for `/metrics`.
+
+use std::sync::{Arc, Weak};
+
+use walrus_broker::{disk::space, nodes::is_up};
+use walrus_metadata::{Metadata, NodeState};
+use walrus_raft::MetadataNode;
+use walrus_types::TopicPartition;
+
+use crate::{
+    metrics::{ClusterFacts, Facts, NodeFacts, PartitionFacts, RaftFacts},
+    operator::Operator,
+};
+
+/// Reads the state of the node. Weak, because the admin port stops after the broker.
+#[derive(Debug)]
+pub struct MetricsSource(Weak<Operator>);
+
+impl MetricsSource {
+    pub fn new(operator: &Arc<Operator>) -> Self {
+        Self(Arc::downgrade(operator))
+    }
+}
+
+impl Facts for MetricsSource {
+    fn read(&self) -> NodeFacts {
+        self.0.upgrade().map_or_else(NodeFacts::default, |operator| read(&operator))
+    }
+}
+
+fn read(operator: &Operator) -> NodeFacts {
+    let stats = operator.store.stats();
+    let metadata = operator.metadata();
+    let count = |count: usize| Some(u64::try_from(count).unwrap_or(u64::MAX));
+    let segments = metadata.partitions().map(|(_, chain)| chain.segments()).sum();
+    NodeFacts {
+        records_wal: Some(stats.wal),
+        raft_wal: Some(operator.raft.wal_stats()),
+        hot_tail_bytes: Some(stats.tail_bytes),
+        hot_tail_bytes_max: Some(operator.config.storage.hot_tail_bytes),
+        disk_free_bytes: space(operator).map(|space| space.free_bytes),
+        disk_reserve_bytes: Some(operator.config.storage.disk_reserve_bytes),
+        disk_full: Some(stats.disk_full),
+        retention_paused: Some(operator.time.pause().is_some()),
+        certificate_days: operator.certificate_days(),
+        denied: Some(operator.authorizer.denied()),
+        audit_dropped: Some(operator.audit.dropped()),
+        request_bytes: Some(operator.request_bytes()),
+        topics: count(metadata.topics_total()),
+        partitions: count(metadata.partitions_total()),
+        segments: count(segments),
+        open_segment_files: count(stats.open_files),
+        raft: raft(&operator.raft, operator),
+        cluster: Some(cluster(operator, &metadata)),
+        led: led(operator),
+        // The handler of `/metrics` adds it, because it needs requests to other nodes.
+        lags: None,
+    }
+}
+
+fn cluster(operator: &Operator, metadata: &Metadata) -> ClusterFacts {
+    let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
+    let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    let members = operator.raft.quorum().members();
+    let voters = members.iter().filter(|member| member.votes);
+    ClusterFacts { size: count(here.count()), quorum: count(voters.count() / 2 + 1) }
+}
+
+fn raft(raft: &MetadataNode, operator: &Operator) -> Option<RaftFacts> {
+    let metrics = raft.metrics();
+    let number = |value: &serde_json::Value| value.as_u64();
+    let is_leader = metrics["state"] == "Leader";
+    Some(RaftFacts {
+        leader: is_leader.then_some(operator.identity.node),
+        is_leader,
+        term: number(&metrics["current_term"])?,
+        commit_index: number(&metrics["cluster_committed"]["index"]).unwrap_or(0),
+        applied_index: operator.metadata().applied(),
+    })
+}
+
+/// The partitions that this node leads and has loaded. The others had no request yet.
+fn led(operator: &Operator) -> Vec<PartitionFacts> {
+    let metadata = operator.metadata();
+    let loaded = operator.partitions().all();
+    let facts = loaded.iter().filter_map(|partition| {
+        let TopicPartition { topic, partition: index } = partition.id();
+        let (topic, live, min_insync) = (metadata.topic(topic)?, partition.live_replicas(), {
+            let view = operator.view(metadata.topic(topic)?);
+            usize::try_from(view.config.min_insync_replicas).unwrap_or(1)
+        });
+        let in_sync = partition.in_sync().into_iter();
+        let in_sync = in_sync.filter(|member| is_up(&metadata, *member)).count();
+        Some(PartitionFacts {
+            topic: topic.name.to_string(),
+            partition: index,
+            in_sync: u64::try_from(in_sync).unwrap_or(0),
+            has_min_in_sync: live >= min_insync,
+        })
+    });
+    facts.collect()
+}

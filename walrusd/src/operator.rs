@@ -1,0 +1,80 @@
+//! The part of a node that serves operators: lag of groups, node stats, operations and events.
+
+use std::{
+    ops::Deref,
+    sync::{Arc, Weak},
+};
+
+use walrus_broker::{Broker, tasks::Tasks};
+use walrus_frontend::Frontend;
+
+use crate::{
+    certificates::Certificates, events, lag::Lags, node_stats::StatsCache, operations::Operations,
+};
+
+/// A node that serves clients and operators.
+#[derive(Debug)]
+pub struct Operator {
+    /// Serves clients.
+    pub frontend: Arc<Frontend>,
+    /// The lag of consumer groups.
+    pub lags: Lags,
+    /// The last stats of the other nodes.
+    pub node_stats: StatsCache,
+    /// Plans and long-running operations.
+    pub operations: Operations,
+    /// Changes of the cluster.
+    pub events: events::Log,
+    /// The tasks of the node, which end before it stops.
+    pub tasks: Tasks,
+    /// `None` without TLS.
+    certificates: Option<Certificates>,
+}
+
+impl Deref for Operator {
+    type Target = Arc<Frontend>;
+
+    #[inline]
+    fn deref(&self) -> &Arc<Frontend> {
+        &self.frontend
+    }
+}
+
+impl Operator {
+    /// Registers itself at the frontend, which forwards requests of operators.
+    pub(crate) fn new(
+        frontend: Arc<Frontend>,
+        tasks: Tasks,
+        certificates: Option<Certificates>,
+    ) -> Arc<Self> {
+        let operator = Arc::new(Self {
+            frontend,
+            lags: Lags::default(),
+            node_stats: StatsCache::default(),
+            operations: Operations::default(),
+            events: events::Log::default(),
+            tasks,
+            certificates,
+        });
+        let operators: Weak<Self> = Arc::downgrade(&operator);
+        operator.serve_operators(operators);
+        operator
+    }
+
+    /// Days until the first certificate of this node expires; `None` without TLS.
+    pub fn certificate_days(&self) -> Option<u64> {
+        self.certificates.as_ref().map(Certificates::days_left)
+    }
+
+    /// Why certificates that have changed cannot be used.
+    pub fn certificate_problem(&self) -> Option<String> {
+        self.certificates.as_ref()?.problem()
+    }
+
+    /// The broker, if nothing else uses a part of the node any more.
+    pub fn into_broker(self: Arc<Self>) -> Option<Broker> {
+        let frontend = Arc::into_inner(self)?.frontend;
+        let broker = Arc::into_inner(frontend)?.broker;
+        Arc::into_inner(broker)
+    }
+}

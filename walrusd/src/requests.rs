@@ -1,0 +1,62 @@
+//! Passes requests of other nodes and of Kafka tools to the parts that handle them.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use walrus_admin::ApiError;
+use walrus_broker::{
+    peer::PeerIdentity,
+    peer_node::RpcHandler,
+    rpc::{self, Answer, NodeRequest},
+};
+use walrus_frontend::{ServesOperators, text::forwarded};
+use walrus_types::NodeId;
+
+use crate::{
+    features, lag, node_stats,
+    operations::{self, removal},
+    operator::Operator,
+};
+
+impl ServesOperators for Operator {
+    fn finish_upgrade(
+        self: Arc<Self>,
+        level: u16,
+        only_check: bool,
+    ) -> BoxFuture<'static, Result<(), ApiError>> {
+        Box::pin(async move { features::finish(&self, Some(level), only_check).await.map(drop) })
+    }
+
+    fn unregister(self: Arc<Self>, node: NodeId) -> BoxFuture<'static, Result<(), ApiError>> {
+        Box::pin(async move { removal::unregister(&self, node).await })
+    }
+}
+
+/// Handles requests of other nodes.
+#[derive(Debug)]
+pub(crate) struct RequestHandler(pub(crate) Weak<Operator>);
+
+impl RpcHandler for RequestHandler {
+    fn request(&self, _from: PeerIdentity, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let operator = self.0.upgrade();
+        Box::pin(async move {
+            let Some(operator) = operator else { return Bytes::new() };
+            rpc::answer(&body, |request, payload| carry_out(operator, request, payload)).await
+        })
+    }
+}
+
+async fn carry_out(
+    operator: Arc<Operator>,
+    request: NodeRequest,
+    payload: Bytes,
+) -> (Answer, Bytes) {
+    let answer = match request {
+        NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
+        NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
+        NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
+        of_client => return forwarded::carry_out(&operator, of_client, payload).await,
+    };
+    (Answer::Done, answer)
+}

@@ -1,0 +1,282 @@
+//! Serves clients until the node has to end, then stops its parts in order.
+
+use std::{
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result};
+use futures::future::join_all;
+use tokio::net::TcpListener;
+use tracing::{error, info, warn};
+use walrus_broker::{
+    Broker, controller,
+    partition::{follower_events::probe, hand_over::hand_over},
+    tasks::Tasks,
+};
+use walrus_frontend::{
+    Frontend, connection,
+    net::{listener, local_endpoint::ListenerId},
+    text::Queues,
+};
+use walrus_metadata::NodeState;
+
+use crate::{
+    admin::{AdminServer, Health},
+    assembly::Scheduled,
+    banner::{self, Started},
+    bootstrap::REMOVED_NEXT,
+    data_dir::DataDir,
+    events, features, lag,
+    listeners::ClientListeners,
+    metrics_source::MetricsSource,
+    operations,
+    operator::Operator,
+    server::Ended,
+    shutdown::Signals,
+    startup::{Peers, close_store},
+};
+
+/// The interval of the checks whether the log or the metadata has failed.
+const FAILURE_LOOK: Duration = Duration::from_millis(100);
+
+/// A node that has joined its cluster.
+pub(crate) struct Running {
+    pub(crate) operator: Arc<Operator>,
+    pub(crate) scheduled: Scheduled,
+    pub(crate) data_dir: DataDir,
+    pub(crate) health: Health,
+    pub(crate) tasks: Tasks,
+    pub(crate) begun: Instant,
+}
+
+impl Running {
+    /// Serves clients until the node is stopped or fails, then stops in order.
+    pub(crate) async fn serve(
+        self,
+        clients: ClientListeners,
+        peers: &Peers,
+        admin: &AdminServer,
+        signals: &mut Signals,
+    ) -> Result<Ended> {
+        let Self { operator, scheduled, mut data_dir, health, tasks, begun } = self;
+        let clients = clients.open()?;
+        admin.plug(Arc::new(MetricsSource::new(&operator)));
+        admin.serve(&operator);
+        start_tasks(&tasks, &operator);
+        // Not one of the stoppable tasks: appends that wait for a new segment while the node drains
+        // need it.
+        let rolls = tokio::spawn(scheduled.rolls.run(Arc::clone(&operator.broker)));
+        let ticks = tokio::spawn(scheduled.ticks.run(operator.clock));
+        health.ready();
+        show(&operator, &data_dir, (&clients, peers.address(), admin.address()), begun);
+        // After the node is ready, because this takes a second on a slow disk.
+        operator.store.make_all_files();
+        let ending = tokio::select! {
+            ending = until_it_ends(&clients, &operator, (&tasks, peers), signals, &health) => ending,
+            why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
+        };
+        let stopping = Instant::now();
+        let patience = operator.config.live.stop();
+        match &ending {
+            Ending::Asked => {
+                Signals::install().context("cannot install signal handlers")?.exit_on_next();
+                health.drain();
+                hand_over(&operator, patience / 2).await;
+            }
+            Ending::Fenced => health.starting("restarting with a new broker epoch"),
+            Ending::Failed(why) => {
+                Signals::install().context("cannot install signal handlers")?.exit_on_next();
+                error!(why, "the node failed and stops; all acknowledged records are on disk");
+                health.fail(why);
+            }
+        }
+        operator.drain();
+        drop(clients);
+        let late = tasks.stop(patience.saturating_sub(stopping.elapsed())).await;
+        if !late.is_empty() {
+            warn!(?late, "tasks did not end in time and were aborted");
+        }
+        operator.streams.stop().await;
+        operator.replicas.stop().await;
+        for (task, name) in [(ticks, "ticks of partitions"), (rolls, "rolls of segments")] {
+            task.abort();
+            if let Err(why) = task.await
+                && why.is_panic()
+            {
+                error!(%why, name, "a task panicked");
+            }
+        }
+        let me = &operator.identity;
+        let gone = format!(
+            "{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}",
+            me.node
+        );
+        let is_removed = operator.metadata().disk_is_removed(me.storage);
+        match ending {
+            Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
+            // A new broker epoch would be rejected too, after a search for other nodes.
+            Ending::Fenced if is_removed => {
+                close(operator, data_dir).await?;
+                Err(anyhow::anyhow!("{gone}"))
+            }
+            Ending::Asked => close(operator, data_dir).await.map(|()| Ended::Asked),
+            Ending::Fenced => close(operator, data_dir).await.map(|()| Ended::Fenced),
+        }
+    }
+}
+
+/// Why a node stops serving.
+enum Ending {
+    Asked,
+    /// The controller fenced its broker epoch.
+    Fenced,
+    Failed(String),
+}
+
+/// Prints the addresses of the node to standard output.
+fn show(
+    operator: &Operator,
+    data_dir: &DataDir,
+    (clients, peer, admin): (&[ClientPort], Option<SocketAddr>, SocketAddr),
+    begun: Instant,
+) {
+    let metadata = operator.metadata();
+    let listeners = operator.config.client_listeners();
+    let bound = listeners.iter().enumerate().filter_map(|(at, one)| {
+        let (_, port) = clients.iter().find(|(id, _)| *id == ListenerId(at))?;
+        Some((one, port.local_addr().ok()?))
+    });
+    let mut bound: Vec<_> = bound.collect();
+    let client = (!bound.is_empty()).then(|| bound.remove(0).1);
+    let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    banner::show(
+        &operator.config,
+        &Started {
+            cluster: Some(operator.identity.cluster),
+            nodes: here.count(),
+            broker_epoch: operator.identity.broker_epoch,
+            client,
+            further: &bound,
+            peer,
+            admin,
+            folder: data_dir.path(),
+            backend: operator.store_backend(),
+            took: begun.elapsed(),
+        },
+    );
+}
+
+/// Serves clients until the node has to end, and returns the reason.
+async fn until_it_ends(
+    clients: &[ClientPort],
+    operator: &Arc<Operator>,
+    (tasks, peers): (&Tasks, &Peers),
+    signals: &mut Signals,
+    health: &Health,
+) -> Ending {
+    tokio::select! {
+        () = accept(clients, operator, tasks) => Ending::Asked,
+        signal = signals.next() => {
+            info!(signal, "stop signal received: draining");
+            Ending::Asked
+        }
+        () = operator.lease.fenced() => {
+            // Nothing of this broker epoch can be committed any more. Requests that wait for it
+            // would delay the restart.
+            let now = operator.clock.uptime();
+            operator.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
+            Ending::Fenced
+        }
+        why = failure(operator) => Ending::Failed(why),
+        why = health.failed() => Ending::Failed(why),
+        task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
+        task = peers.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
+        task = operator.streams.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
+    }
+}
+
+fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
+    let frontend = &operator.frontend;
+    let broker = &frontend.broker;
+    tasks.spawn("apply metadata", controller::apply_metadata::run(Arc::clone(broker)));
+    tasks.spawn("controller", controller::broker_cluster::run(Arc::clone(broker)));
+    tasks.spawn("probe followers", probe(Arc::clone(broker)));
+    tasks.spawn("operations", operations::drive::run(Arc::clone(operator)));
+    tasks.spawn("rollovers", operations::rolling::run(Arc::clone(operator)));
+    tasks.spawn("monitor", controller::monitor::run(Arc::clone(broker)));
+    tasks.spawn("groups", Arc::clone(frontend).run_groups());
+    tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
+    tasks.spawn("events", events::run(Arc::clone(operator)));
+    tasks.spawn("GET cursors", Queues::run(Arc::clone(frontend)));
+    let sweeper = Arc::clone(broker);
+    tasks.spawn("delete leftover files", async move {
+        let swept =
+            tokio::task::spawn_blocking(move || controller::apply_metadata::sweep(&sweeper)).await;
+        if let Err(why) = swept {
+            warn!(%why, "the search for leftover files on disk was aborted");
+        }
+    });
+}
+
+/// A listener for clients.
+type ClientPort = (ListenerId, TcpListener);
+
+/// Accepts clients on all listeners, with common limits.
+async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks) {
+    let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
+    join_all(clients.iter().map(|port| accept_at(port, &admission, (frontend, tasks)))).await;
+}
+
+async fn accept_at(
+    (id, port): &ClientPort,
+    admission: &Arc<listener::Admission>,
+    (frontend, tasks): (&Arc<Frontend>, &Tasks),
+) {
+    loop {
+        let (stream, peer, admitted) = listener::accept(port, admission, &frontend.metrics).await;
+        let (frontend, id) = (Arc::clone(frontend), *id);
+        tasks.spawn("connection", async move {
+            let connected = frontend.metrics.connected();
+            connection::serve(frontend, id, (stream, peer)).await;
+            drop((connected, admitted));
+        });
+    }
+}
+
+/// Waits until the log or the metadata has failed, and returns the reason.
+async fn failure(broker: &Broker) -> String {
+    let fatal = broker.raft.fatal();
+    loop {
+        if let Some(why) = broker.store.failed() {
+            return format!("the log failed: {why}");
+        }
+        let dead = fatal.borrow().clone();
+        if let Some(why) = dead {
+            return format!("the metadata log failed: {why}");
+        }
+        tokio::time::sleep(FAILURE_LOOK).await;
+    }
+}
+
+/// Writes the last bytes of the log and marks the stop as clean.
+async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
+    operator.queues.commit(&operator).await;
+    if let Err(why) = operator.time.save(0) {
+        warn!(%why, "cannot save the time, which the next start compares with the clock");
+    }
+    let store = operator.store.clone();
+    match operator.into_broker() {
+        Some(broker) => broker.raft.shutdown().await,
+        // A task did not end. The metadata log survives this like a crash.
+        None => warn!(
+            "requests were still in progress, so the metadata log is not closed cleanly; the next \
+             start recovers it"
+        ),
+    }
+    close_store(store).await?;
+    data_dir.mark_clean()?;
+    info!("stopped");
+    Ok(())
+}

@@ -1,0 +1,351 @@
+//! The steps from a locked data directory to a node that has joined its cluster.
+//!
+//! ```text
+//!  bootstrap:  finds or creates the cluster
+//!  open:       saves the id of a new cluster; opens metadata and log
+//!  join:       waits for the metadata of an existing cluster and saves its id; registers
+//! ```
+//!
+//! Waiting for other nodes may take for ever, so the first step and those from the third on can be
+//! cancelled. [`Opened::close`] then closes everything.
+
+use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
+
+use anyhow::{Context as _, Result, bail};
+use tokio::net::TcpListener;
+use tracing::{error, info};
+use walrus_broker::{
+    Identity,
+    clock::Clock,
+    disk::DISK_FAULTS,
+    peer::{Links, PeerIdentity, PeerTls, server},
+    peer_node::PeerNode,
+    tasks::Tasks,
+};
+use walrus_config::{Config, StorageConfig};
+use walrus_metadata::{NodeState, Register, RegisterRefusal};
+use walrus_raft::{MetadataNode, RaftConfig, RaftPeer, Transport};
+use walrus_storage::{
+    disk::{Backend, Disk, FaultyDisk, RealDisk},
+    store::{Store, StoreConfig, StoreOpened},
+    wal::WalConfig,
+};
+
+use crate::{
+    admin::{BootstrapChoice, BootstrapSignal, Health},
+    bootstrap::{self, Bootstrapped, Folder},
+    data_dir::DataDir,
+    features,
+    listeners::{ListenError, NodeAddresses},
+    registration::{RegisterError, publish_listeners, register},
+};
+
+/// The connections between this node and others.
+#[derive(Debug)]
+pub struct Peers {
+    /// To other nodes.
+    pub links: Arc<Links>,
+    /// Handles requests of other nodes.
+    pub node: Arc<PeerNode>,
+    /// The peer port, or why it is not open.
+    door: Result<SocketAddr, ListenError>,
+    tasks: Tasks,
+}
+
+impl Peers {
+    /// Accepts requests of other nodes, even before the node can answer them.
+    pub fn open(
+        door: Result<TcpListener, ListenError>,
+        me: PeerIdentity,
+        tls: Option<Arc<PeerTls>>,
+    ) -> Self {
+        let (links, tasks) = (Links::with_tls(me, tls.clone()), Tasks::default());
+        let node = PeerNode::new(Arc::clone(&links));
+        let door = door.and_then(|listener| {
+            let address = listener.local_addr()?;
+            let serves = Arc::<PeerNode>::clone(&node);
+            tasks.spawn("peers", server::accept((listener, tls), serves, tasks.clone()));
+            Ok(address)
+        });
+        Self { links, node, door, tasks }
+    }
+
+    /// The address of the peer port, if it is open.
+    pub fn address(&self) -> Option<SocketAddr> {
+        self.door.as_ref().ok().copied()
+    }
+
+    /// Waits until a task panics and returns its name.
+    pub async fn panicked(&self) -> &'static str {
+        self.tasks.panicked().await
+    }
+
+    /// Closes all connections of other nodes.
+    pub async fn stop(self) {
+        // These tasks run until they are aborted.
+        drop(self.tasks.stop(Duration::ZERO).await);
+    }
+}
+
+/// What the start of a node needs.
+#[derive(Debug)]
+pub struct Startup<'a> {
+    pub config: &'a Config,
+    pub data_dir: &'a mut DataDir,
+    pub peers: &'a Peers,
+    /// The address of the peer port for other nodes.
+    pub me: RaftPeer,
+    /// The addresses that the node registers.
+    pub addresses: NodeAddresses,
+    /// Shows what the start waits for.
+    pub health: Health,
+    /// With `--await-bootstrap`: the operator's choice.
+    pub bootstrap: BootstrapSignal,
+    pub disk: Arc<dyn Disk>,
+}
+
+/// A node with open metadata and log.
+#[derive(Debug)]
+pub struct Opened {
+    pub identity: Identity,
+    /// Its part of the metadata quorum.
+    pub raft: MetadataNode,
+    /// Its log of records.
+    pub store: Store,
+    /// How the log accesses the disk: `io_uring` or `blocking`.
+    pub backend: &'static str,
+    joins: bool,
+    /// Whether this start created the cluster.
+    founded: bool,
+}
+
+impl<'a> Startup<'a> {
+    pub fn new(
+        config: &'a Config,
+        data_dir: &'a mut DataDir,
+        peers: &'a Peers,
+        (me, addresses): (RaftPeer, NodeAddresses),
+        (health, bootstrap): (Health, BootstrapSignal),
+    ) -> Self {
+        let backend =
+            if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(backend));
+        let disk = if config.node.test_hooks {
+            Arc::new(FaultyDisk::new(disk, &DISK_FAULTS))
+        } else {
+            disk
+        };
+        Self { config, data_dir, peers, me, addresses, health, bootstrap, disk }
+    }
+
+    /// Finds or creates the cluster. Opens nothing, so this can be cancelled at any point.
+    ///
+    /// # Errors
+    /// The data directory, or the settings, belong to another cluster.
+    pub async fn form(&self) -> Result<Bootstrapped> {
+        let found = MetadataNode::find(&self.disk, &self.data_dir.raft_meta())?;
+        self.data_dir.expect_metadata(found.as_ref())?;
+        let folder = match (self.data_dir.identity().cluster_id, found) {
+            (Some(cluster), _) => Folder::In(cluster),
+            (None, Some(identity)) => Folder::Joining(identity.cluster),
+            (None, None) => Folder::Empty,
+        };
+        let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
+        let mut config = self.config.cluster.clone();
+        if config.await_bootstrap && folder == Folder::Empty {
+            waiting("run walrusctl cluster bootstrap or walrusctl cluster join");
+            info!("waiting for walrusctl cluster bootstrap or walrusctl cluster join");
+            match self.bootstrap.chosen().await {
+                BootstrapChoice::Found => {}
+                BootstrapChoice::Join(at) => config.join = Some(at),
+            }
+        }
+        let links = &self.peers.links;
+        let formed = bootstrap::form(&config, links, &self.me, folder, waiting).await?;
+        self.health.starting("reading the log");
+        Ok(formed)
+    }
+
+    /// Opens the metadata and the log.
+    ///
+    /// # Errors
+    /// One of them is damaged or cannot be read.
+    pub async fn open(&mut self, formed: Bootstrapped) -> Result<Opened> {
+        let (cluster, joins) = (formed.cluster, formed.joins());
+        if !joins {
+            // The data directory gets the cluster id first. Metadata without it would look like
+            // that of a node which was joining.
+            self.data_dir.bind_cluster(cluster, formed.level)?;
+        }
+        self.peers.links.joined(cluster);
+        let identity = Identity {
+            node: self.config.node.id,
+            storage: self.data_dir.identity().storage_id,
+            cluster,
+            broker_epoch: self.data_dir.broker_epoch(),
+        };
+        let raft_identity = walrus_raft::Identity { storage: identity.storage, cluster };
+        let transport: Arc<dyn Transport> = Arc::<Links>::clone(&self.peers.links);
+        let raft_meta = self.data_dir.raft_meta();
+        let disk = Arc::clone(&self.disk);
+        let raft = MetadataNode::open(
+            Arc::clone(&disk),
+            &raft_meta,
+            raft_identity,
+            formed.start,
+            transport,
+            RaftConfig::default(),
+        );
+        let user_data = self.data_dir.user_data();
+        let (store, raft) = tokio::join!(open_store(self.config, disk, &user_data), raft);
+        let ((store, backend), (raft, group)) = (store?, raft?);
+        self.peers.node.register_raft(raft.quorum());
+        Ok(Opened { identity, raft, store, backend, joins, founded: group.bootstrapped })
+    }
+
+    /// Registers in the cluster. From then on the node receives requests.
+    ///
+    /// # Errors
+    /// The cluster rejects the node.
+    pub async fn join_cluster(&mut self, opened: &Opened, clock: Clock) -> Result<Registration> {
+        let Opened { identity, raft, .. } = opened;
+        if let Err(why) = &self.peers.door
+            && raft.quorum().members().len() > 1
+        {
+            bail!("this node needs its peer port, because its cluster has other nodes: {why}");
+        }
+        if opened.joins {
+            self.health.starting("waiting for the cluster's metadata");
+            bootstrap::metadata_came(raft, identity.cluster, &self.me).await;
+            self.data_dir.bind_cluster(identity.cluster, raft.state().features().level())?;
+        }
+        let new = Register {
+            node: identity.node,
+            storage: identity.storage,
+            broker_epoch: identity.broker_epoch,
+            cluster: identity.cluster,
+            rack: self.config.node.rack.as_ref().map(ToString::to_string),
+            addresses: self.addresses.addresses.clone(),
+            at: clock.now(),
+        };
+        let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
+        let registering = register(raft, &self.peers.links, new, waiting);
+        // In parallel, so that they share a flush.
+        let (registered, ()) =
+            tokio::join!(registering, features::begin(raft, opened.founded, self.data_dir.level()));
+        let index = match registered {
+            Ok(index) => index,
+            Err(RegisterError::Refused {
+                refusal: RegisterRefusal::StaleBrokerEpoch { known, .. },
+            }) if replaces(raft, identity) => {
+                info!(last = %known, "this data directory replaces a removed one: continuing after its last broker epoch");
+                self.data_dir.count_on_from(known)?;
+                return Ok(Registration::NeedsNewEpoch);
+            }
+            Err(why) => return Err(why.into()),
+        };
+        raft.applied(index).await?;
+        publish_listeners(raft, identity, &self.addresses.listeners, waiting).await?;
+        self.data_dir.mark_registered()?;
+        Ok(Registration::Done)
+    }
+}
+
+/// The result of a registration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Registration {
+    /// The node has joined.
+    Done,
+    /// The node has to restart with a greater broker epoch.
+    NeedsNewEpoch,
+}
+
+/// Whether the cluster knows this node id with another data directory, which was removed.
+fn replaces(raft: &MetadataNode, me: &Identity) -> bool {
+    let metadata = raft.state();
+    metadata
+        .node(me.node)
+        .is_some_and(|known| known.storage != me.storage && known.state == NodeState::Removed)
+}
+
+impl Opened {
+    /// Closes metadata and log.
+    ///
+    /// # Errors
+    /// The last bytes of the log were not written.
+    pub async fn close(self) -> Result<()> {
+        self.raft.shutdown().await;
+        close_store(self.store).await
+    }
+}
+
+/// Writes the last bytes of the log and closes it.
+///
+/// # Errors
+/// They were not written.
+pub async fn close_store(store: Store) -> Result<()> {
+    tokio::task::spawn_blocking(move || store.close()).await?.context("cannot close the log")
+}
+
+async fn open_store(
+    config: &Config,
+    disk: Arc<dyn Disk>,
+    dir: &Path,
+) -> Result<(Store, &'static str)> {
+    let settings = store_settings(&config.storage);
+    let dir = dir.to_owned();
+    let opened = tokio::task::spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
+    let (store, opened) = opened.context("cannot open the log")?;
+    log_opened(&opened);
+    Ok((store, opened.wal.backend))
+}
+
+fn store_settings(config: &StorageConfig) -> StoreConfig {
+    let ring = config.wal_ring();
+    let wal = WalConfig { file_bytes: ring.file_bytes, files: ring.files, ..WalConfig::default() };
+    let others = StoreConfig::default();
+    StoreConfig {
+        wal,
+        tail_bytes_max: config.hot_tail_bytes,
+        open_files_max: usize::try_from(config.open_files_max).unwrap_or(usize::MAX),
+        past_cache_bytes_per_s: config.past_cache_bytes_per_s,
+        reserve_bytes: config.disk_reserve_bytes,
+        // A small write-ahead log must be freed sooner.
+        checkpoint_bytes: others.checkpoint_bytes.min(ring.file_bytes * u64::from(ring.files) / 4),
+        ..others
+    }
+}
+
+fn log_opened(opened: &StoreOpened) {
+    info!(
+        backend = opened.wal.backend,
+        entries = opened.wal.entries,
+        bytes = opened.wal.bytes,
+        segments = opened.segments,
+        took = ?opened.took,
+        "log opened"
+    );
+    for damage in &opened.damage {
+        error!(
+            segment = %damage.segment, from = %damage.from, to = %damage.to, why = damage.why,
+            "the log has damaged records, which clients cannot read"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_ring_that_the_settings_allow_can_be_opened() {
+        for ring in [64_u64 << 20, 100 << 20, 256 << 20, 512 << 20, 64 << 30] {
+            let config = StorageConfig {
+                wal_ring_bytes: ring,
+                hot_tail_bytes: (ring / 2).min(64 << 20),
+                ..StorageConfig::default()
+            };
+            store_settings(&config).check().unwrap_or_else(|why| panic!("{ring}: {why}"));
+        }
+    }
+}
