@@ -1,0 +1,190 @@
+//! Reads the entries one by one, counts them, and writes the items to sort.
+
+use super::{
+    clients::{Clients, Place, Reader, Writer},
+    error::{EntryError, Refusal},
+    event::{self, Event, When},
+    joined::Joined,
+    partitions::Partitions,
+    records::{self, What},
+    sort::Sorter,
+    tally::Tally,
+};
+use crate::{
+    entry::{Entry, Promise, Span},
+    verdict::{Kind, Seen},
+};
+
+#[derive(Debug)]
+pub(super) struct Intake {
+    pub(super) clients: Clients,
+    pub(super) partitions: Partitions,
+    pub(super) joined: Joined,
+    pub(super) records: Sorter<5>,
+    pub(super) events: Sorter<7>,
+    pub(super) seen: Seen,
+    pub(super) tally: Tally,
+}
+
+impl Intake {
+    pub(super) fn push(&mut self, entry: Entry) -> Result<(), Refusal> {
+        self.seen.lines += 1;
+        match entry {
+            Entry::Writer { id, workload, topic, promise, .. } => {
+                let topic = self.clients.topic(&topic)?;
+                self.seen.writers += 1;
+                Ok(self.clients.add_writer(Writer { id, workload, topic, promise })?)
+            }
+            Entry::Reader { id, workload, topic, group, last, .. } => {
+                let topic = self.clients.topic(&topic)?;
+                let group = group.map(|group| self.clients.group(&group)).transpose()?;
+                self.seen.readers += 1;
+                Ok(self.clients.add_reader(Reader { id, workload, topic, group, last })?)
+            }
+            Entry::Acked { t, span, o } => self.outcome(What::Acked, t, span, o),
+            Entry::Refused { t, span, .. } => self.outcome(What::Refused, t, span, None),
+            Entry::Unknown { t, span, .. } => self.outcome(What::Unknown, t, span, None),
+            Entry::Read { t, r, span, o } => self.read(t, r, span, o),
+            Entry::Foreign { t, r, p, o } => self.foreign(t, r, p, o),
+            Entry::Starts { t, r, p, o } => self.starts(t, r, p, o),
+            Entry::Lost { t, r, p } => {
+                let (reader, when, _) = self.when(t, r, p)?;
+                Ok(self.joined.lose(&mut self.events, reader, when.place)?)
+            }
+            Entry::Stops { t, r, p } => {
+                let (reader, when, _) = self.when(t, r, p)?;
+                self.joined.end_read(&mut self.events, reader, when.place)?;
+                Ok(event::write(&mut self.events, when, reader, Event::Stops)?)
+            }
+            Entry::Bounds { t, r, p, start, end, asked } => {
+                let (start, end) = (offset(start)?, offset(end)?);
+                self.seen.bounds += 1;
+                let (reader, when, _) = self.when(t, r, p)?;
+                let partition = self.partitions.at(when.place);
+                partition.log_start = partition.log_start.max(start);
+                let bounds = Event::Bounds { start, end, asked };
+                Ok(event::write(&mut self.events, when, reader, bounds)?)
+            }
+            Entry::Committed { t, r, p, o, asked } => {
+                self.seen.commits += 1;
+                let (reader, when, _) = self.when(t, r, p)?;
+                let committed = Event::Committed { offset: offset(o)?, asked };
+                Ok(event::write(&mut self.events, when, reader, committed)?)
+            }
+            Entry::Fetched { t, r, p, o, asked } => {
+                self.seen.commits_fetched += 1;
+                let (reader, when, _) = self.when(t, r, p)?;
+                let fetched = Event::Fetched { offset: o.map(offset).transpose()?, asked };
+                Ok(event::write(&mut self.events, when, reader, fetched)?)
+            }
+            Entry::Unanswered { r, .. } => {
+                let topic = self.clients.reader(r)?.1.topic;
+                self.clients.topics[topic as usize].unanswered += 1;
+                Ok(())
+            }
+            Entry::Emptied { r, .. } => {
+                let topic = self.clients.reader(r)?.1.topic;
+                self.clients.topics[topic as usize].emptied = true;
+                Ok(())
+            }
+        }
+    }
+
+    /// A writer received the outcome of its records, or none.
+    fn outcome(&mut self, what: What, t: u64, span: Span, o: Option<i64>) -> Result<(), Refusal> {
+        let offset = checked(span, o)?;
+        let (number, writer) = self.clients.declared_writer(span.writer)?;
+        let (topic, promise) = (writer.topic, writer.promise);
+        let place = Place::new(topic, span.partition);
+        match what {
+            What::Refused => self.seen.refused += span.count,
+            What::Unknown => {
+                self.seen.unknown += span.count;
+                self.clients.topics[topic as usize].unknown += span.count;
+            }
+            _ => self.seen.acked += span.count,
+        }
+        self.partitions.at(place).is_written = true;
+        if let Some(offset) = offset.filter(|_| promise != Promise::Weak) {
+            let when = When { place, t, line: self.seen.lines };
+            self.joined.acked(&mut self.events, when, offset + span.count)?;
+        }
+        Ok(records::add(&mut self.records, (number, span), what, offset, t)?)
+    }
+
+    fn read(&mut self, t: u64, r: u64, span: Span, o: Option<i64>) -> Result<(), Refusal> {
+        let offset = checked(span, o)?;
+        let (reader, when, last) = self.when(t, r, span.partition)?;
+        let what = match offset {
+            Some(_) if last => What::ReadBack,
+            Some(_) => What::Read,
+            None => What::Delivered,
+        };
+        match what {
+            What::ReadBack => self.seen.read_back += span.count,
+            What::Read => self.seen.read += span.count,
+            _ => self.seen.delivered += span.count,
+        }
+        if let Some(offset) = offset {
+            let to = offset + span.count;
+            self.joined.read(&mut self.events, when, reader, (offset, to))?;
+        }
+        let writer = self.clients.writer(span.writer)?;
+        let known = &self.clients.writers[writer as usize];
+        let is_known = known.as_ref().map(|writer| writer.topic == when.place.topic());
+        if is_known != Some(true) {
+            // The writer may be declared in a later file.
+            self.clients.strangers.add(writer, when.place, (t, offset), span.count);
+        }
+        if is_known != Some(false) {
+            records::add(&mut self.records, (writer, span), what, offset, t)?;
+        }
+        Ok(())
+    }
+
+    fn foreign(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(t, r, p)?;
+        // The text protocol returns no offsets.
+        if let Ok(from) = u64::try_from(o) {
+            self.joined.read(&mut self.events, when, reader, (from, from + 1))?;
+        }
+        self.tally.add(&self.clients, Kind::Foreign, when.place, 1, || {
+            let what = "no client of this run wrote this record, or its bytes are altered";
+            (Some(t), Some(o).filter(|o| *o >= 0), what.to_owned())
+        });
+        Ok(())
+    }
+
+    fn starts(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
+        let offset = offset(o)?;
+        let (reader, when, _) = self.when(t, r, p)?;
+        self.joined.end_read(&mut self.events, reader, when.place)?;
+        Ok(event::write(&mut self.events, when, reader, Event::Starts { offset })?)
+    }
+
+    /// The number of a reader, the partition and time of its entry, and whether it reads everything
+    /// after the run.
+    fn when(&self, t: u64, r: u64, partition: i32) -> Result<(u32, When, bool), Refusal> {
+        let (number, reader) = self.clients.reader(r)?;
+        let place = Place::new(reader.topic, partition);
+        Ok((number, When { place, t, line: self.seen.lines }, reader.last))
+    }
+}
+
+/// A writer with a million records per second needs 35,000 years for more.
+const SEQ_MAX: u64 = 1 << 60;
+/// The greatest number of records in a line.
+const COUNT_MAX: u64 = 1 << 32;
+
+/// The first offset of a span, after a check that the span is possible.
+fn checked(span: Span, o: Option<i64>) -> Result<Option<u64>, Refusal> {
+    let first = o.map(offset).transpose()?;
+    if span.seq > SEQ_MAX || span.count > COUNT_MAX {
+        return Err(EntryError::Span { seq: span.seq, count: span.count }.into());
+    }
+    Ok(first)
+}
+
+fn offset(o: i64) -> Result<u64, Refusal> {
+    u64::try_from(o).map_err(|_negative| EntryError::Offset(o).into())
+}

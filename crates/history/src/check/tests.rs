@@ -1,0 +1,284 @@
+//! Each anomaly by a short history that shows it, and one that almost does.
+
+use super::*;
+use crate::{
+    entry::{Promise, Span},
+    verdict::Kind,
+};
+
+/// Words become entries; what they do not say is the same for all. Times are seconds, by the order of
+/// the words unless they begin with one: `40:`.
+///
+/// ```text
+/// ack W 0+2@5      writer W: records 0 and 1 were acknowledged at offsets 5 and 6
+/// ack W 0          the text protocol returns no offset
+/// unknown W 0      refuse W 0
+/// start R 5        stop R            read R W 0+2@5      get R W 0
+/// bounds R 0..7    commit R 5        fetch R 5           fetch R none
+/// foreign R 5      empty R           unanswered R
+/// ```
+///
+/// Writers: `o` (once), `p` (once), `a` (at least once), `w` (weak). Readers: `c`, `d` (consumers),
+/// `g`, `h` (of one group), `t` (text protocol), `z` (when the run is over).
+fn history(words: &str) -> Vec<Entry> {
+    let mut entries: Vec<Entry> =
+        "opaw".chars().map(writer).chain("cdghtz".chars().map(reader)).collect();
+    let mut seconds = 0;
+    for line in words.split(", ").filter(|line| !line.is_empty()) {
+        let (time, line) = line.split_once(": ").unwrap_or(("", line));
+        seconds = time.parse().unwrap_or(seconds + 1);
+        entries.push(entry(seconds * 1_000_000, &line.split(' ').collect::<Vec<_>>()));
+    }
+    entries
+}
+
+fn id(name: char) -> u64 {
+    u64::from(name)
+}
+
+fn writer(name: char) -> Entry {
+    let promise = match name {
+        'a' => Promise::AtLeastOnce,
+        'w' => Promise::Weak,
+        _ => Promise::Once,
+    };
+    Entry::Writer { t: 0, id: id(name), workload: "load".into(), topic: "t".into(), promise }
+}
+
+fn reader(name: char) -> Entry {
+    let group = matches!(name, 'g' | 'h').then(|| "group".to_owned());
+    let (workload, topic) = ("read".to_owned(), "t".to_owned());
+    Entry::Reader { t: 0, id: id(name), workload, topic, group, last: name == 'z' }
+}
+
+fn entry(t: u64, words: &[&str]) -> Entry {
+    let name = |at: usize| id(words[at].chars().next().unwrap());
+    let number = |at: usize| words[at].parse().unwrap();
+    // A client sends its request shortly before the response.
+    let (p, r, asked, why) = (0, name(1), Some(t - 1_000), String::new());
+    let span = |at: usize| {
+        let (numbers, o) = match words[at].split_once('@') {
+            Some((numbers, offset)) => (numbers, Some(offset.parse().unwrap())),
+            None => (words[at], None),
+        };
+        let (seq, count) = numbers.split_once('+').unwrap_or((numbers, "1"));
+        let (seq, count) = (seq.parse().unwrap(), count.parse().unwrap());
+        (Span { writer: name(at - 1), partition: p, seq, count }, o)
+    };
+    match words[0] {
+        "ack" => Entry::Acked { t, span: span(2).0, o: span(2).1 },
+        "unknown" => Entry::Unknown { t, span: span(2).0, why },
+        "refuse" => Entry::Refused { t, span: span(2).0, why },
+        "start" => Entry::Starts { t, r, p, o: number(2) },
+        "stop" => Entry::Stops { t, r, p },
+        "read" | "get" => Entry::Read { t, r, span: span(3).0, o: span(3).1 },
+        "foreign" => Entry::Foreign { t, r, p, o: number(2) },
+        "bounds" => {
+            let (start, end) = words[2].split_once("..").unwrap();
+            let (start, end) = (start.parse().unwrap(), end.parse().unwrap());
+            Entry::Bounds { t, r, p, start, end, asked }
+        }
+        "commit" => Entry::Committed { t, r, p, o: number(2), asked },
+        "fetch" => Entry::Fetched { t, r, p, o: words[2].parse().ok(), asked },
+        "empty" => Entry::Emptied { t, r },
+        "unanswered" => Entry::Unanswered { t, r },
+        other => panic!("{other}?"),
+    }
+}
+
+/// So little memory that every sorter uses files.
+fn limits() -> Limits {
+    Limits { memory_bytes: 600, ..Limits::default() }
+}
+
+fn judged(entries: &[Entry], limits: &Limits) -> Verdict {
+    let mut checker = Checker::new(limits);
+    for entry in entries {
+        checker.push(entry.clone()).unwrap();
+    }
+    checker.finish().unwrap()
+}
+
+/// The kinds that a history shows, with their counts.
+#[track_caller]
+fn shows(words: &str, expected: &[(Kind, u64)]) {
+    let entries = history(words);
+    let verdict = judged(&entries, &Limits::default());
+    let found: Vec<_> = verdict.anomalies.iter().map(|found| (found.kind, found.count)).collect();
+    assert_eq!(found, expected, "{words}\n{verdict:#?}");
+    assert_eq!(judged(&entries, &limits()), verdict, "on disk: {words}");
+}
+
+#[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
+fn each_anomaly_is_found_and_near_misses_are_not() {
+    use Kind::*;
+    // Reads everything, from 0 to 2.
+    let all = "start z 0, bounds z 0..2, read z o 0+2@0, bounds z 0..2";
+    let cases: &[(&str, &[(Kind, u64)])] = &[
+        ("", &[]),
+        (&format!("ack o 0+2@0, {all}"), &[]),
+        // Lost
+        ("ack o 0+3@0, start z 0, bounds z 0..1, read z o 0@0", &[(Lost, 2)]),
+        ("ack o 0+3@0, start z 0, bounds z 0..3, read z o 0@0", &[]),
+        ("ack o 0+3@0, start z 2, bounds z 2..3, read z o 2@2", &[]),
+        ("ack o 0+3@0", &[]),
+        ("ack w 0+3@0, start z 0, bounds z 0..1, read z w 0@0", &[]),
+        ("unknown o 0+3, start z 0, bounds z 0..1, read z o 0@0", &[]),
+        ("ack o 0@0, start z 0, bounds z 0..1, read z p 0@0", &[(Lost, 1), (Inconsistent, 1)]),
+        ("ack a 0+3, start z 0, bounds z 0..1, read z a 0@0, stop z", &[(Lost, 2)]),
+        ("ack a 0+3, start z 0, bounds z 0..1, read z a 0@0", &[]),
+        // Vanished
+        ("read c o 0@0, start z 0, bounds z 0..0", &[(Vanished, 1)]),
+        ("read c o 0@0, start z 1, bounds z 1..1", &[]),
+        ("read c o 0@0, start z 0, bounds z 0..1", &[]),
+        // Inconsistent
+        ("read c o 0+3@0, read d p 0@2", &[(Inconsistent, 1)]),
+        ("read c o 0+3@0, read d p 0@3", &[]),
+        ("ack o 0+3@0, ack p 0+3@1", &[(Inconsistent, 2)]),
+        ("ack w 0+3@0, read c p 0@2", &[]),
+        // Moved
+        ("ack o 0@1, start z 0, bounds z 0..1, read z o 0@0", &[(Moved, 1)]),
+        ("ack o 0@0, start z 0, bounds z 0..1, read z o 0@0", &[]),
+        ("read c o 0@1, start z 0, bounds z 0..1, read z o 0@0", &[(Moved, 1)]),
+        ("ack a 0@1, start z 0, bounds z 0..2, read z a 0@0, read z a 0@1", &[]),
+        // Duplicate
+        ("start z 0, bounds z 0..2, read z o 0@0, read z o 0@1", &[(Duplicate, 1)]),
+        ("start z 0, bounds z 0..2, read z a 0@0, read z a 0@1", &[]),
+        ("read c o 0@0, read d o 0@0", &[]),
+        ("read c o 0@0, read d o 0@1", &[(Duplicate, 1)]),
+        ("ack o 0@0, start z 1, bounds z 1..2, read z o 0@1", &[(Duplicate, 1)]),
+        // Reordered
+        ("start z 0, bounds z 0..2, read z o 1@0, read z o 0@1", &[(Reordered, 1)]),
+        ("start z 0, bounds z 0..2, read z a 1@0, read z a 0@1", &[]),
+        ("start z 0, bounds z 0..2, read z o 1@0, read z p 0@1", &[]),
+        ("ack o 0@1, ack o 1@0", &[(Reordered, 1)]),
+        // Gap
+        ("start z 0, bounds z 0..3, read z o 0@0, read z o 1@2", &[(Gap, 1)]),
+        ("start z 1, bounds z 1..3, read z o 0@1, read z o 1@2", &[]),
+        // RefusedButRead
+        ("refuse o 0+2, read c o 1@0", &[(RefusedButRead, 1)]),
+        ("unknown o 0+2, read c o 1@0", &[]),
+        // Foreign
+        ("foreign c 0", &[(Foreign, 1)]),
+        ("foreign t -1", &[(Foreign, 1)]),
+        ("read c x 0@0", &[(Foreign, 1)]),
+        // Skipped
+        ("start c 0, read c o 0@0, read c o 2@2", &[(Skipped, 1)]),
+        ("start c 0, read c o 0@0, stop c, read c o 2@2", &[]),
+        ("start c 0, read c o 0@0, start c 2, read c o 2@2", &[]),
+        ("start c 0, read c o 0@0, read c o 2@2, bounds d 2..3", &[]),
+        ("start c 0, foreign c 0, read c o 0@1", &[(Foreign, 1)]),
+        // Repeated
+        ("start c 0, read c o 0+2@0, read c o 1@1", &[(Repeated, 1)]),
+        ("start c 0, read c o 0+2@0, stop c, start c 1, read c o 1@1", &[]),
+        // HighWatermarkWentBack
+        ("bounds c 0..5, bounds c 0..4", &[(HighWatermarkWentBack, 1)]),
+        ("bounds c 0..5, bounds d 0..4", &[]),
+        // LogStartWentBack
+        ("bounds c 3..5, bounds d 2..5", &[(LogStartWentBack, 1)]),
+        ("bounds c 3..5, bounds d 3..5", &[]),
+        // Stale
+        ("ack o 0+3@0, bounds c 0..2", &[(Stale, 1)]),
+        ("ack w 0+3@0, bounds c 0..2", &[]),
+        ("ack o 0+3@0, bounds c 0..3", &[]),
+        // SharedPartition
+        (&shared(60), &[(SharedPartition, 1)]),
+        (&shared(20), &[]),
+        // CommitWentBack
+        ("commit g 5, commit g 4", &[(CommitWentBack, 1)]),
+        ("commit g 5, start g 3, commit g 4", &[]),
+        ("start h 3, commit g 5, commit h 4", &[(CommitWentBack, 1)]),
+        ("commit c 5, commit c 4", &[]),
+        // CommitLost
+        ("commit g 5, fetch h 4", &[(CommitLost, 1)]),
+        ("commit g 5, fetch h none", &[(CommitLost, 1)]),
+        ("commit g 5, fetch h 6", &[]),
+        ("fetch h none, commit g 5", &[]),
+        // DeliveredTwice
+        ("ack a 0, get t a 0, get t a 0", &[(DeliveredTwice, 1)]),
+        ("ack a 0, get t a 0, get t a 0, unanswered t", &[]),
+        ("ack a 0, unknown a 1, get t a 0, get t a 0", &[]),
+        // Undelivered
+        ("ack a 0+3, get t a 0, empty t", &[(Undelivered, 2)]),
+        ("ack a 0+3, get t a 0, unanswered t, empty t", &[(Undelivered, 1)]),
+        ("ack a 0+3, get t a 0", &[]),
+    ];
+    for (words, expected) in cases {
+        shows(words, expected);
+    }
+}
+
+/// Two members of a group read the same partition at the same time for this many seconds.
+fn shared(seconds: u64) -> String {
+    let lines = (0..=seconds)
+        .flat_map(|t| ["g", "h"].map(|reader| format!("{}: read {reader} o {t}@{t}", 10 + t)));
+    "start g 0, start h 0, ".to_owned() + &lines.collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn responses_to_earlier_requests_prove_nothing() {
+    // The first answer was on its way while a record was acknowledged and the log's start moved.
+    let entries = history("ack o 0+3@0, bounds d 2..3, commit g 3");
+    let (t, p, asked) = (5_000_000, 0, Some(500_000));
+    let late = [
+        Entry::Bounds { t, r: id('c'), p, start: 0, end: 0, asked },
+        Entry::Fetched { t, r: id('h'), p, o: None, asked },
+    ];
+    let entries = [entries.as_slice(), &late].concat();
+    let verdict = judged(&entries, &limits());
+    assert!(verdict.is_clean(), "{verdict:?}");
+}
+
+#[test]
+fn the_order_of_files_and_lines_does_not_matter() {
+    let words = "ack o 0+3@0, start c 0, read c o 0@0, read c o 1@1, read c o 2@2, stop c, start z 0, \
+                 bounds z 0..3, read z o 0+3@0, bounds z 0..3";
+    let entries = history(words);
+    let verdict = judged(&entries, &limits());
+    assert!(verdict.is_clean(), "{verdict:?}");
+    let clients = entries.len() - words.split(", ").count();
+    let mut reversed = entries;
+    reversed[clients..].reverse();
+    assert_eq!(judged(&reversed, &limits()), verdict);
+}
+
+#[test]
+fn a_truncated_last_line_is_ignored_and_other_bad_lines_are_errors() {
+    let good = r#"{"writer":{"t":0,"id":7,"workload":"load","topic":"t","promise":"once"}}"#;
+    let acked = r#"{"acked":{"t":5,"w":7,"p":3,"s":40,"o":9}}"#;
+    let read = |text: &str| check([("a.jsonl".to_owned(), text.as_bytes())], &limits());
+    for (text, acked, cut_off) in [
+        (format!("{good}\n{acked}\n"), 1, 0),
+        (format!("{good}\r\n\r\n{acked}"), 1, 0),
+        (format!("{good}\n{}", &acked[..20]), 0, 1),
+        (String::new(), 0, 0),
+    ] {
+        let seen = read(&text).unwrap().seen;
+        assert_eq!((seen.acked, seen.cut_off), (acked, cut_off), "{text}");
+    }
+    for (text, expected) in [
+        (format!("{good}\n{{\n{good}"), "a.jsonl, line 2: EOF while parsing"),
+        (acked.to_owned(), "a.jsonl, line 1: writer 7 is not declared before this line"),
+        (format!("{good}\n{good}"), "a.jsonl, line 2: writer 7 is declared twice"),
+        (format!("{good}\n{}", acked.replace('9', "-9")), "a.jsonl, line 2: -9 is not an offset"),
+    ] {
+        let error = read(&text).unwrap_err().to_string();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}
+
+#[test]
+fn examples_are_limited_and_counts_are_complete() {
+    let lines: Vec<_> = (0..50).map(|n| format!("refuse o {n}, read c o {n}@{}", 2 * n)).collect();
+    let verdict = judged(&history(&lines.join(", ")), &limits());
+    assert_eq!(verdict.anomalies[0].count, 50);
+    assert_eq!(verdict.anomalies[0].examples.len(), tally::EXAMPLES_MAX);
+}
+
+#[test]
+fn members_may_share_a_partition_during_a_rebalance() {
+    let handover = Duration::from_secs(90);
+    let verdict = judged(&history(&shared(60)), &Limits { handover, ..limits() });
+    assert!(verdict.is_clean(), "{verdict:?}");
+}

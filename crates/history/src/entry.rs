@@ -1,0 +1,264 @@
+//! The format: JSON lines, one [`Entry`] each.
+//!
+//! Records with consecutive numbers and consecutive offsets share a line, so a busy run costs a few
+//! bytes per record. Several files of one run are read as one history. A last line that was cut off
+//! is skipped.
+//!
+//! A record is identified by its writer, its partition and its number: numbers count from 0 in each
+//! partition of a writer. A writer writes to one topic. What a writer sent and has no outcome for is
+//! unknown: it may be in the log or not.
+
+use serde::{Deserialize, Serialize};
+
+/// Records `seq..seq + count` of a writer in one partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Span {
+    /// The writer; see [`Entry::Writer`].
+    #[serde(rename = "w")]
+    pub writer: u64,
+    /// The partition.
+    #[serde(rename = "p")]
+    pub partition: i32,
+    /// The number of the first record.
+    #[serde(rename = "s")]
+    pub seq: u64,
+    /// How many records.
+    #[serde(rename = "n", default = "one", skip_serializing_if = "is_one")]
+    pub count: u64,
+}
+
+/// One line. Times are microseconds since the run began, by a clock that never goes back. The lines of
+/// a file are in the order of their times. Where records share a line, its time is that of the last
+/// one, at most a tenth of a second after the first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Entry {
+    /// A client that writes. Comes before everything else that names it.
+    Writer {
+        /// When.
+        t: u64,
+        /// Its number, unique among all runs.
+        id: u64,
+        /// The workload that it belongs to.
+        workload: String,
+        /// The topic.
+        topic: String,
+        /// What it was promised.
+        promise: Promise,
+    },
+    /// A client that reads. Comes before everything else that names it.
+    Reader {
+        /// When.
+        t: u64,
+        /// Its number, unique among all runs.
+        id: u64,
+        /// The workload that it belongs to.
+        workload: String,
+        /// The topic.
+        topic: String,
+        /// The consumer group, if it is a member of one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        group: Option<String>,
+        /// Reads the whole log after the run, from the log start offset to the high watermark.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        last: bool,
+    },
+    /// Records were acknowledged, the first at offset `o`, the others directly after it. Without `o`
+    /// the protocol returns no offset (the text protocol, `acks=0`).
+    Acked {
+        /// When.
+        t: u64,
+        /// Which records.
+        #[serde(flatten)]
+        span: Span,
+        /// Where the first is.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        o: Option<i64>,
+    },
+    /// Records are not in the log and never will be, for certain.
+    Refused {
+        /// When.
+        t: u64,
+        /// Which records.
+        #[serde(flatten)]
+        span: Span,
+        /// The error.
+        why: String,
+    },
+    /// Nobody knows whether these records are in the log: a timeout, a lost connection.
+    Unknown {
+        /// When.
+        t: u64,
+        /// Which records.
+        #[serde(flatten)]
+        span: Span,
+        /// The error.
+        why: String,
+    },
+    /// Reader `r` starts to read a partition at this offset: it was assigned, or it sought.
+    Starts {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+    },
+    /// Reader `r` learns that its group has given a partition to another member, who may have been
+    /// reading it for some time: this reader's session timed out. [`Entry::Stops`] follows.
+    Lost {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+    },
+    /// Reader `r` no longer reads a partition.
+    Stops {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+    },
+    /// Reader `r` received these records, the first from offset `o`, the others behind it.
+    Read {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// Which records.
+        #[serde(flatten)]
+        span: Span,
+        /// The offset of the first record. The text protocol returns none.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        o: Option<i64>,
+    },
+    /// Reader `r` sent a `GET` of the text protocol and received no reply. The broker may have sent a
+    /// record in the lost reply, which no client then receives.
+    Unanswered {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+    },
+    /// A `GET` of reader `r` had the reply `EMPTY`, and was sent when every `PUT` of the run had its
+    /// outcome: all records of the topic have been delivered.
+    Emptied {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+    },
+    /// Reader `r` received a record that no writer of this run made, or whose bytes are altered.
+    Foreign {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+    },
+    /// The log start offset and high watermark that a broker returned to reader `r`. Readers of the
+    /// whole log request them before their first record and after their last one.
+    Bounds {
+        /// When.
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The log start offset.
+        start: i64,
+        /// The high watermark.
+        end: i64,
+        /// When the request was sent. Without it, the value is not compared with what happened shortly
+        /// before `t`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        asked: Option<u64>,
+    },
+    /// A group's commit was acknowledged.
+    Committed {
+        /// When.
+        t: u64,
+        /// The reader that committed.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The next offset to read.
+        o: i64,
+        /// When the request was sent. Without it, the value is not compared with what happened shortly
+        /// before `t`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        asked: Option<u64>,
+    },
+    /// A group's committed offset was read.
+    Fetched {
+        /// When.
+        t: u64,
+        /// The reader that sent the request.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The next offset to read; none without a committed offset.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        o: Option<i64>,
+        /// When the request was sent. Without it, the value is not compared with what happened shortly
+        /// before `t`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        asked: Option<u64>,
+    },
+}
+
+/// What a writer's acknowledgements mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Promise {
+    /// Idempotent, `acks=all`: every acknowledged record is there once and in order, an unknown one
+    /// once at most.
+    Once,
+    /// `acks=all` without idempotence: every acknowledged record is there; it may be there twice, and
+    /// behind later ones.
+    AtLeastOnce,
+    /// `acks=1` or `acks=0`: an acknowledged record may be lost. Offsets stay consistent.
+    Weak,
+}
+
+const fn one() -> u64 {
+    1
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
+const fn is_one(count: &u64) -> bool {
+    *count == 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_short_and_reads_back() {
+        let span = Span { writer: 7, partition: 3, seq: 40, count: 1 };
+        let cases = [
+            (
+                Entry::Acked { t: 5, span, o: Some(9) },
+                r#"{"acked":{"t":5,"w":7,"p":3,"s":40,"o":9}}"#,
+            ),
+            (
+                Entry::Read { t: 5, r: 8, span: Span { count: 2, ..span }, o: None },
+                r#"{"read":{"t":5,"r":8,"w":7,"p":3,"s":40,"n":2}}"#,
+            ),
+        ];
+        for (entry, line) in cases {
+            assert_eq!(serde_json::to_string(&entry).unwrap(), line);
+            assert_eq!(serde_json::from_str::<Entry>(line).unwrap(), entry);
+        }
+    }
+}

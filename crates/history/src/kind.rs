@@ -1,0 +1,140 @@
+//! The kinds of anomalies: what a log must not do.
+
+use serde::{Deserialize, Serialize};
+
+/// Kinds of anomalies, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// The log lacks an acknowledged record.
+    Lost,
+    /// The log lacks a record that was read before.
+    Vanished,
+    /// Two records at one offset.
+    Inconsistent,
+    /// A record at another offset than the one at which it was acknowledged or read before.
+    Moved,
+    /// A record twice in the log.
+    Duplicate,
+    /// A record behind a later one of the same writer.
+    Reordered,
+    /// An offset without a record.
+    Gap,
+    /// A record is in the log although its writer got an error which means that it was not stored.
+    RefusedButRead,
+    /// A record that no client of the run wrote, or whose bytes are altered.
+    Foreign,
+    /// A consumer received no records from offsets that have some.
+    Skipped,
+    /// A consumer received records again, without seeking.
+    Repeated,
+    /// A reader saw a lower high watermark than before.
+    HighWatermarkWentBack,
+    /// A reader saw a lower log start offset than before.
+    LogStartWentBack,
+    /// A high watermark below a record that was acknowledged before.
+    Stale,
+    /// Two members of a group read one partition at the same time.
+    SharedPartition,
+    /// A group committed a lower offset than before, without a seek.
+    CommitWentBack,
+    /// A committed offset was lower or missing when it was fetched.
+    CommitLost,
+    /// The text protocol delivered a record twice, and nothing had failed.
+    DeliveredTwice,
+    /// The text protocol did not return a record, although it reported that there are no more.
+    Undelivered,
+}
+
+impl Kind {
+    /// All of them, the worst first.
+    pub const ALL: [Self; 19] = [
+        Self::Lost,
+        Self::Vanished,
+        Self::Inconsistent,
+        Self::Moved,
+        Self::Duplicate,
+        Self::Reordered,
+        Self::Gap,
+        Self::RefusedButRead,
+        Self::Foreign,
+        Self::Skipped,
+        Self::Repeated,
+        Self::HighWatermarkWentBack,
+        Self::LogStartWentBack,
+        Self::Stale,
+        Self::SharedPartition,
+        Self::CommitWentBack,
+        Self::CommitLost,
+        Self::DeliveredTwice,
+        Self::Undelivered,
+    ];
+
+    /// The name in JSON.
+    pub fn code(self) -> String {
+        let value = serde_json::to_value(self);
+        value.ok().and_then(|value| value.as_str().map(str::to_owned)).unwrap_or_default()
+    }
+
+    /// A description that precedes a count.
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::Lost => "acknowledged records are missing from the log",
+            Self::Vanished => "records that were read are missing from the log",
+            Self::Inconsistent => "offsets have two records",
+            Self::Moved => "records changed their offsets",
+            Self::Duplicate => "records are in the log twice",
+            Self::Reordered => "records are in another order than their writer sent them",
+            Self::Gap => "offsets have no record",
+            Self::RefusedButRead => "records that were refused are in the log",
+            Self::Foreign => "the log has records that no client of the run sent",
+            Self::Skipped => "consumers skipped records",
+            Self::Repeated => "consumers received records again, without a seek",
+            Self::HighWatermarkWentBack => "high watermarks went back",
+            Self::LogStartWentBack => "log start offsets went back",
+            Self::Stale => "brokers returned high watermarks below acknowledged records",
+            Self::SharedPartition => "two members of a group read the same partition",
+            Self::CommitWentBack => "commits of a group went back",
+            Self::CommitLost => "committed offsets were lost",
+            Self::DeliveredTwice => "the text protocol delivered records twice",
+            Self::Undelivered => "the text protocol did not deliver records",
+        }
+    }
+
+    /// What to look at next.
+    pub const fn next(self) -> &'static str {
+        match self {
+            Self::Lost | Self::Vanished | Self::Inconsistent | Self::Moved | Self::Gap => {
+                "walrusctl segment chain TOPIC/PARTITION shows which nodes had the offset; read their \
+                 logs at that time"
+            }
+            Self::Duplicate | Self::Reordered => {
+                "look for a change of leader at that time; the new leader has to know the last sequence \
+                 numbers of the producer"
+            }
+            Self::RefusedButRead => {
+                "read in the history which error the producer received; it must only be returned if \
+                 nothing was stored"
+            }
+            Self::Foreign => {
+                "make sure that no other client writes to the topic; if none does, the bytes of a record \
+                 were altered"
+            }
+            Self::Skipped | Self::Repeated => {
+                "walrusctl segment chain TOPIC/PARTITION shows whether a segment ends at the offset; look \
+                 for a change of leader at that time"
+            }
+            Self::HighWatermarkWentBack | Self::LogStartWentBack | Self::Stale => {
+                "find out which node led the partition at that time, and whether another one did too"
+            }
+            Self::SharedPartition | Self::CommitWentBack | Self::CommitLost => {
+                "read the log of the group's coordinator at that time; find out whether the coordinator \
+                 changed"
+            }
+            Self::DeliveredTwice | Self::Undelivered => {
+                "walrusctl group get walrus.get.TOPIC shows the position of the queue; read the log of its \
+                 coordinator at that time"
+            }
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Describes the cluster, and each topic and workload in a line.
+
+use crate::{
+    spec::{Acks, Codec, Does, Produce, Target, Topic, Workload},
+    words::{bytes, span},
+};
+
+pub(super) fn cluster(cluster: &Target) -> String {
+    match cluster {
+        Target::Local(local) => {
+            let racks = match local.racks.join(", ") {
+                none if none.is_empty() => none,
+                racks => format!(" in racks {racks}"),
+            };
+            format!("{}{racks}, only for this run", count(local.nodes, "local node"))
+        }
+        Target::Existing(existing) => match &existing.context {
+            Some(context) => format!("the running cluster of context {context}"),
+            None => "the running cluster of the command line".into(),
+        },
+        Target::Kafka(kafka) => format!("Kafka at {}", kafka.bootstrap.join(", ")),
+    }
+}
+
+pub(super) fn topic(topic: &Topic) -> String {
+    let replicas = topic.replication_factor.map(|factor| format!(", {}", count(factor, "replica")));
+    let config = topic.config.iter().map(|(key, value)| format!(", {key}={value}"));
+    let config: String = config.collect();
+    let partitions = count(topic.partitions, "partition");
+    format!("{}: {partitions}{}{config}", topic.name, replicas.unwrap_or_default())
+}
+
+pub(super) fn workload(workload: &Workload) -> String {
+    let does = match &workload.does {
+        Does::Produce(produce) => self::produce(produce),
+        Does::Consume(consume) => {
+            let group = consume.group.as_ref().map(|group| format!(" of group {group}"));
+            let churn =
+                consume.churn.map(|churn| format!("; one is replaced every {}", span(churn)));
+            let consumers = count(consume.clients, "consumer") + &group.unwrap_or_default();
+            let verb = if consume.clients == 1 { "reads" } else { "read" };
+            format!("{consumers} {verb} {}{}", consume.topic, churn.unwrap_or_default())
+        }
+        Does::Text(text) => format!(
+            "PUT and GET by {} each on {}, {} PUTs per second",
+            count(text.clients, "client"),
+            text.topic,
+            text.rate
+        ),
+        Does::Churn(churn) => format!(
+            "{} at a time, named {}-1, {}-2 and so on, with {} each; each is deleted after {}",
+            count(churn.topics, "topic"),
+            churn.prefix,
+            churn.prefix,
+            count(churn.partitions, "partition"),
+            span(churn.lifetime)
+        ),
+    };
+    let phases = match workload.phases.join(", ") {
+        all if all.is_empty() => all,
+        phases => format!(", only in {phases}"),
+    };
+    format!("{}: {does}{phases}", workload.name)
+}
+
+fn produce(produce: &Produce) -> String {
+    let rate = match produce.rate {
+        0 => "as many records as possible".to_owned(),
+        rate => format!("{rate} records per second"),
+    };
+    let (least, most) = (produce.value_bytes.least, produce.value_bytes.most);
+    let size = bytes(most.into());
+    let size = if least == most { size } else { format!("{} to {size}", bytes(least.into())) };
+    let verb = if produce.clients == 1 { "writes" } else { "write" };
+    let acks = match produce.acks {
+        Acks::Idempotent => "idempotent",
+        Acks::All => "acks=all",
+        Acks::One => "acks=1",
+        Acks::Zero => "acks=0",
+    };
+    let codecs: Vec<&str> = produce.compression.iter().map(|codec| codec_name(*codec)).collect();
+    let codecs = match codecs[..] {
+        [] | ["none"] => String::new(),
+        _ => format!(", compression {}", codecs.join(", ")),
+    };
+    let skew = produce.skew.map(|skew| format!(", keys skewed by {skew}")).unwrap_or_default();
+    let producers = count(produce.clients, "producer");
+    format!("{producers} {verb} {rate} of {size} to {}, {acks}{codecs}{skew}", produce.topic)
+}
+
+const fn codec_name(codec: Codec) -> &'static str {
+    match codec {
+        Codec::None => "none",
+        Codec::Gzip => "gzip",
+        Codec::Snappy => "snappy",
+        Codec::Lz4 => "lz4",
+        Codec::Zstd => "zstd",
+    }
+}
+
+fn count(number: impl Into<u64>, what: &str) -> String {
+    let number = number.into();
+    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+}

@@ -1,0 +1,163 @@
+//! The faults.
+
+use super::{
+    Key, Kind, Verb,
+    Without::{Else, Refused, Value},
+};
+
+const FOR: Key = Key::new("for", Kind::Duration, Refused, "time until the fault is undone");
+
+pub const FAULTS: &[Verb] = &[
+    Verb {
+        name: "kill",
+        kind: Kind::Who,
+        about: "ends the process by SIGKILL and starts it again",
+        keys: &[FOR],
+    },
+    Verb {
+        name: "restart",
+        kind: Kind::Who,
+        about: "ends the process by SIGTERM and starts it again",
+        keys: &[],
+    },
+    Verb {
+        name: "rolling-restart",
+        kind: Kind::Who,
+        about: "restarts one node after the other, each once the cluster is healthy",
+        keys: &[],
+    },
+    Verb {
+        name: "upgrade",
+        kind: Kind::Who,
+        about: "a rolling restart into another `walrusd`",
+        keys: &[Key::new("to", Kind::Text, Refused, "path of the program")],
+    },
+    Verb {
+        name: "pause",
+        kind: Kind::Who,
+        about: "suspends the process (SIGSTOP) and resumes it",
+        keys: &[FOR],
+    },
+    Verb {
+        name: "isolate",
+        kind: Kind::Who,
+        about: "blocks the connections between the nodes and all others",
+        keys: &[
+            FOR,
+            Key::new(
+                "direction",
+                Kind::Direction,
+                Value("both"),
+                "`in`: they receive nothing; `out`: they can send nothing",
+            ),
+        ],
+    },
+    Verb {
+        name: "cut",
+        kind: Kind::Who,
+        about: "cuts the connection with one other node",
+        keys: &[FOR],
+    },
+    Verb {
+        name: "delay",
+        kind: Kind::Who,
+        about: "delays the traffic between the nodes and the others",
+        keys: &[
+            FOR,
+            Key::new(
+                "by",
+                Kind::Duration,
+                Refused,
+                "delay; up to as much again is added at random",
+            ),
+        ],
+    },
+    Verb {
+        name: "reset",
+        kind: Kind::Who,
+        about: "resets the connections with the other nodes repeatedly",
+        keys: &[
+            FOR,
+            Key::new("every", Kind::Duration, Refused, "average lifetime of a connection"),
+        ],
+    },
+    Verb {
+        name: "throttle",
+        kind: Kind::Who,
+        about: "limits the bandwidth between the nodes and the others",
+        keys: &[
+            FOR,
+            Key::new("to", Kind::Bandwidth, Refused, "bytes per second in each direction"),
+        ],
+    },
+    Verb {
+        name: "slow-disk",
+        kind: Kind::Who,
+        about: "delays every flush",
+        keys: &[FOR, Key::new("by", Kind::Duration, Refused, "delay of a flush")],
+    },
+    Verb { name: "full-disk", kind: Kind::Who, about: "fills the disk", keys: &[FOR] },
+    Verb {
+        name: "failing-disk",
+        kind: Kind::Who,
+        about: "fails the next flush, which ends the process, and starts it again",
+        keys: &[FOR],
+    },
+    Verb {
+        name: "clock",
+        kind: Kind::Who,
+        about: "shifts the wall clock of the nodes",
+        keys: &[
+            FOR,
+            Key::new("by", Kind::Shift, Refused, "shift in whole seconds; negative: into the past"),
+        ],
+    },
+    Verb { name: "join", kind: Kind::Nothing, about: "adds a new node, which stays", keys: &[] },
+    Verb {
+        name: "drain",
+        kind: Kind::Who,
+        about: "moves the partitions of the nodes away, and makes the nodes active again",
+        keys: &[FOR],
+    },
+    Verb {
+        name: "remove",
+        kind: Kind::Who,
+        about: "drains the nodes and removes them from the cluster",
+        keys: &[],
+    },
+    Verb {
+        name: "replace",
+        kind: Kind::Who,
+        about: "adds a new node for each, then removes them",
+        keys: &[],
+    },
+    Verb {
+        name: "rollover",
+        kind: Kind::Pace,
+        about: "rolls the segments of all partitions, at this many partitions per second",
+        keys: &[Key::new(
+            "for",
+            Kind::Duration,
+            Else("each partition once"),
+            "how long it is repeated",
+        )],
+    },
+    Verb {
+        name: "transfer-controller",
+        kind: Kind::Nothing,
+        about: "makes another voter the controller",
+        keys: &[],
+    },
+    Verb {
+        name: "move-leaders",
+        kind: Kind::Topic,
+        about: "moves the leaders of a topic's partitions to other replicas",
+        keys: &[],
+    },
+    Verb {
+        name: "retention",
+        kind: Kind::Topic,
+        about: "lowers `retention.bytes` of a topic",
+        keys: &[FOR, Key::new("to", Kind::Bytes, Refused, "bytes that each partition keeps")],
+    },
+];

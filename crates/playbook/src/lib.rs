@@ -1,0 +1,19 @@
+//! Playbooks: YAML files with the load, the faults and the expected results of a test run, and the
+//! verdict on a run. Without I/O, except for [`parse::load`].
+//!
+//! [`parse`] reads a file into a [`spec::Playbook`], and [`timeline`] schedules its faults. Runner
+//! and simulator carry them out and write a run log ([`run`]). [`judge`] makes the [`verdict`] from
+//! it.
+
+pub mod explain;
+pub mod judge;
+pub mod language;
+pub mod latencies;
+pub mod parse;
+pub mod run;
+pub mod schema;
+pub mod spec;
+pub mod template;
+pub mod timeline;
+pub mod verdict;
+pub mod words;

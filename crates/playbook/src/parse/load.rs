@@ -1,0 +1,129 @@
+//! `workloads`.
+
+use std::collections::BTreeSet;
+
+use super::{
+    mistake::nearest,
+    reading::{Fields, Reading, shown},
+    tree::Node,
+    values, verbs,
+};
+use crate::{
+    language::{Kind, WORKLOAD, WORKLOADS},
+    spec::{Churn, Codec, Consume, Does, Produce, Text, Workload},
+};
+
+pub(super) fn workloads(reading: &mut Reading, node: Option<&Node>) -> Vec<Workload> {
+    let (mut workloads, mut names) = (Vec::new(), BTreeSet::new());
+    let Some(node) = node else { return workloads };
+    for (key, node) in reading.entries(node, Kind::Workloads) {
+        let Some(name) = key.text().and_then(values::text) else {
+            reading.refuse(key, "the name of a workload");
+            continue;
+        };
+        if !names.insert(name.clone()) {
+            reading.wrong(key.place, format!("{} again", shown(key)), "each workload once", None);
+        }
+        let Some((verb, fields)) = verbs::read(reading, node, WORKLOADS, WORKLOAD, "a workload")
+        else {
+            continue;
+        };
+        let phases = phases(reading, &fields);
+        let does = match verb.name {
+            "produce" => produce(reading, &fields).map(Does::Produce),
+            "consume" => consume(reading, &fields).map(Does::Consume),
+            "text" => text(reading, &fields).map(Does::Text),
+            _ => churn(reading, &fields).map(Does::Churn),
+        };
+        workloads.extend(does.map(|does| Workload { name, phases, does }));
+    }
+    workloads
+}
+
+fn phases(reading: &mut Reading, fields: &Fields<'_>) -> Vec<String> {
+    let mut phases = Vec::new();
+    for (node, phase) in fields.values(reading, "phases", values::text) {
+        if !reading.known.phases.contains(&phase) {
+            let known = reading.known.phases.clone();
+            let nearest = nearest(&phase, known.iter().map(String::as_str));
+            let expected = format!("a phase of this playbook: {}", known.join(", "));
+            reading.wrong(node.place, shown(node), expected, nearest);
+        }
+        phases.push(phase);
+    }
+    phases
+}
+
+/// One of the playbook's topics.
+pub(super) fn topic(reading: &mut Reading, fields: &Fields<'_>, key: &str) -> Option<String> {
+    let topic = fields.value(reading, key, values::name)?;
+    if !reading.known.topics.contains_key(&topic) {
+        let known: Vec<String> = reading.known.topics.keys().cloned().collect();
+        let nearest = nearest(&topic, known.iter().map(String::as_str));
+        let expected = match known.join(", ") {
+            none if none.is_empty() => "a topic of `topics`, which has none".to_owned(),
+            known => format!("a topic of `topics`: {known}"),
+        };
+        let place = fields.node(key).map_or(fields.place, |node| node.place);
+        reading.wrong(place, format!("`{topic}`"), expected, nearest);
+    }
+    Some(topic)
+}
+
+fn produce(reading: &mut Reading, fields: &Fields<'_>) -> Option<Produce> {
+    let topic = topic(reading, fields, "produce");
+    let clients = fields.value(reading, "clients", values::count);
+    let rate = fields.value(reading, "rate", values::rate);
+    let value_bytes = fields.value(reading, "value-size", values::sizes);
+    let skew = fields.value(reading, "skew", values::factor);
+    let codecs = fields.values(reading, "compression", values::codec);
+    let compression: Vec<Codec> = codecs.into_iter().flat_map(|(_, codecs)| codecs).collect();
+    let acks = fields.value(reading, "acks", values::acks);
+    let client_config = fields.settings(reading, "client-config");
+    Some(Produce {
+        topic: topic?,
+        clients: clients?,
+        rate: rate?,
+        value_bytes: value_bytes?,
+        skew,
+        compression,
+        acks: acks?,
+        client_config,
+    })
+}
+
+fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
+    let topic = topic(reading, fields, "consume");
+    let clients = fields.value(reading, "clients", values::count);
+    let group = fields.value(reading, "group", values::text);
+    let churn = fields.value(reading, "churn", values::duration);
+    let client_config = fields.settings(reading, "client-config");
+    if let (Some(node), None) = (fields.node("churn"), &group) {
+        reading.wrong(
+            node.place,
+            "`churn` without `group`",
+            "the group that the members leave",
+            None,
+        );
+    }
+    reading.known.groups.extend(group.clone());
+    Some(Consume { topic: topic?, clients: clients?, group, churn, client_config })
+}
+
+fn text(reading: &mut Reading, fields: &Fields<'_>) -> Option<Text> {
+    let topic = fields.value(reading, "text", values::name);
+    let clients = fields.value(reading, "clients", values::count);
+    let rate = fields.value(reading, "rate", values::pace);
+    if let Some(topic) = &topic {
+        reading.known.topics.entry(topic.clone()).or_insert(1);
+    }
+    Some(Text { topic: topic?, clients: clients?, rate: rate? })
+}
+
+fn churn(reading: &mut Reading, fields: &Fields<'_>) -> Option<Churn> {
+    let prefix = fields.value(reading, "churn-topics", values::name);
+    let topics = fields.value(reading, "topics", values::count);
+    let partitions = fields.value(reading, "partitions", values::count);
+    let lifetime = fields.value(reading, "lifetime", values::duration);
+    Some(Churn { prefix: prefix?, topics: topics?, partitions: partitions?, lifetime: lifetime? })
+}

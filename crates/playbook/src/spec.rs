@@ -1,0 +1,475 @@
+//! A parsed and checked playbook, with all defaults.
+
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use serde::{Deserialize, Serialize};
+use walrus_types::NodeId;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Playbook {
+    /// Name in reports and in the console.
+    pub name: String,
+    /// Its purpose in a sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub about: Option<String>,
+    /// Seed of all random choices. Without it each run uses a random seed and reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seed: Option<u64>,
+    /// Where it runs, unless `--against` is given.
+    pub cluster: Target,
+    /// Topics that are created before the load begins.
+    pub topics: Vec<Topic>,
+    pub workloads: Vec<Workload>,
+    /// One after the other.
+    pub phases: Vec<Phase>,
+    /// The budgets, in addition to the invariants.
+    pub expect: Expect,
+}
+
+/// Where a playbook runs.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Target {
+    /// Nodes on this machine, only for this run.
+    Local(Local),
+    /// A running Walrus cluster.
+    Existing(Existing),
+    /// A running Kafka cluster. It has no faults that need the admin API or local nodes.
+    Kafka(Kafka),
+}
+
+/// A local cluster.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Local {
+    /// Number of nodes; their IDs begin at 1.
+    pub nodes: u32,
+    /// Racks, assigned to the nodes in turn. Empty: no racks.
+    pub racks: Vec<String>,
+    /// Settings of `walrusd` by their dotted names.
+    pub settings: BTreeMap<String, serde_json::Value>,
+    /// Path of `walrusd`. Default: the one beside `walrusctl`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub walrusd: Option<String>,
+}
+
+/// A running Walrus cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Existing {
+    /// A context of `walrusctl`. Default: the cluster of the command line.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub context: Option<String>,
+    /// Shell commands for process faults, by node. Without them only faults by the admin API are
+    /// possible.
+    pub commands: BTreeMap<NodeId, Commands>,
+}
+
+/// A running Kafka cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Kafka {
+    /// As in `bootstrap.servers`.
+    pub bootstrap: Vec<String>,
+    /// Shell commands for process faults, by node.
+    pub commands: BTreeMap<NodeId, Commands>,
+}
+
+/// Shell commands for one node, like `ssh n2 systemctl kill -s KILL walrusd`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Commands {
+    /// Ends the process by SIGKILL.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kill: Option<String>,
+    /// Ends the process by SIGTERM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<String>,
+    /// Starts the process after `kill` or `stop`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start: Option<String>,
+    /// Suspends the process by SIGSTOP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<String>,
+    /// Resumes the process after `pause`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resume: Option<String>,
+}
+
+/// A topic that the run creates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Topic {
+    pub name: String,
+    pub partitions: u32,
+    /// Replicas of each partition. Default: the cluster's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication_factor: Option<u16>,
+    pub config: BTreeMap<String, String>,
+}
+
+/// Clients with the same task.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Workload {
+    pub name: String,
+    /// The phases in which it runs. Empty: all.
+    pub phases: Vec<String>,
+    pub does: Does,
+}
+
+/// The task of clients.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Does {
+    /// Write records.
+    Produce(Produce),
+    /// Read records.
+    Consume(Consume),
+    /// Write and read by the text protocol.
+    Text(Text),
+    /// Create topics, write and read a few records, and delete the topics.
+    Churn(Churn),
+}
+
+/// Producers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Produce {
+    /// The topic, one of [`Playbook::topics`].
+    pub topic: String,
+    /// Producers, which share the rate. There are at least as many as codecs.
+    pub clients: u32,
+    /// Records per second of all producers together, even if the brokers do not keep up. 0:
+    /// unlimited.
+    pub rate: u64,
+    /// Bytes of a value. At least 32, which identify the record.
+    pub value_bytes: Sizes,
+    /// Zipf exponent of the keys. Without it all partitions receive the same load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skew: Option<f64>,
+    /// Compression codecs, assigned to the producers in turn. Empty: no compression.
+    pub compression: Vec<Codec>,
+    pub acks: Acks,
+    /// Additional settings of librdkafka.
+    pub client_config: BTreeMap<String, String>,
+}
+
+/// A range of sizes, uniformly distributed, both ends included.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sizes {
+    pub least: u32,
+    pub most: u32,
+}
+
+/// Kafka's compression codecs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Codec {
+    None,
+    Gzip,
+    Snappy,
+    /// LZ4.
+    Lz4,
+    /// Zstandard.
+    Zstd,
+}
+
+/// What a producer waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Acks {
+    /// `acks=all` with idempotence.
+    Idempotent,
+    /// `acks=all`.
+    All,
+    /// `acks=1`.
+    One,
+    /// `acks=0`.
+    Zero,
+}
+
+/// Consumers.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Consume {
+    /// The topic, one of [`Playbook::topics`].
+    pub topic: String,
+    pub clients: u32,
+    /// The consumer group. Without it each consumer reads its own partitions and does not commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// How often a member of the group is replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub churn: Option<Duration>,
+    /// Additional settings of librdkafka.
+    pub client_config: BTreeMap<String, String>,
+}
+
+/// Clients of the text protocol.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Text {
+    /// The topic, which the text protocol creates.
+    pub topic: String,
+    /// Number of clients that PUT, and of clients that GET. Each waits for a reply before the next
+    /// command.
+    pub clients: u32,
+    /// PUTs per second of all clients together.
+    pub rate: u64,
+}
+
+/// Short-lived topics.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Churn {
+    /// Topics are named `<prefix>-<number>`.
+    pub prefix: String,
+    /// Topics at a time.
+    pub topics: u32,
+    pub partitions: u32,
+    /// Lifetime of a topic.
+    #[serde(with = "ms")]
+    pub lifetime: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Phase {
+    pub name: String,
+    /// Its length. All of its actions end with it.
+    #[serde(with = "ms")]
+    pub lasts: Duration,
+    /// Actions at known times.
+    pub steps: Vec<Step>,
+    /// Random faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub random: Option<Random>,
+}
+
+/// An action at a known time.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Step {
+    /// Time since the phase began.
+    #[serde(with = "ms")]
+    pub at: Duration,
+    pub action: Action,
+}
+
+/// Random faults, one after the other.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Random {
+    /// Shortest and longest time without a fault before each of them.
+    #[serde(with = "ms::two")]
+    pub quiet: (Duration, Duration),
+    /// The possible faults, each with the same probability.
+    pub any_of: Vec<Action>,
+}
+
+/// A fault with its target and duration.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Action {
+    pub fault: Fault,
+    /// The target nodes, which are chosen when the action begins. Faults of the whole cluster have
+    /// none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on: Option<Who>,
+    /// It is undone after this time. Actions without it end by themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub lasts: Option<Duration>,
+}
+
+/// The target nodes of an action.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Who {
+    /// The leader of a partition.
+    Leader(String, i32),
+    /// A follower of a partition.
+    Follower(String, i32),
+    /// The leader of the metadata quorum.
+    Controller,
+    /// The coordinator of a group.
+    Coordinator(String),
+    /// A number of random nodes.
+    Random(u32),
+    Nodes(Vec<NodeId>),
+    /// All nodes of a rack.
+    Rack(String),
+    /// All nodes.
+    All,
+}
+
+/// The faults. `docs/playbooks.md` describes them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", tag = "kind")]
+pub enum Fault {
+    /// SIGKILL, then a new start at the end.
+    Kill,
+    /// SIGTERM, then a new start.
+    Restart,
+    /// Restarts node after node, each once the cluster is healthy.
+    RollingRestart,
+    /// A rolling restart with another `walrusd`.
+    Upgrade {
+        /// Path of the program.
+        walrusd: String,
+    },
+    /// SIGSTOP; SIGCONT at the end.
+    Pause,
+    /// No connection between these nodes and the others.
+    Isolate { direction: Direction },
+    /// No connection between these nodes and one other node.
+    Cut,
+    /// Delays the traffic between these nodes and the others, by one to two times this.
+    Delay {
+        /// By so much, and up to as much again.
+        #[serde(with = "ms")]
+        by: Duration,
+    },
+    /// Resets the connections between these nodes and the others repeatedly.
+    Reset {
+        /// Average lifetime of a connection.
+        #[serde(with = "ms")]
+        every: Duration,
+    },
+    /// Limits the bandwidth between these nodes and the others.
+    Throttle {
+        /// Bytes per second in each direction.
+        bytes_per_second: u64,
+    },
+    /// Delays every flush.
+    SlowDisk {
+        #[serde(with = "ms")]
+        by: Duration,
+    },
+    /// The disk is full.
+    FullDisk,
+    /// The next flush fails, which ends the node. It is started again at the end.
+    FailingDisk,
+    /// Shifts the wall clock.
+    Clock {
+        /// Negative: into the past.
+        seconds: i64,
+    },
+    /// A new node joins.
+    Join,
+    /// Drains the nodes, and activates them at the end.
+    Drain,
+    /// Drains and removes the nodes, and deletes their data.
+    Remove,
+    /// Adds a new node for each, then removes them.
+    Replace,
+    /// Rolls the segments of all partitions.
+    Rollover {
+        /// Partitions per second.
+        per_second: u32,
+    },
+    /// Makes another voter the controller.
+    TransferController,
+    /// Moves the leaders of a topic's partitions to other replicas.
+    MoveLeaders { topic: String },
+    /// Lowers `retention.bytes` of a topic until the end.
+    Retention { topic: String, bytes: u64 },
+}
+
+/// The blocked directions of a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Direction {
+    Both,
+    /// The nodes can send, but receive nothing.
+    In,
+    /// The nodes receive, but can send nothing.
+    Out,
+}
+
+/// Budgets. Without a budget a value is only measured.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Expect {
+    /// The longest time without an acknowledgement in a partition with producers.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub longest_pause: Option<Duration>,
+    /// 99th percentile of the time until a record is acknowledged, faults included.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub p99: Option<Duration>,
+    /// Sends per million that failed or have an unknown outcome.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub errors_per_million: Option<u64>,
+    /// Time from the end of a fault until the cluster is healthy.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub recovery: Option<Duration>,
+    /// Bytes that nodes copy to restore missing replicas.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes_moved: Option<u64>,
+    /// Minimum number of acknowledged records. With fewer the run proves nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records: Option<u64>,
+}
+
+impl fmt::Display for Who {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Leader(topic, partition) => write!(f, "the leader of {topic}/{partition}"),
+            Self::Follower(topic, partition) => write!(f, "a follower of {topic}/{partition}"),
+            Self::Controller => f.write_str("the controller"),
+            Self::Coordinator(group) => write!(f, "the coordinator of group {group}"),
+            Self::Random(1) => f.write_str("a random node"),
+            Self::Random(nodes) => write!(f, "{nodes} random nodes"),
+            Self::Nodes(nodes) => {
+                for (at, node) in nodes.iter().enumerate() {
+                    write!(f, "{}{node}", if at == 0 { "" } else { ", " })?;
+                }
+                Ok(())
+            }
+            Self::Rack(rack) => write!(f, "all nodes of rack {rack}"),
+            Self::All => f.write_str("all nodes"),
+        }
+    }
+}
+
+/// Durations as milliseconds.
+mod ms {
+    use std::time::Duration;
+
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    fn of(duration: Duration) -> u64 {
+        u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn serialize<S: Serializer>(given: &Duration, to: S) -> Result<S::Ok, S::Error> {
+        of(*given).serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+        u64::deserialize(from).map(Duration::from_millis)
+    }
+
+    pub(super) mod maybe {
+        use super::{Deserializer, Duration, Serializer, of};
+        use serde::{Deserialize as _, Serialize as _};
+
+        #[expect(clippy::ref_option, reason = "serde calls it so")]
+        pub(in super::super) fn serialize<S: Serializer>(
+            given: &Option<Duration>,
+            to: S,
+        ) -> Result<S::Ok, S::Error> {
+            given.map(of).serialize(to)
+        }
+
+        pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
+            from: D,
+        ) -> Result<Option<Duration>, D::Error> {
+            Ok(Option::<u64>::deserialize(from)?.map(Duration::from_millis))
+        }
+    }
+
+    pub(super) mod two {
+        use super::{Deserializer, Duration, Serializer, of};
+        use serde::{Deserialize as _, Serialize as _};
+
+        pub(in super::super) fn serialize<S: Serializer>(
+            given: &(Duration, Duration),
+            to: S,
+        ) -> Result<S::Ok, S::Error> {
+            (of(given.0), of(given.1)).serialize(to)
+        }
+
+        pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
+            from: D,
+        ) -> Result<(Duration, Duration), D::Error> {
+            let (least, most) = <(u64, u64)>::deserialize(from)?;
+            Ok((Duration::from_millis(least), Duration::from_millis(most)))
+        }
+    }
+}

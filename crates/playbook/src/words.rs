@@ -1,0 +1,143 @@
+//! Describes faults and durations, for `explain`, the live view and the run log.
+
+use std::time::Duration;
+
+use crate::spec::{Direction, Fault};
+
+impl Fault {
+    /// Its name in a playbook: `rolling-restart`.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Kill => "kill",
+            Self::Restart => "restart",
+            Self::RollingRestart => "rolling-restart",
+            Self::Upgrade { .. } => "upgrade",
+            Self::Pause => "pause",
+            Self::Isolate { .. } => "isolate",
+            Self::Cut => "cut",
+            Self::Delay { .. } => "delay",
+            Self::Reset { .. } => "reset",
+            Self::Throttle { .. } => "throttle",
+            Self::SlowDisk { .. } => "slow-disk",
+            Self::FullDisk => "full-disk",
+            Self::FailingDisk => "failing-disk",
+            Self::Clock { .. } => "clock",
+            Self::Join => "join",
+            Self::Drain => "drain",
+            Self::Remove => "remove",
+            Self::Replace => "replace",
+            Self::Rollover { .. } => "rollover",
+            Self::TransferController => "transfer-controller",
+            Self::MoveLeaders { .. } => "move-leaders",
+            Self::Retention { .. } => "retention",
+        }
+    }
+
+    /// Describes the fault. `whom` names the nodes: `the leader of orders/0`, or `n2, the leader of
+    /// orders/0` once it is known. Faults of the whole cluster do not use it.
+    #[must_use]
+    pub fn in_words(&self, whom: &str) -> String {
+        match self {
+            Self::Kill => format!("kill {whom}"),
+            Self::Restart => format!("restart {whom}"),
+            Self::RollingRestart => format!("restart {whom} one after the other"),
+            Self::Upgrade { walrusd } => format!("upgrade {whom} one after the other to {walrusd}"),
+            Self::Pause => format!("pause {whom}"),
+            Self::Isolate { direction: Direction::Both } => {
+                format!("isolate {whom} from the other nodes")
+            }
+            Self::Isolate { direction: Direction::In } => {
+                format!("block traffic from the other nodes to {whom}")
+            }
+            Self::Isolate { direction: Direction::Out } => {
+                format!("block traffic from {whom} to the other nodes")
+            }
+            Self::Cut => format!("cut the connection between {whom} and one other node"),
+            Self::Delay { by } => format!("delay the traffic of {whom} by {}", span(*by)),
+            Self::Reset { every } => {
+                format!("reset the connections of {whom} about every {}", span(*every))
+            }
+            Self::Throttle { bytes_per_second } => {
+                format!("limit the traffic of {whom} to {}/s", bytes(*bytes_per_second))
+            }
+            Self::SlowDisk { by } => format!("delay each flush of {whom} by {}", span(*by)),
+            Self::FullDisk => format!("fill the disk of {whom}"),
+            Self::FailingDisk => format!("let the next flush of {whom} fail"),
+            Self::Clock { seconds } => {
+                let by = span(Duration::from_secs(seconds.unsigned_abs()));
+                let direction = if *seconds < 0 { "back" } else { "forward" };
+                format!("set the clock of {whom} {direction} by {by}")
+            }
+            Self::Join => "add a new node".into(),
+            Self::Drain => format!("drain {whom}"),
+            Self::Remove => format!("drain and remove {whom}"),
+            Self::Replace => format!("replace {whom} by new nodes"),
+            Self::Rollover { per_second } => {
+                format!("roll over the segments of all partitions, {per_second} per second")
+            }
+            Self::TransferController => "make another node the controller".into(),
+            Self::MoveLeaders { topic } => format!("move the leaders of {topic} to other nodes"),
+            Self::Retention { topic, bytes: kept } => {
+                format!("keep only {} of each partition of {topic}", bytes(*kept))
+            }
+        }
+    }
+}
+
+/// A duration in its two largest units: `1 min 30 s`.
+#[must_use]
+pub fn span(span: Duration) -> String {
+    const UNITS: [(&str, u128); 5] =
+        [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
+    let ms = span.as_millis();
+    let Some(at) = UNITS.iter().position(|(_, unit)| ms >= *unit) else { return "0 s".into() };
+    let (name, unit) = UNITS[at];
+    let whole = format!("{} {name}", ms / unit);
+    match UNITS.get(at + 1) {
+        Some((name, next)) if ms % unit / next > 0 => {
+            format!("{whole} {} {name}", ms % unit / next)
+        }
+        _ => whole,
+    }
+}
+
+/// Bytes in the largest exact unit.
+#[must_use]
+pub fn bytes(bytes: u64) -> String {
+    const UNITS: [(&str, u32); 3] = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    let exact = |shift: u32| bytes > 0 && bytes.is_multiple_of(1 << shift);
+    match UNITS.into_iter().find(|(_, shift)| exact(*shift)) {
+        Some((unit, shift)) => format!("{} {unit}", bytes >> shift),
+        None => format!("{bytes} bytes"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::language::FAULTS;
+
+    #[test]
+    fn a_time_span_has_two_units_at_most() {
+        for (ms, expected) in [
+            (0, "0 s"),
+            (20, "20 ms"),
+            (1_500, "1 s 500 ms"),
+            (60_000, "1 min"),
+            (90_000, "1 min 30 s"),
+            (8 * 3_600_000, "8 h"),
+        ] {
+            assert_eq!(span(Duration::from_millis(ms)), expected);
+        }
+        assert_eq!((bytes(10 << 20), bytes(100), bytes(0)).0, "10 MiB");
+    }
+
+    #[test]
+    fn a_fault_has_the_name_that_a_playbook_gives_it() {
+        let fault = Fault::SlowDisk { by: Duration::from_millis(5) };
+        let json = serde_json::to_value(&fault).unwrap();
+        assert_eq!(json["kind"], fault.name());
+        assert!(FAULTS.iter().any(|verb| verb.name == fault.name()));
+    }
+}
