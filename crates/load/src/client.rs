@@ -1,23 +1,28 @@
-//! How a workload's client is set up: the settings all workloads share, and librdkafka's own.
+//! Configures librdkafka for all workloads.
 //!
-//! A workload says what it means (acks, linger, batch bytes); this file says it to librdkafka.
-//! `-X key=value` comes last, so that any property of librdkafka can be set from outside.
+//! This file translates settings such as acks, linger and batch size to librdkafka's properties.
+//! `-X key=value` is applied last, so it can override any property.
+
+use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
 use rdkafka::ClientConfig;
 use serde::Serialize;
 
-/// What makes a produced record count as acked.
+/// The variable with `sasl.password`, which must stand neither on a command line nor in a report.
+const PASSWORD: &str = "WALRUS_LOAD_PASSWORD";
+
+/// Kafka's `acks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Acks {
-    /// Handed to the socket.
+    /// No acknowledgement
     #[value(name = "0")]
     None,
-    /// The leader has it.
+    /// The leader has written the record
     #[value(name = "1")]
     Leader,
-    /// Every replica that must have it has it.
+    /// All in-sync replicas have written the record
     All,
 }
 
@@ -31,7 +36,7 @@ impl Acks {
     }
 }
 
-/// The codecs this build of librdkafka has.
+/// Kafka's compression types.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Compression {
@@ -39,6 +44,7 @@ pub enum Compression {
     Gzip,
     Snappy,
     Lz4,
+    Zstd,
 }
 
 impl Compression {
@@ -48,25 +54,34 @@ impl Compression {
             Self::Gzip => "gzip",
             Self::Snappy => "snappy",
             Self::Lz4 => "lz4",
+            Self::Zstd => "zstd",
         }
     }
 }
 
-/// Where the cluster is, and properties of librdkafka that override everything else.
+/// The addresses of the cluster, and properties of librdkafka that override all others.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct Cluster {
-    /// First address to ask, host:port, comma-separated
+    /// Addresses of brokers: host:port, separated by commas
     #[arg(long, short = 'b', default_value = "127.0.0.1:9091", global = true)]
     pub bootstrap: String,
-    /// Set any property of librdkafka; may be repeated
+    /// Set any property of librdkafka; repeatable. WALRUS_LOAD_PASSWORD sets sasl.password
     #[arg(short = 'X', value_name = "KEY=VALUE", global = true)]
     pub properties: Vec<String>,
 }
 
 impl Cluster {
-    /// A cluster with nothing overridden.
+    /// A cluster without overridden properties.
     pub fn at(bootstrap: impl Into<String>) -> Self {
         Self { bootstrap: bootstrap.into(), properties: Vec::new() }
+    }
+
+    /// Adds properties. Those of the command line override them.
+    #[must_use]
+    pub fn with(&self, properties: &BTreeMap<String, String>) -> Self {
+        let given = properties.iter().map(|(key, value)| format!("{key}={value}"));
+        let properties = given.chain(self.properties.iter().cloned()).collect();
+        Self { bootstrap: self.bootstrap.clone(), properties }
     }
 
     fn base(&self) -> ClientConfig {
@@ -74,13 +89,16 @@ impl Cluster {
         config
             .set("bootstrap.servers", &self.bootstrap)
             .set("client.id", "walrus-load")
-            // Nagle's delay would be measured as the broker's latency.
+            // Nagle's algorithm would add latency that is not the broker's.
             .set("socket.nagle.disable", "true")
             // Loopback names resolve to ::1 first; brokers under test listen on IPv4.
             .set("broker.address.family", "v4")
             .set("reconnect.backoff.ms", "20")
             .set("reconnect.backoff.max.ms", "500")
             .set("log_level", "3");
+        if let Ok(password) = std::env::var(PASSWORD) {
+            config.set("sasl.password", password);
+        }
         config
     }
 
@@ -91,15 +109,25 @@ impl Cluster {
             };
             config.set(key, value);
         }
+        let has = |key, part| config.get(key).is_some_and(|set| set.to_lowercase().contains(part));
+        if !cfg!(feature = "tls")
+            && (has("security.protocol", "ssl") || has("sasl.mechanism", "scram"))
+        {
+            bail!(
+                "this walrus-load was built without TLS and SCRAM; next: use that of the package or \
+                 the image, or install libssl-dev and run: cargo build --release -p walrus-load \
+                 --features tls"
+            );
+        }
         Ok(config)
     }
 
-    /// Settings of a client that makes topics or asks for metadata.
+    /// Properties of a client that creates topics or requests metadata.
     pub fn admin(&self) -> Result<ClientConfig> {
         self.with_overrides(self.base())
     }
 
-    /// Settings of a producer.
+    /// Properties of a producer.
     pub fn producer(&self, settings: &Producing) -> Result<ClientConfig> {
         let Producing {
             acks,
@@ -112,7 +140,7 @@ impl Cluster {
             message_timeout_ms,
         } = settings;
         if *idempotence && *acks != Acks::All {
-            bail!("--idempotence needs --acks all: a producer cannot be both idempotent and lax");
+            bail!("--idempotence needs --acks all");
         }
         let mut config = self.base();
         config
@@ -129,54 +157,53 @@ impl Cluster {
         self.with_overrides(config)
     }
 
-    /// Settings of a member of a group, with the client's own sessions and heartbeats.
+    /// Properties of a member of a consumer group, with librdkafka's defaults for sessions.
     pub fn member(&self, group: &str) -> Result<ClientConfig> {
         let mut config = self.base();
         config.set("group.id", group).set("auto.offset.reset", "latest");
         self.with_overrides(config)
     }
 
-    /// Settings of a consumer that is told its partitions and commits nothing.
+    /// Properties of a consumer with assigned partitions that commits nothing.
     pub fn consumer(&self) -> Result<ClientConfig> {
         let mut config = self.base();
         config
-            // librdkafka wants a group even under assign(); nothing is ever committed to it.
+            // librdkafka requires a group id even with assign(). Nothing is committed to it.
             .set("group.id", "walrus-load")
             .set("enable.auto.commit", "false")
             .set("enable.auto.offset.store", "false")
             .set("enable.partition.eof", "true")
             .set("auto.offset.reset", "error")
-            .set("fetch.wait.max.ms", "100")
-            .set("fetch.error.backoff.ms", "20");
+            .set("fetch.wait.max.ms", "100");
         self.with_overrides(config)
     }
 }
 
-/// How a producer batches and what it waits for.
+/// Settings of a producer.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct Producing {
-    /// Acknowledgement to wait for
+    /// Acknowledgement to wait for, as Kafka's acks
     #[arg(long, value_enum, default_value = "all")]
     pub acks: Acks,
-    /// Number batches so that a retry is stored once (needs --acks all)
+    /// Use an idempotent producer, so that retries are stored once (needs --acks all)
     #[arg(long)]
     pub idempotence: bool,
-    /// Longest a record waits in the client for its batch to fill
+    /// Longest time that a record waits for its batch to fill, in milliseconds
     #[arg(long, default_value_t = 5.0)]
     pub linger_ms: f64,
-    /// A batch is closed at this size
+    /// Largest batch, in bytes
     #[arg(long, default_value_t = 131_072)]
     pub batch_bytes: u32,
-    /// Codec of the batches
+    /// Compression of the batches
     #[arg(long, value_enum, default_value = "none")]
     pub compression: Compression,
-    /// Records the client may hold; at the limit sending waits
+    /// Most records that the producer buffers; sending waits when it is full
     #[arg(long, default_value_t = 200_000)]
     pub queue_records: u32,
-    /// KiB the client may hold; at the limit sending waits
+    /// Most KiB that the producer buffers; sending waits when it is full
     #[arg(long, default_value_t = 65_536)]
     pub queue_kbytes: u32,
-    /// A record without an ack after this time is given up
+    /// A record without an acknowledgement after this time has failed, in milliseconds
     #[arg(long, default_value_t = 60_000)]
     pub message_timeout_ms: u32,
 }
@@ -210,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn properties_from_outside_win() {
+    fn properties_of_the_command_line_win() {
         let mut cluster = Cluster::at("127.0.0.1:1");
         cluster.properties.push("linger.ms=77".to_owned());
         let config = cluster.producer(&Producing::default()).expect("settings are valid");

@@ -1,4 +1,4 @@
-//! Reading topics from their start to where they end now.
+//! Consumes topics from their log start to their present end.
 
 use std::time::{Duration, Instant};
 
@@ -12,20 +12,21 @@ use serde::Serialize;
 use crate::client::Cluster;
 use crate::process::{self, Cost, Meter};
 use crate::produce::as_f64;
+use crate::retry::retried;
 use crate::topic::Topics;
 
-/// What to read.
+/// Settings of `consume`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct ConsumeSettings {
     #[command(flatten)]
     pub topics: Topics,
-    /// Stop after this many records; otherwise at the end the topics have now
+    /// Stop after this many records [default: the present end of the topics]
     #[arg(long)]
     pub records: Option<u64>,
-    /// Give up after this many seconds
+    /// Fail after this many seconds
     #[arg(long, default_value_t = 300)]
     pub timeout: u64,
-    /// Measure CPU and memory of this process while reading; may be repeated, all are added up
+    /// Measure CPU and memory of this process; repeatable, the values are added up
     #[arg(long)]
     pub broker_pid: Vec<u32>,
 }
@@ -35,9 +36,9 @@ pub struct ConsumeReport {
     pub settings: ConsumeSettings,
     pub records: u64,
     pub bytes: u64,
-    /// From assign to the last record.
+    /// Time until the last record.
     pub seconds: f64,
-    /// From assign to the first record.
+    /// Time until the first record.
     pub first_record_s: f64,
     pub records_per_s: f64,
     pub mb_per_s: f64,
@@ -49,7 +50,7 @@ pub struct ConsumeReport {
 /// Runs the workload.
 pub fn run(cluster: &Cluster, settings: &ConsumeSettings) -> Result<ConsumeReport> {
     let mut config = cluster.consumer()?;
-    // Enough to keep the broker busy while the program looks at what came.
+    // Large buffers keep the broker busy while this program processes records.
     for (key, value) in
         [("queued.max.messages.kbytes", "262144"), ("queued.min.messages", "1000000")]
     {
@@ -63,7 +64,7 @@ pub fn run(cluster: &Cluster, settings: &ConsumeSettings) -> Result<ConsumeRepor
         None => records_there(&consumer, &settings.topics)?,
     };
     if wanted == 0 {
-        bail!("there is nothing to read in {}", settings.topics.topic);
+        bail!("topic {} is empty", settings.topics.topic);
     }
     let meter = Meter::start(&settings.broker_pid)?;
     let own_cpu_s = process::usage(std::process::id())?.cpu_s;
@@ -89,8 +90,9 @@ fn records_there(consumer: &BaseConsumer, topics: &Topics) -> Result<u64> {
     let mut records = 0;
     for name in topics.names() {
         for partition in 0..i32::try_from(topics.partitions).context("too many partitions")? {
-            let (low, high) =
-                consumer.fetch_watermarks(&name, partition, Duration::from_secs(20))?;
+            let (low, high) = retried(Duration::from_secs(20), |limit| {
+                consumer.fetch_watermarks(&name, partition, limit)
+            })?;
             records += u64::try_from(high - low).context("an end before the start")?;
         }
     }
@@ -126,7 +128,11 @@ fn read(consumer: &BaseConsumer, settings: &ConsumeSettings, wanted: u64) -> Res
             }
             None | Some(Err(KafkaError::PartitionEOF(_))) => {
                 if Instant::now() > deadline {
-                    bail!("{} of {wanted} records after {} s", read.records, settings.timeout);
+                    bail!(
+                        "only {} of {wanted} records were read in {} s (--timeout)",
+                        read.records,
+                        settings.timeout
+                    );
                 }
             }
             Some(Err(error)) => return Err(error).context("reading failed"),

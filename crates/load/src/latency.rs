@@ -1,11 +1,11 @@
-//! Latencies of one run, and the figures that are kept of them.
+//! The latencies of a run and their summary.
 
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-/// Everything slower than this is recorded as this; librdkafka gives a record up before.
+/// The greatest latency that is recorded, longer than librdkafka's timeouts.
 const MAX_US: u64 = 3_600_000_000;
 
 /// A histogram of microseconds with three significant digits.
@@ -27,9 +27,14 @@ impl Latencies {
         self.histogram.saturating_record(us);
     }
 
-    /// Adds what another counted.
-    pub fn absorb(&mut self, other: &Self) {
+    /// Adds the latencies of another histogram.
+    pub fn merge(&mut self, other: &Self) {
         self.histogram.add(&other.histogram).expect("all have the same bounds");
+    }
+
+    /// The latencies at these quantiles (0 to 1).
+    pub fn quantiles<const N: usize>(&self, shares: [f64; N]) -> [u64; N] {
+        shares.map(|share| self.histogram.value_at_quantile(share))
     }
 
     pub fn summary(&self) -> LatencySummary {
@@ -54,7 +59,7 @@ impl Latencies {
     }
 }
 
-/// Percentiles for people, and the whole histogram for whoever wants to add runs up.
+/// Percentiles, and the whole histogram for adding up several runs.
 #[derive(Debug, Clone, Serialize)]
 pub struct LatencySummary {
     pub count: u64,
@@ -67,15 +72,15 @@ pub struct LatencySummary {
     pub p99_9_us: u64,
     pub p99_99_us: u64,
     pub max_us: u64,
-    /// (upper end of a bucket, records in it); left out of the JSON unless asked for.
+    /// Upper end and number of records of each bucket. Only with `--buckets`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub buckets_us: Vec<(u64, u64)>,
 }
 
 impl LatencySummary {
-    /// The same without the buckets, which are thousands of lines.
+    /// Removes the buckets, which are thousands of lines of JSON.
     #[must_use]
-    pub fn without_buckets(mut self) -> Self {
+    pub fn summary_only(mut self) -> Self {
         self.buckets_us.clear();
         self
     }
@@ -98,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_latency_past_the_scale_is_kept_at_its_end() {
+    fn a_latency_above_the_scale_counts_as_its_maximum() {
         let mut latencies = Latencies::default();
         latencies.record(Duration::from_secs(1 << 40));
         assert!(latencies.summary().max_us >= MAX_US);

@@ -1,23 +1,25 @@
-//! Workloads that stand outside the broker, against any Kafka-compatible cluster: on librdkafka, and
-//! where that would set the pace itself, on the protocol.
+//! Workloads and benchmarks for Kafka-compatible clusters. They use librdkafka, or the protocol
+//! itself where a client library would limit the measurement.
 //!
-//! | module | what it measures or shows |
+//! | module | what it does |
 //! |---|---|
-//! | [`produce`] | records per second and latency at a rate, or as fast as the client can |
-//! | [`roundtrip`] | latency with one record in flight |
-//! | [`pauses`] | how long each partition is without an ack, through whatever is done to the brokers |
-//! | [`consume`] | reading a topic from its start |
-//! | [`verify`] | whether every acked record is there, once, at its offset |
-//! | [`groups`] | commits, heartbeats and rebalances of consumer groups |
-//! | [`topic`] | making and removing the topics of a run |
+//! | [`produce`] | measures throughput and latency of a producer |
+//! | [`roundtrip`] | measures latency with one record in flight |
+//! | [`pauses`] | records every acknowledgement while the brokers are disturbed |
+//! | [`follow`] | measures pauses of a consumer behind a steady producer |
+//! | [`consume`] | measures the throughput of a consumer |
+//! | [`verify`] | checks that every acknowledged record is stored once, at its offset |
+//! | [`groups`] | measures commits, heartbeats and rebalances of consumer groups |
+//! | [`work`] | runs the workloads of playbooks, and reads everything back at the end |
+//! | [`topic`] | creates and deletes topics |
 //!
-//! [`client`], [`payload`], [`spread`], [`pace`], [`latency`] and [`process`] are the parts they
-//! are made of. Nothing here knows Walrus: the same program drives Kafka, which is what makes a
-//! comparison one. Its callers are programs and tests that print an error and stop, so errors are
-//! `anyhow` throughout. The program is `main.rs`; `tests/compare` runs it.
+//! The other modules are their parts. Only the text protocol in [`work`] is specific to Walrus, so
+//! the same program can measure Kafka for comparison (`tests/compare`). All callers print errors
+//! and stop, so errors are `anyhow` throughout.
 
 pub mod client;
 pub mod consume;
+pub mod follow;
 pub mod groups;
 pub mod latency;
 pub mod pace;
@@ -25,7 +27,9 @@ pub mod pauses;
 pub mod payload;
 pub mod process;
 pub mod produce;
+pub mod retry;
 pub mod roundtrip;
 pub mod spread;
 pub mod topic;
 pub mod verify;
+pub mod work;

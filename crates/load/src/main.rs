@@ -1,7 +1,8 @@
-//! `walrus-load`: the workloads of this crate as a program.
+//! `walrus-load`: the command line of this crate.
 //!
-//! Results are JSON on stdout (or `--json FILE`), everything else goes to stderr. Exit code 0: it
-//! ran; 1: it could not; 2: wrong arguments; 3: `verify check` found a broken promise.
+//! Results are JSON on standard output (or `--json FILE`), everything else goes to standard error.
+//! Exit status 0: success; 1: the workload failed; 2: invalid arguments; 3: `verify check` found
+//! lost, duplicate or wrong records.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -15,6 +16,7 @@ use serde::Serialize;
 
 use walrus_load::client::Cluster;
 use walrus_load::consume::{self, ConsumeSettings};
+use walrus_load::follow::{self, FollowSettings};
 use walrus_load::groups::commits::{self, CommitsSettings};
 use walrus_load::groups::committing::{self, CommittingSettings};
 use walrus_load::groups::heartbeats::{self, HeartbeatsSettings};
@@ -25,6 +27,7 @@ use walrus_load::produce::{self, ProduceSettings};
 use walrus_load::roundtrip::{self, RoundtripSettings};
 use walrus_load::topic::{self, Topics};
 use walrus_load::verify::{History, VerifyProducer, VerifySettings, read_back};
+use walrus_load::work::{self, ReadBackSettings, WorkSettings};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -33,22 +36,32 @@ Examples:
   walrus-load produce -t load -p 6 --rate 5000 --linger-ms 0 --broker-pid 4711
   walrus-load roundtrip -t load --seconds 10
   walrus-load consume -t load -p 6
+  walrus-load follow -t load --rate 2000 --seconds 10
   sleep 10 | walrus-load pauses -t load -p 6 --rate 200
   walrus-load commits -t load -p 6 --consumers 64 --rate 10000
   walrus-load idle-groups --groups 1000 --members 3
   walrus-load verify produce -t check -p 6 --seconds 20 --history /tmp/check.jsonl
   walrus-load verify check   -t check -p 6 --history /tmp/check.jsonl";
 
-/// Drive a Kafka-compatible broker and measure what it does
+const WORK_EXAMPLE: &str = r#"Prints one line of JSON with the clients' statistics each second.
+
+Example: ten seconds of 1000 records per second
+  sleep 10 | walrus-load work -b 127.0.0.1:9091 --history orders.jsonl --workload '{
+    "name": "orders", "phases": [], "does": {"produce": {
+      "topic": "orders", "clients": 1, "rate": 1000, "value_bytes": {"least": 100, "most": 1000},
+      "compression": [], "acks": "idempotent", "client_config": {}}}}'
+  walrusctl history check orders.jsonl"#;
+
+/// Run workloads and benchmarks against a Kafka-compatible cluster
 #[derive(Debug, Parser)]
 #[command(name = "walrus-load", version, after_help = EXAMPLES)]
 struct Cli {
     #[command(flatten)]
     cluster: Cluster,
-    /// Write the result here instead of to stdout
+    /// Write the result to this file instead of standard output
     #[arg(long, global = true)]
     json: Option<PathBuf>,
-    /// Keep every bucket of the latency histogram in the result
+    /// Include every bucket of the latency histogram in the result
     #[arg(long, global = true)]
     buckets: bool,
     #[command(subcommand)]
@@ -57,29 +70,38 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Make topics and wait until every partition has a leader
+    /// Create topics and wait until every partition has a leader
     CreateTopic(CreateTopic),
-    /// Remove topics
+    /// Delete topics
     DeleteTopic(Topics),
-    /// Produce in an open loop and measure throughput and latency
+    /// Measure throughput and latency of a producer
     Produce(Box<ProduceSettings>),
-    /// Measure latency with one record in flight
+    /// Measure the latency of a producer with one record in flight
     Roundtrip(RoundtripSettings),
-    /// Note every ack of an idempotent producer until standard input ends
+    /// Record the time of every acknowledgement until standard input ends
     Pauses(PausesSettings),
-    /// Read topics from their start to their end
+    /// Measure latency and pauses of a consumer behind a steady producer
+    Follow(FollowSettings),
+    /// Measure the throughput of a consumer that reads whole topics
     Consume(ConsumeSettings),
-    /// Commit offsets, one in flight for each consumer, and show that they are there
+    /// Measure throughput and latency of offset commits, and check that they are stored
     Commits(CommitsSettings),
-    /// Keep many groups that do nothing but heartbeat
+    /// Measure the cost of many consumer groups that only send heartbeats
     IdleGroups(IdleGroupsSettings),
-    /// Note every heartbeat of a group until standard input ends
+    /// Record the time of every heartbeat of a consumer group until standard input ends
     Heartbeats(HeartbeatsSettings),
-    /// Note every commit of librdkafka's members until standard input ends
+    /// Record the time of every offset commit of a consumer group until standard input ends
     Committing(CommittingSettings),
-    /// Have members come to a large group and go, and note how long partitions stop
+    /// Measure how long partitions stop when members join and leave a large consumer group
     Rebalance(RebalanceSettings),
-    /// Show whether what was acked is there
+    /// Run a workload of a playbook until standard input ends
+    #[command(after_help = WORK_EXAMPLE)]
+    Work(WorkSettings),
+    /// Read topics into the history of a playbook after its run
+    ReadBack(ReadBackSettings),
+    /// Check that librdkafka accepts the properties of -X, without connecting
+    CheckProperties,
+    /// Check that acknowledged records are stored
     #[command(subcommand)]
     Verify(Verify),
 }
@@ -88,19 +110,19 @@ enum Command {
 struct CreateTopic {
     #[command(flatten)]
     topics: Topics,
-    /// Copies of each partition; -1 is the cluster's default
+    /// Replicas of each partition; -1: the cluster's default
     #[arg(long, default_value_t = 1, allow_negative_numbers = true)]
     replication_factor: i32,
-    /// Set a config of the topic; may be repeated
+    /// Set a topic config; repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     config: Vec<(String, String)>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Verify {
-    /// Produce idempotently and note what became of each value
+    /// Produce records and write the result of each to a history file
     Produce(VerifyProduce),
-    /// Read the topic back and judge it by the notes
+    /// Read the topic and compare it with the history files
     Check(VerifyCheck),
 }
 
@@ -111,7 +133,7 @@ struct VerifyProduce {
     /// Stop after this many seconds
     #[arg(long, default_value_t = 30.0)]
     seconds: f64,
-    /// The notes are appended to this file
+    /// History file to append to
     #[arg(long)]
     history: PathBuf,
 }
@@ -120,10 +142,10 @@ struct VerifyProduce {
 struct VerifyCheck {
     #[command(flatten)]
     topics: Topics,
-    /// Notes of `verify produce`; may be repeated
+    /// History file of verify produce; repeatable
     #[arg(long, required = true)]
     history: Vec<PathBuf>,
-    /// Give up when nothing came for this many seconds
+    /// Fail if no record arrives for this many seconds
     #[arg(long, default_value_t = 30)]
     patience: u64,
 }
@@ -137,7 +159,7 @@ fn main() -> Result<ExitCode> {
     let cli = Cli::parse();
     let output = Output { json: cli.json.as_deref() };
     let keep = |latency: walrus_load::latency::LatencySummary| {
-        if cli.buckets { latency } else { latency.without_buckets() }
+        if cli.buckets { latency } else { latency.summary_only() }
     };
     match cli.command {
         Command::CreateTopic(create) => {
@@ -156,6 +178,11 @@ fn main() -> Result<ExitCode> {
             output.write(&report)?;
         }
         Command::Pauses(settings) => output.write(&pauses::run(&cli.cluster, &settings)?)?,
+        Command::Follow(settings) => {
+            let mut report = follow::run(&cli.cluster, &settings)?;
+            report.latency = keep(report.latency);
+            output.write(&report)?;
+        }
         Command::Consume(settings) => output.write(&consume::run(&cli.cluster, &settings)?)?,
         Command::Commits(settings) => {
             let mut report = commits::run(&cli.cluster, &settings)?;
@@ -170,13 +197,16 @@ fn main() -> Result<ExitCode> {
             output.write(&committing::run(&cli.cluster, &settings)?)?;
         }
         Command::Rebalance(settings) => output.write(&rebalance::run(&cli.cluster, &settings)?)?,
+        Command::Work(settings) => work::run(&cli.cluster, &settings)?,
+        Command::ReadBack(settings) => output.write(&work::read_back(&cli.cluster, &settings)?)?,
+        Command::CheckProperties => drop(cli.cluster.admin()?.create_native_config()?),
         Command::Verify(Verify::Produce(verify)) => {
             output.write(&verify_produce(&cli.cluster, verify)?)?;
         }
         Command::Verify(Verify::Check(check)) => {
             let mut history = History::default();
             for path in &check.history {
-                history.absorb(History::load(path)?);
+                history.merge(History::load(path)?);
             }
             let patience = Duration::from_secs(check.patience);
             let verdict = read_back(&cli.cluster, &check.topics, &history, patience)?;
@@ -213,7 +243,7 @@ fn verify_produce(cluster: &Cluster, verify: VerifyProduce) -> Result<Produced> 
     Ok(Produced { run, acked: u64::try_from(acked.count())?, outcomes: history.sent.len() })
 }
 
-/// Where results go.
+/// The destination of results.
 struct Output<'a> {
     json: Option<&'a Path>,
 }
@@ -226,7 +256,9 @@ impl Output<'_> {
             Some(path) => File::create(path)
                 .and_then(|mut file| file.write_all(text.as_bytes()))
                 .with_context(|| format!("cannot write {}", path.display())),
-            None => std::io::stdout().write_all(text.as_bytes()).context("stdout"),
+            None => std::io::stdout()
+                .write_all(text.as_bytes())
+                .context("cannot write to standard output"),
         }
     }
 }

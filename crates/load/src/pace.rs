@@ -1,25 +1,24 @@
-//! When each record of an open loop is meant to be sent.
+//! The schedule of an open-loop workload.
 //!
-//! Record `i` is due at `i / rate`, whatever happened to those before it. Latency is counted from
-//! that instant and not from the moment the client got round to sending: a broker that stalls for
-//! a second is charged for every record that was due in that second, not only for the one that was
-//! under way (the error known as coordinated omission).
+//! Record `i` is scheduled at `i / rate`, independent of earlier records. Latency counts from that
+//! time, not from when the client sent the record. So if a broker stalls for a second, all records
+//! of that second count as slow, not only the one in flight (which would be coordinated omission).
 
 use std::time::Duration;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// The timetable of an open loop, in nanoseconds since the start of the run.
+/// The rate of a workload.
 #[derive(Debug, Clone, Copy)]
 pub enum Pace {
-    /// Due at a fixed rate.
+    /// Records per second.
     PerSecond(u64),
-    /// Due as soon as the client has room.
+    /// No schedule.
     AsFastAsPossible,
 }
 
 impl Pace {
-    /// When record `index` is due; `None` when it is due at once.
+    /// When record `index` is scheduled, in nanoseconds since the start; `None` without a schedule.
     pub fn due_ns(self, index: u64) -> Option<u64> {
         match self {
             Self::PerSecond(rate) => {
@@ -31,7 +30,7 @@ impl Pace {
     }
 }
 
-/// Where a run's time goes: warm-up first, then the window that counts.
+/// The measured part of a run, after the warm-up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Window {
     pub start_ns: u64,
@@ -53,9 +52,14 @@ impl Window {
     }
 }
 
-/// A run's clock fits 584 years into 64 bits of nanoseconds.
+/// A duration in nanoseconds.
 pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).expect("a run is shorter than 584 years")
+}
+
+/// A duration in microseconds.
+pub fn micros(duration: Duration) -> u64 {
+    nanos(duration) / 1000
 }
 
 #[cfg(test)]
@@ -76,12 +80,12 @@ mod tests {
     }
 
     #[test]
-    fn as_fast_as_possible_has_no_timetable() {
+    fn at_full_speed_there_are_no_due_times() {
         assert_eq!(Pace::AsFastAsPossible.due_ns(17), None);
     }
 
     #[test]
-    fn the_window_leaves_the_warm_up_out_and_ends_before_its_end() {
+    fn the_window_excludes_the_warm_up_and_the_end() {
         let window = Window::new(Duration::from_secs(2), Duration::from_secs(3));
         for (at, inside) in [(0, false), (2, true), (4, true), (5, false)] {
             assert_eq!(window.contains(at * NANOS_PER_SECOND), inside, "second {at}");

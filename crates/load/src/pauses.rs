@@ -1,9 +1,10 @@
-//! When each ack came, partition by partition, while something is done to the brokers.
+//! Records the time of every acknowledgement of each partition, while the caller disturbs the
+//! brokers.
 //!
-//! An idempotent producer sends to every partition at a steady rate. Whoever runs this does the
-//! deed, ends standard input when all that is of interest has happened, and gets the instants of
-//! all acks: the gaps between them are the pauses that a client sees. What they mean (which
-//! partitions the dead node led, when it died) is known outside only, so nothing is judged here.
+//! An idempotent producer sends to every partition at a steady rate. The caller, for example a test
+//! that kills a broker, ends standard input to stop. The gaps between the acknowledgements are the
+//! pauses that clients see. Only the caller knows their cause, so this program does not evaluate
+//! them.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -22,54 +23,55 @@ use rdkafka::producer::{
 use serde::Serialize;
 
 use crate::client::{Acks, Cluster, Producing};
-use crate::pace::{Pace, nanos};
+use crate::pace::{Pace, micros, nanos};
 use crate::payload::Payloads;
 use crate::produce::is_queue_full;
+use crate::retry::retried;
 
-/// What to send, and how often.
+/// Settings of `pauses`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct PausesSettings {
-    /// Name of the topic; it must be there
+    /// Name of an existing topic
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// Its partitions
+    /// Number of partitions of the topic
     #[arg(long, short = 'p', default_value_t = 6)]
     pub partitions: usize,
-    /// Bytes of each record's value
+    /// Size of each record's value in bytes
     #[arg(long, short = 's', default_value_t = 1024)]
     pub record_bytes: usize,
     /// Records per second to each partition
     #[arg(long, short = 'r', default_value_t = 200, value_parser = clap::value_parser!(u64).range(1..))]
     pub rate: u64,
-    /// Longest a record waits in the client for its batch to fill
+    /// Longest time that a record waits for its batch to fill, in milliseconds
     #[arg(long, default_value_t = 0.0)]
     pub linger_ms: f64,
-    /// Longest that it runs, in seconds
+    /// Stop after this many seconds, even if standard input stays open
     #[arg(long, default_value_t = 120.0)]
     pub seconds: f64,
-    /// A record without an ack after this time is given up
+    /// A record without an acknowledgement after this time has failed, in milliseconds
     #[arg(long, default_value_t = 60_000)]
     pub message_timeout_ms: u32,
 }
 
-/// The instants of all acks.
+/// The times of all acknowledgements.
 #[derive(Debug, Clone, Serialize)]
 pub struct PausesReport {
     pub settings: PausesSettings,
-    /// The wall clock at the start, in seconds since 1970; all else is counted from it.
+    /// Start of the run in seconds since 1970. Other times are relative to it.
     pub started_unix_s: f64,
     /// When the last record was sent.
     pub ended_us: u64,
     pub sent: u64,
     pub acked: u64,
-    /// Records that were given up, by reason.
+    /// Failed records by error.
     pub failed: BTreeMap<String, u64>,
-    /// For each partition, when its acks came, in µs since the start.
+    /// For each partition, the times of its acknowledgements in µs.
     pub acks_us: Vec<Vec<u64>>,
 }
 
-/// Runs the workload until standard input ends. Says `going` on standard error as soon as every
-/// partition had an ack.
+/// Runs the workload until standard input ends. Writes `going` to standard error when every
+/// partition had an acknowledgement.
 pub fn run(cluster: &Cluster, settings: &PausesSettings) -> Result<PausesReport> {
     let config = cluster.producer(&Producing {
         acks: Acks::All,
@@ -82,17 +84,24 @@ pub fn run(cluster: &Cluster, settings: &PausesSettings) -> Result<PausesReport>
     let book = Book { acks_us: vec![Vec::new(); settings.partitions], ..Book::default() };
     let notes = Notes { start: Instant::now(), book: Mutex::new(book) };
     let producer = ThreadedProducer::from_config_and_context(&config, notes)?;
-    let metadata =
-        producer.client().fetch_metadata(Some(&settings.topic), Duration::from_secs(20))?;
+    let metadata = retried(Duration::from_secs(20), |limit| {
+        producer.client().fetch_metadata(Some(&settings.topic), limit)
+    })?;
     let there = metadata.topics().first().map_or(0, |topic| topic.partitions().len());
     if there < settings.partitions {
-        bail!("topic {} has {there} partitions", settings.topic);
+        bail!(
+            "topic {} has {there} partitions, fewer than --partitions {}",
+            settings.topic,
+            settings.partitions
+        );
     }
     let ended = at_end_of_input()?;
     let sent = send_until(&producer, settings, &ended)?;
     let ended_us = micros(producer.context().start.elapsed());
     let give_up = Duration::from_millis(u64::from(settings.message_timeout_ms));
-    producer.flush(give_up + Duration::from_secs(5)).context("records without an outcome")?;
+    producer
+        .flush(give_up + Duration::from_secs(5))
+        .context("some records were neither acknowledged nor failed")?;
     let book = std::mem::take(&mut *producer.context().book());
     Ok(PausesReport {
         settings: settings.clone(),
@@ -105,23 +114,23 @@ pub fn run(cluster: &Cluster, settings: &PausesSettings) -> Result<PausesReport>
     })
 }
 
-/// Set when standard input has ended.
+/// A flag that is set when standard input ends.
 pub(crate) fn at_end_of_input() -> Result<Arc<AtomicBool>> {
     let ended = Arc::new(AtomicBool::new(false));
     let tell = Arc::clone(&ended);
-    // It ends with the process, if not before.
+    // The thread ends with the process at the latest.
     let reading = thread::Builder::new().name("end of input".to_owned()).spawn(move || {
         let mut input = std::io::stdin().lock();
         while input.read(&mut [0; 64]).is_ok_and(|read| read > 0) {}
         tell.store(true, Ordering::Release);
     });
-    reading.context("no thread for standard input")?;
+    reading.context("cannot start a thread for standard input")?;
     Ok(ended)
 }
 
-/// Tells whoever runs this that the deed may be done.
-pub(crate) fn say_going() -> Result<()> {
-    writeln!(std::io::stderr(), "going").context("standard error")
+/// Tells the caller that the workload is running and that it can disturb the brokers.
+pub(crate) fn print_started() -> Result<()> {
+    writeln!(std::io::stderr(), "going").context("cannot write to standard error")
 }
 
 fn send_until(
@@ -143,7 +152,7 @@ fn send_until(
         }
         if !going && notes.book().acks_us.iter().all(|acks| !acks.is_empty()) {
             going = true;
-            say_going()?;
+            print_started()?;
         }
         let due_ns = pace.due_ns(sent).unwrap_or(now_ns);
         if now_ns < due_ns {
@@ -154,18 +163,14 @@ fn send_until(
             BaseRecord::to(&settings.topic).partition(partition).payload(payloads.next_value());
         match producer.send(record) {
             Ok(()) => sent += 1,
-            // It is tried again: the timetable of an open loop is kept up with later.
+            // Try the same record again. Later ones catch up with the schedule.
             Err((error, _)) if is_queue_full(&error) => thread::sleep(Duration::from_millis(1)),
-            Err((error, _)) => return Err(error).context("the client refused a record"),
+            Err((error, _)) => return Err(error).context("librdkafka rejected a record"),
         }
     }
 }
 
-fn micros(duration: Duration) -> u64 {
-    nanos(duration) / 1000
-}
-
-/// Takes delivery reports, on the client's polling thread.
+/// Receives delivery reports on the polling thread of librdkafka.
 struct Notes {
     start: Instant,
     book: Mutex<Book>,

@@ -1,39 +1,41 @@
-//! What records are filled with: text-like bytes that compress about as logs do.
+//! Generates record values: text-like bytes that compress about as well as logs.
 //!
-//! One pool is filled once from a seed; a record is a window of it that moves on with each record,
-//! so that neither a codec nor a page cache meets the same record twice in a row.
+//! A pool of bytes is generated once from a seed. Each value is another part of it, so that neither
+//! compression nor caches see the same value twice in a row.
+
+use std::sync::Arc;
 
 use walrus_types::chance::Chance;
 
-/// Windows are cut from this many bytes plus one record.
+/// The size of the pool without the last value.
 const POOL_BYTES: usize = 1 << 20;
 
-/// A source of record values of one size.
-#[derive(Debug)]
+/// A generator of values of one size. Clones share the pool.
+#[derive(Debug, Clone)]
 pub struct Payloads {
-    pool: Vec<u8>,
+    pool: Arc<[u8]>,
     record_bytes: usize,
     at: usize,
 }
 
 impl Payloads {
-    /// The same seed gives the same records in the same order.
+    /// The same seed gives the same values in the same order.
     pub fn new(record_bytes: usize, seed: u64) -> Self {
         let mut random = Chance::seeded(seed);
         let pool_bytes = POOL_BYTES + record_bytes;
         let mut pool = Vec::with_capacity(pool_bytes + 16);
         while pool.len() < pool_bytes {
-            // 16 hex digits carry 8 bytes of information: a codec halves them at best.
+            // 16 hexadecimal digits have 8 bytes of information, so they compress to half at best.
             pool.extend_from_slice(format!("{:016x}", random.draw()).as_bytes());
         }
         pool.truncate(pool_bytes);
-        Self { pool, record_bytes, at: 0 }
+        Self { pool: pool.into(), record_bytes, at: 0 }
     }
 
     /// The next record's value.
     pub fn next_value(&mut self) -> &[u8] {
         let start = self.at;
-        // An odd stride visits every start before it repeats one.
+        // An odd stride uses every start before it repeats one.
         self.at = (start + 1031) % POOL_BYTES;
         &self.pool[start..start + self.record_bytes]
     }
@@ -44,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_have_the_size_asked_for_and_follow_the_seed() {
+    fn records_have_the_configured_size_and_follow_the_seed() {
         for size in [0, 1, 100, 1024, 3_000_000] {
             let (mut a, mut b, mut c) =
                 (Payloads::new(size, 7), Payloads::new(size, 7), Payloads::new(size, 8));

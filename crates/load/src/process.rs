@@ -1,8 +1,8 @@
-//! What a process costs, from outside: CPU time and resident memory out of `/proc`.
+//! Measures CPU time and memory of processes with `/proc`.
 //!
-//! CPU is user plus system time of all its threads, those of the kernel that belong to its
-//! io_uring included. Memory is sampled, because a peak that nobody looks at is not a peak
-//! anyone pays for twice; the kernel's own high-water mark since the start stands beside it.
+//! CPU time is user plus system time of all threads, including kernel threads of io_uring. Memory
+//! is sampled during the measurement; the kernel's peak since the start of the process is reported
+//! too.
 
 use std::fs;
 use std::sync::Arc;
@@ -13,34 +13,35 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use serde::Serialize;
 
-/// `sysconf(_SC_CLK_TCK)`: 100 on every Linux that matters, and part of its interface.
+/// `sysconf(_SC_CLK_TCK)`, which is 100 on Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 const SAMPLE_EVERY: Duration = Duration::from_millis(50);
 
-/// One look at a process.
+/// CPU time and memory of a process.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Usage {
     pub cpu_s: f64,
     pub rss_kib: u64,
-    /// Greatest RSS since the process began.
+    /// Peak RSS since the process started.
     pub rss_high_water_kib: u64,
 }
 
-/// Looks at process `pid` once.
+/// The present usage of the process `pid`.
 pub fn usage(pid: u32) -> Result<Usage> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))
-        .with_context(|| format!("process {pid} cannot be looked at; is it running?"))?;
+        .with_context(|| format!("cannot read the statistics of process {pid}; is it running?"))?;
     let status = fs::read_to_string(format!("/proc/{pid}/status"))
-        .with_context(|| format!("process {pid} cannot be looked at; is it running?"))?;
+        .with_context(|| format!("cannot read the statistics of process {pid}; is it running?"))?;
     Ok(Usage {
-        cpu_s: cpu_seconds(&stat).with_context(|| format!("/proc/{pid}/stat is unreadable"))?,
+        cpu_s: cpu_seconds(&stat)
+            .with_context(|| format!("/proc/{pid}/stat has an unknown format"))?,
         rss_kib: status_kib(&status, "VmRSS:").unwrap_or(0),
         rss_high_water_kib: status_kib(&status, "VmHWM:").unwrap_or(0),
     })
 }
 
-/// User plus system time out of a `/proc/PID/stat` line. The program's name comes second, in
-/// brackets, and may hold blanks and brackets itself.
+/// User plus system time of a `/proc/PID/stat` line. The second field, the program's name, is in
+/// brackets and may contain spaces and brackets itself.
 fn cpu_seconds(stat: &str) -> Option<f64> {
     let after_name = stat.rsplit_once(')')?.1;
     let mut fields = after_name.split_ascii_whitespace().skip(11);
@@ -54,7 +55,7 @@ fn status_kib(status: &str, key: &str) -> Option<u64> {
     line.split_ascii_whitespace().nth(1)?.parse().ok()
 }
 
-/// Looks at several processes and adds them up.
+/// The summed usage of several processes.
 fn usage_of_all(pids: &[u32]) -> Result<Usage> {
     let mut sum = Usage { cpu_s: 0.0, rss_kib: 0, rss_high_water_kib: 0 };
     for pid in pids {
@@ -66,19 +67,19 @@ fn usage_of_all(pids: &[u32]) -> Result<Usage> {
     Ok(sum)
 }
 
-/// What a process, or several together, cost between the start and the end of a measurement.
+/// CPU time and memory of one or more processes during a measurement.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Cost {
     pub cpu_s: f64,
     pub rss_start_kib: u64,
     pub rss_end_kib: u64,
-    /// Greatest RSS seen in the window, looked at every 50 ms.
+    /// Peak RSS during the measurement, sampled every 50 ms.
     pub rss_peak_kib: u64,
-    /// Greatest RSS since the process began.
+    /// Peak RSS since the process started.
     pub rss_high_water_kib: u64,
 }
 
-/// Watches processes while a workload runs, and adds them up.
+/// A running measurement of one or more processes.
 #[derive(Debug)]
 pub struct Meter {
     pids: Vec<u32>,
@@ -89,7 +90,7 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// `None` where there is nothing to watch.
+    /// Starts a measurement; `None` if `pids` is empty.
     pub fn start(pids: &[u32]) -> Result<Option<Self>> {
         if pids.is_empty() {
             return Ok(None);
@@ -111,13 +112,15 @@ impl Meter {
                     }
                 }
             })
-            .context("no thread for the meter")?;
+            .context("cannot start a thread that samples memory")?;
         let pids = pids.to_vec();
         Ok(Some(Self { pids, start, peak_kib, stop, sampler: Some(sampler) }))
     }
 
-    /// Ends the measurement. The processes must still be running: a workload that killed its broker
-    /// measured something else.
+    /// Ends the measurement.
+    ///
+    /// # Errors
+    /// A process no longer runs, so its usage is incomplete.
     pub fn finish(mut self) -> Result<Cost> {
         let end = usage_of_all(&self.pids)?;
         self.stop_sampling();
@@ -133,7 +136,7 @@ impl Meter {
     fn stop_sampling(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if let Some(sampler) = self.sampler.take() {
-            sampler.join().expect("the sampler has nothing to panic about");
+            sampler.join().expect("the sampler does not panic");
         }
     }
 }
@@ -175,11 +178,11 @@ mod tests {
         let (one, two) = (usage_of_all(&[pid]), usage_of_all(&[pid, pid]));
         let (one, two) = (one.expect("it is running"), two.expect("it is running"));
         assert!(two.rss_kib > one.rss_kib * 3 / 2, "{one:?} {two:?}");
-        assert!(Meter::start(&[]).expect("nothing is looked at").is_none());
+        assert!(Meter::start(&[]).expect("no process is measured").is_none());
     }
 
     #[test]
-    fn a_process_that_is_gone_is_an_error_not_a_zero() {
+    fn an_ended_process_is_an_error() {
         assert!(usage(u32::MAX).is_err());
     }
 }

@@ -1,10 +1,9 @@
-//! Producing in an open loop: at a rate, or as fast as the client takes records.
+//! Measures throughput and latency of a producer, at a steady rate or as fast as possible.
 //!
-//! One thread sends by the timetable of [`crate::pace`], another takes delivery reports. Only
-//! records whose acknowledgement arrived inside the measured window count as throughput; a
-//! record's latency runs from the instant it was due to the instant its report arrived, and
-//! belongs to the window if the record was due in it. As fast as possible there is no timetable:
-//! latency then runs from the send and mostly shows how deep the client's own queue is.
+//! One thread sends records by the schedule of [`crate::pace`], another receives delivery reports.
+//! Records that are acknowledged while measuring count as throughput. Latency runs from the
+//! scheduled time of a record until its delivery report. Without a rate it runs from the send call,
+//! and mostly shows the length of the client's own queue.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -25,64 +24,65 @@ use crate::latency::{Latencies, LatencySummary};
 use crate::pace::{Pace, Window, nanos};
 use crate::payload::Payloads;
 use crate::process::{self, Cost, Meter};
+use crate::retry::retried;
 use crate::spread::{Spread, Walk};
 use crate::topic::Topics;
 
-/// What to produce.
+/// Settings of `produce`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct ProduceSettings {
     #[command(flatten)]
     pub topics: Topics,
-    /// Bytes of each record's value
+    /// Size of each record's value in bytes
     #[arg(long, short = 's', default_value_t = 1024)]
     pub record_bytes: usize,
-    /// Records per second; 0 is as fast as possible
+    /// Records per second; 0: as fast as possible
     #[arg(long, short = 'r', default_value_t = 0)]
     pub rate: u64,
-    /// Stop after this many records instead of after --seconds (no warm-up)
+    /// Stop after this many records instead of --seconds, without warm-up
     #[arg(long)]
     pub records: Option<u64>,
-    /// Seconds before the measured window
+    /// Seconds of warm-up, which are not measured
     #[arg(long, default_value_t = 10.0)]
     pub warmup: f64,
-    /// Seconds of the measured window
+    /// Seconds to measure
     #[arg(long, default_value_t = 30.0)]
     pub seconds: f64,
-    /// How records are spread over partitions
+    /// How records are distributed over partitions
     #[arg(long, value_enum, default_value = "sticky")]
     pub spread: Spread,
     #[command(flatten)]
     pub producing: Producing,
-    /// Measure CPU and memory of this process in the window; may be repeated, all are added up
+    /// Measure CPU and memory of this process; repeatable, the values are added up
     #[arg(long)]
     pub broker_pid: Vec<u32>,
 }
 
-/// What came of it.
+/// The result of `produce`.
 #[derive(Debug, Clone, Serialize)]
 pub struct ProduceReport {
     pub settings: ProduceSettings,
-    /// Length of the measured window.
+    /// Measured time.
     pub seconds: f64,
     pub sent_total: u64,
     pub acked_total: u64,
-    /// Acknowledgements that arrived in the window; throughput is made of these.
+    /// Acknowledgements while measuring, from which throughput is computed.
     pub acked: u64,
     pub records_per_s: f64,
     pub mb_per_s: f64,
-    /// Records that were given up, by reason.
+    /// Failed records by error.
     pub failed: BTreeMap<String, u64>,
     pub latency: LatencySummary,
     /// Acknowledgements in each second since the start, warm-up included.
     pub acked_by_second: Vec<u64>,
-    /// How far the sender fell behind its timetable at worst: the client's share of the latency.
+    /// The longest delay of the sender behind its schedule: the client's share of the latency.
     pub sender_late_max_us: u64,
     pub broker: Option<Cost>,
     pub broker_cpu_s_per_million: Option<f64>,
     pub client_cpu_s: f64,
 }
 
-/// Runs the workload. The topics must be there.
+/// Runs the workload. The topics must exist.
 pub fn run(cluster: &Cluster, settings: &ProduceSettings) -> Result<ProduceReport> {
     let window = match settings.records {
         Some(_) => Window { start_ns: 0, end_ns: u64::MAX },
@@ -98,19 +98,23 @@ pub fn run(cluster: &Cluster, settings: &ProduceSettings) -> Result<ProduceRepor
 
     let sent = send_all(&producer, settings, window)?;
     let give_up = Duration::from_millis(u64::from(settings.producing.message_timeout_ms));
-    producer.flush(give_up + Duration::from_secs(5)).context("records without an outcome")?;
+    producer
+        .flush(give_up + Duration::from_secs(5))
+        .context("some records were neither acknowledged nor failed")?;
     let tally = std::mem::take(&mut *producer.context().tally());
     Ok(report(settings, window, sent, tally))
 }
 
-/// The first send of each topic would otherwise wait for metadata and look like a slow broker.
+/// Fetches the metadata of the topics, so that their first records do not wait for it.
 fn warm_metadata(producer: &ThreadedProducer<Reports>, topics: &Topics) -> Result<()> {
     for name in topics.names() {
-        let metadata = producer.client().fetch_metadata(Some(&name), Duration::from_secs(20))?;
+        let metadata = retried(Duration::from_secs(20), |limit| {
+            producer.client().fetch_metadata(Some(&name), limit)
+        })?;
         let there = metadata.topics().first().map_or(0, |topic| topic.partitions().len());
         if there < topics.partitions {
             bail!(
-                "topic {name} has {there} partitions, {} are asked for; make it with \
+                "topic {name} has {there} partitions, fewer than --partitions {}: create it with \
                  `walrus-load create-topic -t {} -p {}`",
                 topics.partitions,
                 topics.topic,
@@ -121,7 +125,7 @@ fn warm_metadata(producer: &ThreadedProducer<Reports>, topics: &Topics) -> Resul
     Ok(())
 }
 
-/// What the sending side knows at its end.
+/// The result of the sending thread.
 #[derive(Debug, Default)]
 struct Sent {
     records: u64,
@@ -179,7 +183,9 @@ fn send_all(
         sent.records += 1;
     }
     if settings.records.is_some() {
-        producer.flush(Duration::from_secs(600)).context("records without an outcome")?;
+        producer
+            .flush(Duration::from_secs(600))
+            .context("some records were neither acknowledged nor failed")?;
     }
     if let Some(measuring) = measuring {
         (sent.broker, sent.client_cpu_s) = measuring.finish()?;
@@ -187,7 +193,8 @@ fn send_all(
     Ok(sent)
 }
 
-/// Hands one record to the client, waiting while its queue is full. `false`: the run ended first.
+/// Sends one record, and waits while librdkafka's queue is full. Returns false if the run ended
+/// before.
 fn send_one(
     producer: &ThreadedProducer<Reports>,
     mut record: Record<'_>,
@@ -204,14 +211,14 @@ fn send_one(
                 thread::sleep(Duration::from_micros(500));
                 record = back;
             }
-            Err((error, _)) => return Err(error).context("the client refused a record"),
+            Err((error, _)) => return Err(error).context("librdkafka rejected a record"),
         }
     }
 }
 
 type Record<'a> = BaseRecord<'a, [u8], [u8], usize>;
 
-/// A record's due time rides along as librdkafka's opaque pointer.
+/// Stores the scheduled time of a record in librdkafka's opaque pointer.
 fn opaque(due_ns: u64) -> usize {
     usize::try_from(due_ns).expect("this program is for 64-bit machines")
 }
@@ -220,7 +227,7 @@ pub(crate) fn is_queue_full(error: &KafkaError) -> bool {
     error.rdkafka_error_code() == Some(RDKafkaErrorCode::QueueFull)
 }
 
-/// The meters of the window: the broker's if its pid is known, and our own.
+/// The running measurement of the brokers, if their pids are given, and of this process.
 struct Measuring {
     broker: Option<Meter>,
     client_cpu_s: f64,
@@ -238,7 +245,7 @@ impl Measuring {
     }
 }
 
-/// Takes delivery reports, on the client's polling thread.
+/// Receives delivery reports on the polling thread of librdkafka.
 struct Reports {
     start: Instant,
     window: Window,
@@ -325,7 +332,7 @@ fn report(settings: &ProduceSettings, window: Window, sent: Sent, tally: Tally) 
     }
 }
 
-/// Counts of a run stay far below 2^53.
+/// A count as a floating-point number.
 #[expect(clippy::cast_precision_loss, reason = "counts of a run stay far below 2^53")]
 pub(crate) fn as_f64(count: u64) -> f64 {
     count as f64
@@ -358,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stall_is_charged_to_every_record_that_was_due_in_it() {
+    fn a_stall_counts_for_every_record_that_was_due_in_it() {
         // 1000 records per second; nothing is acked for a second, then everything at once.
         let window = Window { start_ns: 0, end_ns: 1000 * MS };
         let mut tally = Tally::default();

@@ -1,7 +1,7 @@
-//! Latency with one record in flight: the next is sent from the report of the one before.
+//! Measures latency with one record in flight.
 //!
-//! No other thread stands between, so what is measured is the broker and librdkafka, and not how
-//! long this program's threads take to wake each other.
+//! The delivery report of a record sends the next one. No other thread is involved, so the result
+//! does not contain the time to wake up threads of this program.
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::{Duration, Instant};
@@ -17,26 +17,27 @@ use crate::latency::{Latencies, LatencySummary};
 use crate::payload::Payloads;
 use crate::process::{Cost, Meter};
 use crate::produce::as_f64;
+use crate::retry::retried;
 
-/// What to send, one at a time, to partition 0.
+/// Settings of `roundtrip`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct RoundtripSettings {
-    /// Name of the topic; partition 0 is written
+    /// Name of an existing topic; only partition 0 is used
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// Bytes of each record's value
+    /// Size of each record's value in bytes
     #[arg(long, short = 's', default_value_t = 1024)]
     pub record_bytes: usize,
-    /// Acknowledgement to wait for
+    /// Acknowledgement to wait for, as Kafka's acks
     #[arg(long, value_enum, default_value = "all")]
     pub acks: Acks,
-    /// Seconds before the measured window
+    /// Seconds of warm-up, which are not measured
     #[arg(long, default_value_t = 10.0)]
     pub warmup: f64,
-    /// Seconds of the measured window
+    /// Seconds to measure
     #[arg(long, default_value_t = 30.0)]
     pub seconds: f64,
-    /// Measure CPU and memory of this process in the window; may be repeated, all are added up
+    /// Measure CPU and memory of this process; repeatable, the values are added up
     #[arg(long)]
     pub broker_pid: Vec<u32>,
 }
@@ -50,7 +51,7 @@ pub struct RoundtripReport {
     pub broker_cpu_s_per_million: Option<f64>,
 }
 
-/// Runs the workload. The topic must be there.
+/// Runs the workload. The topic must exist.
 pub fn run(cluster: &Cluster, settings: &RoundtripSettings) -> Result<RoundtripReport> {
     let warmup = Duration::try_from_secs_f64(settings.warmup).context("--warmup")?;
     let measured = Duration::try_from_secs_f64(settings.seconds).context("--seconds")?;
@@ -72,7 +73,9 @@ pub fn run(cluster: &Cluster, settings: &RoundtripSettings) -> Result<RoundtripR
         }),
     };
     let producer = Arc::new(BaseProducer::from_config_and_context(&config, chain)?);
-    producer.client().fetch_metadata(Some(&settings.topic), Duration::from_secs(20))?;
+    retried(Duration::from_secs(20), |limit| {
+        producer.client().fetch_metadata(Some(&settings.topic), limit)
+    })?;
     let chain = producer.context();
     assert!(chain.producer.set(Arc::downgrade(&producer)).is_ok(), "it is set once, here");
 
@@ -85,7 +88,9 @@ pub fn run(cluster: &Cluster, settings: &RoundtripSettings) -> Result<RoundtripR
     let seconds = began.elapsed().as_secs_f64();
     let broker = meter.map(Meter::finish).transpose()?;
     chain.state().phase = Phase::Done;
-    producer.flush(Duration::from_secs(60)).context("the last record has no outcome")?;
+    producer
+        .flush(Duration::from_secs(60))
+        .context("the last record was neither acknowledged nor failed")?;
 
     let latency = std::mem::take(&mut chain.state().latencies).summary();
     Ok(RoundtripReport {
@@ -105,7 +110,7 @@ fn poll_for(producer: &BaseProducer<Chain>, time: Duration) -> Result<()> {
         producer
             .poll(Duration::from_millis(100).min(end.saturating_duration_since(Instant::now())));
         if let Some(why) = &producer.context().state().stopped {
-            bail!("the chain of records broke: {why}");
+            bail!("a record failed: {why}");
         }
     }
     Ok(())
@@ -118,7 +123,7 @@ enum Phase {
     Done,
 }
 
-/// The chain of records, each sent when the one before was acked.
+/// Sends each record when the previous one is acknowledged.
 struct Chain {
     topic: String,
     /// Weak, because the producer owns this context.

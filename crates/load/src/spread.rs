@@ -1,17 +1,17 @@
-//! Which partition the next record goes to.
+//! Distributes records over partitions.
 //!
-//! librdkafka's own partitioners are random; here the choice is made outside, so that two brokers
-//! are given exactly the same records in the same order.
+//! librdkafka's partitioners are random. This one is not, so two brokers can be compared with
+//! exactly the same records in the same order.
 
 use serde::Serialize;
 
-/// How records are spread.
+/// How records are distributed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Spread {
-    /// One partition until a batch is full, then the next, as the Java client does without keys
+    /// Fill a batch for one partition, then use the next, as the Java client does without keys
     Sticky,
-    /// Every record goes to another partition, as with evenly spread keys
+    /// Use the next partition for every record, as with evenly distributed keys
     EveryRecord,
 }
 
@@ -22,19 +22,19 @@ pub struct Place {
     pub partition: i32,
 }
 
-/// Walks over `topics * partitions` places in a fixed order.
+/// Visits all partitions of all topics in a fixed order.
 #[derive(Debug)]
 pub struct Walk {
     topics: usize,
     places: usize,
-    /// Records that stay on a place before the walk goes on.
+    /// Records for one partition before the next one.
     stay: usize,
     stayed: usize,
     at: usize,
 }
 
 impl Walk {
-    /// A sticky walk goes on when `batch_bytes` worth of records were placed.
+    /// With [`Spread::Sticky`] the next partition follows after `batch_bytes` of records.
     pub fn new(
         spread: Spread,
         topics: usize,
@@ -42,7 +42,7 @@ impl Walk {
         record_bytes: usize,
         batch_bytes: usize,
     ) -> Self {
-        // A record in a batch costs up to about ten bytes beside its value.
+        // In a batch a record needs about ten bytes in addition to its value.
         let stay = match spread {
             Spread::Sticky => (batch_bytes / (record_bytes + 10)).max(1),
             Spread::EveryRecord => 1,

@@ -1,4 +1,4 @@
-//! Makes and removes the topics of a run, and waits until they can be used.
+//! Creates and deletes topics, and waits until they have leaders.
 
 use std::time::{Duration, Instant};
 
@@ -10,8 +10,9 @@ use rdkafka::error::RDKafkaErrorCode;
 use serde::Serialize;
 
 use crate::client::Cluster;
+use crate::retry::retried;
 
-/// A broker that makes thousands of partitions takes its time.
+/// Long enough to create thousands of partitions.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(120);
 const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -21,10 +22,10 @@ pub struct Topics {
     /// Name of the topic; with --topics N the names are NAME-0, NAME-1 and so on
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// How many topics
+    /// Number of topics
     #[arg(long, default_value_t = 1)]
     pub topics: usize,
-    /// Partitions of each topic
+    /// Number of partitions of each topic
     #[arg(long, short = 'p', default_value_t = 6)]
     pub partitions: usize,
 }
@@ -42,9 +43,20 @@ impl Topics {
     }
 }
 
-/// Makes the topics and waits until every partition has a leader. One that is there already is
-/// taken as it is, if it has as many partitions.
+/// Creates the topics and waits until every partition has a leader. An existing topic is used if it
+/// has the right number of partitions.
 pub fn create(
+    cluster: &Cluster,
+    topics: &Topics,
+    replication: i32,
+    configs: &[(String, String)],
+) -> Result<()> {
+    create_within(OPERATION_TIMEOUT, cluster, topics, replication, configs)
+}
+
+/// [`create`] with a timeout.
+pub(crate) fn create_within(
+    time: Duration,
     cluster: &Cluster,
     topics: &Topics,
     replication: i32,
@@ -61,17 +73,22 @@ pub fn create(
         wanted.push(topic);
     }
     let admin: AdminClient<DefaultClientContext> = cluster.admin()?.create()?;
-    let results = block_on(admin.create_topics(&wanted, &options()))??;
+    let results = block_on(admin.create_topics(&wanted, &options(time)))??;
     accept(results, RDKafkaErrorCode::TopicAlreadyExists)?;
-    wait_until_led(cluster, topics)
+    wait_until_led(cluster, topics, time)
 }
 
-/// Removes the topics; one that is not there is fine.
+/// Deletes the topics, if they exist.
 pub fn delete(cluster: &Cluster, topics: &Topics) -> Result<()> {
+    delete_within(OPERATION_TIMEOUT, cluster, topics)
+}
+
+/// [`delete`] with a timeout.
+pub(crate) fn delete_within(time: Duration, cluster: &Cluster, topics: &Topics) -> Result<()> {
     let names = topics.names();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let admin: AdminClient<DefaultClientContext> = cluster.admin()?.create()?;
-    let results = block_on(admin.delete_topics(&names, &options()))??;
+    let results = block_on(admin.delete_topics(&names, &options(time)))??;
     accept(results, RDKafkaErrorCode::UnknownTopicOrPartition)
 }
 
@@ -86,11 +103,9 @@ fn accept(results: Vec<TopicResult>, tolerated: RDKafkaErrorCode) -> Result<()> 
     Ok(())
 }
 
-fn options() -> AdminOptions {
-    // Without an operation timeout KRaft answers before it has made the topic.
-    AdminOptions::new()
-        .operation_timeout(Some(OPERATION_TIMEOUT))
-        .request_timeout(Some(OPERATION_TIMEOUT))
+fn options(time: Duration) -> AdminOptions {
+    // Without an operation timeout Kafka responds before the topic exists.
+    AdminOptions::new().operation_timeout(Some(time)).request_timeout(Some(time))
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
@@ -98,14 +113,16 @@ fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
     Ok(runtime.block_on(future))
 }
 
-fn wait_until_led(cluster: &Cluster, topics: &Topics) -> Result<()> {
+fn wait_until_led(cluster: &Cluster, topics: &Topics, time: Duration) -> Result<()> {
     let client: BaseConsumer = cluster.admin()?.create()?;
-    let deadline = Instant::now() + OPERATION_TIMEOUT;
+    let deadline = Instant::now() + time;
     for name in topics.names() {
         loop {
-            let metadata = client.fetch_metadata(Some(&name), METADATA_TIMEOUT)?;
+            let metadata = retried(time.min(METADATA_TIMEOUT), |limit| {
+                client.fetch_metadata(Some(&name), limit)
+            })?;
             let found =
-                metadata.topics().first().context("metadata without the topic asked for")?;
+                metadata.topics().first().context("the metadata does not contain the topic")?;
             let led = found
                 .partitions()
                 .iter()

@@ -1,94 +1,99 @@
-//! The controller's side of a node: carries out what `Watch` and `ForcedSeal` say. There may be
-//! several that think they are it; each acts on the metadata that its node has applied.
+//! The controller of a node: carries out what `Watch` and `ForcedSeal` decide. Several nodes may
+//! consider themselves the controller. Each acts on the metadata that its node has applied.
+
+mod state;
 
 use std::collections::BTreeMap;
 
-use walrus_metadata::{Command, Coverage, Fence, Reason, Reply, Roll, RollRefusal, SealedAt};
-use walrus_replication::{
-    Held, Member, Writer,
-    liveness::{self, Answer, Beat, Terms, Watch},
-    placement::{self, Occasion, Standing},
-    seal::{Effect, ForcedSeal, Orphan, Outcome, Report, SealDecision},
+use walrus_controller::{
+    liveness::{self, Answer, Heartbeat, LeaseTimes, Watch},
+    placement::{self, Availability, Occasion},
+    seal::{Effect, ForcedSeal, Outcome, Report, SealDecision},
 };
+use walrus_metadata::{Command, Coverage, Fence, Reason, Reply, Roll, RollRefusal, SealedAt};
+use walrus_replication::{Held, ReplicaId, Writer};
 use walrus_types::{NodeId, SegmentId, TimestampMs};
 
+pub(crate) use self::state::Controller;
 use crate::{
+    election::QUORUM_AGE_MAX_MS,
     message::{Body, CopyOrder},
-    raft::{PARTITION, from_metadata, to_metadata},
+    raft::{Record, Seg},
     world::{By, World},
 };
 
-/// So long before it is followed a controller has extended its last lease.
+/// A controller has extended its last lease this long before another one replaces it.
 const SILENT_BEFORE_MS: u64 = 250;
 
-pub(crate) struct Controller {
-    pub(crate) term: u64,
-    watch: Watch,
-    seals: BTreeMap<Writer, ForcedSeal>,
-    /// When the end of a segment was decided.
-    decided_at: BTreeMap<SegmentId, u64>,
-}
-
 impl World {
-    pub(crate) fn begin_rule(&mut self, at: usize, before: Option<usize>) {
-        let watch = Watch::take_over(Terms::default(), self.clock(at));
+    pub(crate) fn become_controller(&mut self, at: usize, before: Option<usize>) {
+        let watch = Watch::take_over(LeaseTimes::default(), self.clock(at));
         let watch = match before {
             Some(before) => watch.after(self.nodes[before].id, SILENT_BEFORE_MS),
             None => watch,
         };
-        let term = self.term;
+        let (term, quorum_at) = (self.term, self.now);
         let (seals, decided_at) = (BTreeMap::new(), BTreeMap::new());
-        self.nodes[at].memory.controller = Some(Controller { term, watch, seals, decided_at });
-        self.rule(at);
+        let controller = Controller { term, quorum_at, watch, seals, decided_at };
+        self.nodes[at].memory.controller = Some(controller);
+        self.control(at);
     }
 
-    /// What a controller does now and then.
-    pub(crate) fn rule(&mut self, at: usize) {
+    /// The periodic work of a controller.
+    pub(crate) fn control(&mut self, at: usize) {
         let newest = self.term;
-        let deposed = self.reaches_raft(at) && (self.healing || self.rng.one_in(3));
+        let deposed =
+            !self.rules.votes && self.reaches_raft(at) && (self.quiet || self.rng.one_in(3));
         let (now, up) = (self.clock(at), self.nodes[at].is_up());
         let memory = &mut self.nodes[at].memory;
+        let applied = memory.applied;
         memory.controller.take_if(|controller| !up || deposed && controller.term < newest);
         let Some(controller) = &mut memory.controller else {
             return;
         };
-        let state = self.raft.at(memory.applied);
+        let state = self.raft.at(applied);
         for (id, node) in state.nodes() {
-            controller.watch.registered(*id, node.incarnation, now);
+            controller.watch.registered(*id, node.broker_epoch, now);
             if node.state == walrus_metadata::NodeState::Fenced {
-                controller.watch.fenced(*id, node.incarnation, now);
+                controller.watch.fenced(*id, node.broker_epoch, now);
             }
         }
-        let open = self.raft.known(memory.applied);
-        let record = self.raft.chain[open - 1].clone();
-        let fences = controller.watch.tick(now);
+        // Like the broker: a controller without a majority fences no node.
+        let is_heard = !self.rules.votes || self.now <= controller.quorum_at + QUORUM_AGE_MAX_MS;
+        let mut fences = if is_heard { controller.watch.tick(now) } else { Vec::new() };
+        if let Some(stuck) = controller.watch.stuck_disk(now).filter(|_| is_heard) {
+            let spares = |record: &Record| {
+                let members = record.open.replicas.iter().map(|member| member.node);
+                stuck.spares(members, record.open.write_quorum)
+            };
+            if self.raft.opened(applied).all(spares) {
+                fences.extend(controller.watch.condemn(&stuck, now));
+            }
+        }
         let mut todo = Vec::new();
         for (writer, seal) in &mut controller.seals {
-            // Metadata shows that somebody sealed it.
-            let sealed = self.raft.chain[..open - 1].iter();
+            // The metadata shows that these segments are sealed.
+            let sealed = self.raft.sealed_of(applied, *writer);
             let over: Vec<_> = sealed.map(|old| (old.id(), Outcome::OtherEpoch)).collect();
             todo.push((*writer, seal.proposed(&over, now)));
             todo.push((*writer, seal.tick(now)));
         }
-        if !self.raft.may_lead(memory.applied, record.writer) {
-            let orphan = Orphan {
-                id: record.id(),
-                members: record.open.members.clone(),
-                w: record.open.write_quorum,
-                hotness: 0,
-                lax: false,
-            };
-            let effects = match controller.seals.get_mut(&record.writer) {
-                Some(seal) => seal.add(vec![orphan], now),
+        for (writer, orphans) in self.raft.orphans(applied) {
+            let effects = match controller.seals.get_mut(&writer) {
+                Some(seal) => seal.add(orphans, now),
                 None => {
-                    let (seal, effects) = ForcedSeal::begin(record.writer, vec![orphan], now);
-                    controller.seals.insert(record.writer, seal);
+                    let (seal, effects) = ForcedSeal::begin(writer, orphans, now);
+                    controller.seals.insert(writer, seal);
                     effects
                 }
             };
-            todo.push((record.writer, effects));
+            todo.push((writer, effects));
         }
         for fence in fences {
+            if self.rules.votes {
+                self.check_silent(&fence);
+            }
+            self.check_disk_fence(applied, &fence);
             self.propose_fence(at, fence);
         }
         for (writer, effects) in todo {
@@ -97,9 +102,9 @@ impl World {
     }
 
     fn propose_fence(&mut self, at: usize, fence: liveness::Fence) {
-        let liveness::Fence { node, incarnation, .. } = fence;
+        let liveness::Fence { node, broker_epoch, .. } = fence;
         let at_ms = TimestampMs(i64::try_from(self.now).unwrap());
-        let command = Command::Fence(Fence { node, incarnation, at: at_ms });
+        let command = Command::Fence(Fence { node, broker_epoch, at: at_ms });
         self.propose(at, By::Operator, command);
     }
 
@@ -135,21 +140,22 @@ impl World {
 
     fn propose_seal(&mut self, at: usize, fenced: Writer, decision: SealDecision) {
         let SealDecision { segment, end, bytes, max_timestamp, .. } = decision;
-        let holders: Vec<_> = decision.holders.iter().map(to_metadata).collect();
+        let holders = decision.holders.clone();
         assert_eq!(decision.may_lack_from, None, "nothing is sealed by hand here");
         let coverage = if decision.short { Coverage::Narrow(holders) } else { Coverage::Quorum };
-        let members = &self.raft.record(segment.epoch).unwrap().open.members;
+        let seg = self.raft.seg(&segment);
+        let members = &self.raft.record(seg).unwrap().open.replicas;
         let lacks = members.iter().filter(|member| !decision.holders.contains(member));
         let short: Vec<NodeId> = lacks.map(|member| member.node).collect();
         let controller = self.nodes[at].memory.controller.as_mut().unwrap();
         let decided_at = *controller.decided_at.entry(segment).or_insert(self.now);
         let by = By::Controller { term: controller.term, fenced, segment, decided_at };
-        let Ok(next) = self.place(at, segment.epoch, Occasion::Forced, &short) else {
+        let Ok(next) = self.place(at, seg, Occasion::Forced, &short) else {
             self.seal_outcome(at, fenced, segment, Outcome::Refused);
             return;
         };
         let roll = Roll {
-            partition: PARTITION,
+            partition: segment.partition,
             expected: segment.epoch,
             sealed: SealedAt { end, bytes, max_timestamp },
             coverage,
@@ -160,7 +166,7 @@ impl World {
         self.propose(at, by, Command::Roll(vec![roll]));
     }
 
-    /// Raft answered a proposal, or nobody knows what became of it.
+    /// Handles the outcome of a proposal; `None` if it is unknown.
     pub(crate) fn seal_answered(
         &mut self,
         at: usize,
@@ -231,45 +237,51 @@ impl World {
         }
     }
 
-    /// A node says that it lives.
+    /// A node sends its heartbeat.
     pub(crate) fn beat(&mut self, at: usize) {
         let node = &self.nodes[at];
-        let Some(ruler) = self.ruler.filter(|_| node.is_up()) else {
+        let heard = node.voter.heard.map(|(leader, _)| leader);
+        let raft_leader = if self.rules.votes { heard } else { self.raft_leader };
+        let Some(raft_leader) = raft_leader.filter(|_| node.is_up()) else {
             return;
         };
-        let stuck = node.disk_stuck.filter(|_| !node.disk.queue.is_empty());
-        let beat = Beat {
-            incarnation: node.memory.life.incarnation,
+        let beat = Heartbeat {
+            broker_epoch: node.memory.writer.broker_epoch,
             applied: u64::try_from(node.memory.applied).unwrap(),
-            flush_age_ms: stuck.map_or(0, |(since, _)| self.now - since),
-            unreachable: Vec::new(),
-            is_leaving: false,
+            flush_age_ms: node.flush_age(self.now),
+            ..Heartbeat::default()
         };
-        let (to, sent) = (self.nodes[ruler].id, self.clock(at));
-        self.send(at, to, Body::Beat { beat, sent });
+        let (to, sent) = (self.nodes[raft_leader].id, self.clock(at));
+        self.send(at, to, Body::Heartbeat { beat, sent });
     }
 
-    /// A controller hears a node. One that was deposed knows it, for it asks a quorum first.
-    pub(crate) fn heard(
+    /// A controller receives a heartbeat. A deposed one ignores it, because it checks its quorum
+    /// first.
+    pub(crate) fn receive_heartbeat(
         &mut self,
         at: usize,
         from: usize,
-        beat: Beat,
+        beat: Heartbeat,
         sent: walrus_replication::UptimeMs,
     ) {
         let (now, newest, sure) = (self.clock(at), self.term, self.reaches_raft(at));
         let Some(controller) = &mut self.nodes[at].memory.controller else {
             return;
         };
-        if controller.term != newest || !sure {
+        let leads = if self.rules.votes {
+            self.now <= controller.quorum_at + QUORUM_AGE_MAX_MS
+        } else {
+            controller.term == newest && sure
+        };
+        if !leads {
             return;
         }
         let node = self.nodes[from].id;
-        let life = Writer { node, incarnation: beat.incarnation };
+        let writer = Writer { node, broker_epoch: beat.broker_epoch };
         let controller = self.nodes[at].memory.controller.as_mut().unwrap();
         let answer = controller.watch.heartbeat(node, beat, now);
         let term = controller.term;
-        self.send(at, node, Body::BeatAnswer { term, sent, life, answer });
+        self.send(at, node, Body::BeatAnswer { term, sent, writer, answer });
     }
 
     pub(crate) fn beat_answered(
@@ -277,48 +289,49 @@ impl World {
         at: usize,
         term: u64,
         sent: walrus_replication::UptimeMs,
-        (life, answer): (Writer, Answer),
+        (writer, answer): (Writer, Answer),
     ) {
-        if self.nodes[at].memory.life != life {
+        if self.nodes[at].memory.writer != writer {
             return;
         }
         match answer {
             Answer::Extended => self.nodes[at].memory.lease.heartbeat_answered(term, sent),
-            Answer::Fenced => self.end_soon(at),
+            Answer::Fenced => self.restart_fenced(at),
             Answer::Withheld => {}
         }
     }
 
-    /// The controller's connection to a process was reset, and a new one refused.
-    pub(crate) fn process_gone(&mut self, life: Writer) {
-        let Some(at) = self.ruler.filter(|at| self.nodes[*at].runs(self.now)) else {
+    /// The controller's connection to a process was reset and a new one was refused.
+    pub(crate) fn process_gone(&mut self, writer: Writer) {
+        let Some(at) = self.raft_leader.filter(|at| self.nodes[*at].runs(self.now)) else {
             return;
         };
         let now = self.clock(at);
         if let Some(controller) = &mut self.nodes[at].memory.controller
-            && let Some(fence) = controller.watch.process_gone(life.node, life.incarnation, now)
+            && let Some(fence) =
+                controller.watch.process_gone(writer.node, writer.broker_epoch, now)
         {
             self.propose_fence(at, fence);
         }
     }
 
-    /// The cluster as a node sees it that is to place a segment.
+    /// The cluster as a node knows it when it places a segment.
     pub(crate) fn view(&self, at: usize) -> placement::Nodes {
         let memory = &self.nodes[at].memory;
         let (state, now) = (self.raft.at(memory.applied), self.clock(at));
         let watch = memory.controller.as_ref().map(|controller| &controller.watch);
         let seen = |(id, node): (&NodeId, &std::sync::Arc<walrus_metadata::Node>)| {
-            let standing = match node.state {
-                walrus_metadata::NodeState::Active => Standing::Active,
-                walrus_metadata::NodeState::Draining => Standing::Draining,
-                walrus_metadata::NodeState::Fenced => Standing::Fenced,
-                walrus_metadata::NodeState::Removed => Standing::Removed,
+            let availability = match node.state {
+                walrus_metadata::NodeState::Active => Availability::Active,
+                walrus_metadata::NodeState::Draining => Availability::Draining,
+                walrus_metadata::NodeState::Fenced => Availability::Fenced,
+                walrus_metadata::NodeState::Removed => Availability::Removed,
             };
             placement::Node {
                 id: *id,
                 storage: node.storage,
-                incarnation: node.incarnation,
-                standing,
+                broker_epoch: node.broker_epoch,
+                availability,
                 may_take_leases: watch.is_none_or(|watch| watch.may_take_leases(*id, now)),
                 silent_ms: watch.and_then(|watch| watch.silent_ms(*id, now)),
                 leases: state.leases_of(*id),
@@ -328,11 +341,10 @@ impl World {
         state.nodes().iter().map(seen).collect()
     }
 
-    /// The members that have to have a sealed segment.
-    pub(crate) fn must_have(&self, epoch: walrus_types::Epoch) -> Vec<Member> {
-        let state = self.raft.newest().partition(PARTITION).unwrap();
-        let sealed = state.sealed().iter().find(|(key, _)| key.epoch == epoch);
-        sealed
-            .map_or_else(Vec::new, |(_, sealed)| sealed.members.iter().map(from_metadata).collect())
+    /// The replicas that must have a sealed segment.
+    pub(crate) fn must_have(&self, seg: Seg) -> Vec<ReplicaId> {
+        let state = self.raft.newest().partition(self.raft.chains[seg.part].id).unwrap();
+        let sealed = state.sealed().iter().find(|(key, _)| key.epoch == seg.epoch);
+        sealed.map_or_else(Vec::new, |(_, sealed)| sealed.replicas.to_vec())
     }
 }

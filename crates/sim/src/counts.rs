@@ -1,4 +1,4 @@
-//! What was reached: a world in which nothing goes wrong proves nothing.
+//! Counts what happened: a world without faults proves nothing.
 
 use std::fmt;
 
@@ -47,15 +47,19 @@ counts!(
     drains,
     assigned,
     behind,
+    stuck_alike,
+    stuck_fences,
     lost_messages,
     repeated_messages,
     late_proposals,
     unknown_outcomes,
     stale_leaders,
+    failed_logs,
+    producer_epochs,
 );
 
 impl Counts {
-    /// What did not happen at all.
+    /// The events that never happened.
     #[must_use]
     pub fn missing(&self) -> Vec<&'static str> {
         self.all().into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name).collect()

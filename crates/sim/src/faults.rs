@@ -1,16 +1,17 @@
-//! What goes wrong: processes, machines, links, disks, operators.
+//! The faults: processes, machines, links, disks and operators.
 
 use walrus_metadata::{Assign, Assignment, Command, Fence, NodeChange, Reply, SetNodeState};
 use walrus_replication::{ProducerTable, RollReason, Writer};
-use walrus_types::{Incarnation, TimestampMs};
+use walrus_types::{BrokerEpoch, TimestampMs};
 
 use crate::{
+    invariants::Truth,
     node::{Memory, Node, Process},
-    raft::{PARTITION, register},
+    raft::{Chain, Seg, register},
     world::{By, Event, World},
 };
 
-/// The next number that a node gets whose disk was lost.
+/// Added to the node id of a node whose disk was lost.
 const NEXT_ID: i32 = 10;
 
 impl World {
@@ -40,10 +41,20 @@ impl World {
                 let change = [NodeChange::Drain, NodeChange::Undrain][self.rng.index(2)];
                 self.set_state(at, change);
             }
-            19 if self.reaches_raft(at) && self.nodes[at].is_up() => self.take_over(at),
+            19 if self.reaches_raft(at) && self.nodes[at].is_up() && !self.rules.votes => {
+                self.take_over(at);
+            }
+            20 if self.rules.pipelines => self.fail_leaders_log(at),
             20 | 21 => {
                 let ms = self.rng.between(100, 4000);
-                self.nodes[at].disk_stuck = Some((self.now, self.now + ms));
+                let stuck = Some(self.now + ms);
+                // The disks may be on the same storage system.
+                if ms.is_multiple_of(4) {
+                    self.counts.stuck_alike += 1;
+                    self.nodes.iter_mut().for_each(|node| node.disk_stuck = stuck);
+                } else {
+                    self.nodes[at].disk_stuck = stuck;
+                }
             }
             22 => {
                 self.counts.behind += 1;
@@ -51,7 +62,14 @@ impl World {
                 self.nodes[at].behind_until = self.now + ms;
             }
             _ if self.rules.assigns => self.reassign(at),
+            _ if self.rules.pipelines => self.fail_leaders_log(at),
             _ => {}
+        }
+    }
+
+    fn fail_leaders_log(&mut self, at: usize) {
+        if !self.nodes[at].memory.leads.is_empty() {
+            self.fail_log(at);
         }
     }
 
@@ -60,25 +78,28 @@ impl World {
         self.propose(at, By::Operator, Command::SetNodeState(set));
     }
 
-    /// An operator says where the partition is to be, or thinks better of it.
+    /// An operator reassigns the partition, or cancels that.
     fn reassign(&mut self, at: usize) {
-        let expected = self.raft.assignment().cloned();
+        let part = 0;
+        let chain = &self.raft.chains[part];
+        let (partition, target) = (chain.id, chain.target);
+        let expected = self.raft.assignment(part).cloned();
         let mut to: Vec<_> = self.nodes.iter().map(|node| node.id).collect();
-        while to.len() > self.rules.target {
+        while to.len() > target {
             let gone = self.rng.index(to.len());
             to.remove(gone);
         }
         let first = self.rng.index(to.len());
         to.rotate_left(first);
-        let from = self.raft.open().open.members.iter().map(|member| member.node).collect();
+        let from = self.raft.open(part).open.replicas.iter().map(|member| member.node).collect();
         let assignment =
             (expected.is_none() || self.rng.one_in(2)).then_some(Assignment { to, from });
         self.note(|| format!("the partition is assigned to {assignment:?}"));
-        let assign = Assign { partition: PARTITION, expected, assignment };
+        let assign = Assign { partition, expected, assignment };
         self.propose(at, By::Operator, Command::Assign(vec![assign]));
     }
 
-    /// Everything takes part again.
+    /// Undrains all nodes.
     pub(crate) fn undrain_all(&mut self) {
         for at in 0..self.nodes.len() {
             let node = self.nodes[at].id;
@@ -94,7 +115,7 @@ impl World {
         self.nodes[at].paused_until = self.now + ms;
     }
 
-    /// A node and all others, in both directions or in one.
+    /// Cuts the links of a node, in both directions or in one.
     fn isolate(&mut self, at: usize) {
         self.counts.partitions += 1;
         let (ms, way) = (self.rng.between(100, 4000), self.rng.index(4));
@@ -109,27 +130,28 @@ impl World {
         }
     }
 
-    /// Somebody is fenced who need not be: its leader goes on until it hears of it.
+    /// Fences a leader without need. It continues until it learns this.
     fn suspect(&mut self) {
-        let Writer { node, incarnation } = self.raft.open().writer;
+        let Writer { node, broker_epoch } = self.raft.open(0).writer;
         let at = TimestampMs(i64::try_from(self.now).unwrap());
         let (from, cut) = (self.rng.index(self.nodes.len()), self.rng.one_in(2));
         if let Some(slot) = self.slot_of(node).filter(|slot| cut && *slot != from) {
             self.isolate(slot);
         }
-        let command = Command::Fence(Fence { node, incarnation, at });
+        let command = Command::Fence(Fence { node, broker_epoch, at });
         self.propose(from, By::Operator, command);
     }
 
-    /// An operator rolls, or gives up.
+    /// An operator rolls the partition, or cancels a roll.
     pub(crate) fn planned_roll(&mut self) {
-        let Some(at) = self.some_leader().filter(|_| !self.healing) else {
+        let part = 0;
+        let Some(at) = self.some_leader(part).filter(|_| !self.healing) else {
             return;
         };
         match self.rng.index(6) {
-            0 => self.cancel_roll(at),
-            1 if self.rng.one_in(3) => self.begin_roll(at, RollReason::QuorumLost),
-            _ => self.begin_roll(at, RollReason::Operator),
+            0 => self.cancel_roll(at, part),
+            1 if self.rng.one_in(3) => self.begin_roll(at, part, RollReason::QuorumLost),
+            _ => self.begin_roll(at, part, RollReason::Operator),
         }
     }
 
@@ -144,27 +166,27 @@ impl World {
         self.go_down(at, ms);
     }
 
-    /// The process is gone. It begins again after a while.
-    fn go_down(&mut self, at: usize, ms: u64) {
-        let life = self.nodes[at].memory.life;
-        self.client_lost_leader(life);
+    /// The process ends, and starts again after `ms`.
+    pub(crate) fn go_down(&mut self, at: usize, ms: u64) {
+        let writer = self.nodes[at].memory.writer;
+        self.client_lost_leader(writer);
         let node = &mut self.nodes[at];
-        node.memory = Memory::new(life, &node.disk);
+        node.memory = Memory::new(writer, &node.disk);
         node.process = Process::Down;
         node.paused_until = 0;
         self.after(ms, Event::Start(at));
         if !self.rng.one_in(3) {
             let told = self.rng.between(1, 30);
-            self.after(told, Event::ProcessGone(life));
+            self.after(told, Event::ProcessGone(writer));
         }
     }
 
     /// A fenced process ends by itself, with or without a last flush.
-    pub(crate) fn end(&mut self, at: usize, life: Writer) {
-        if self.nodes[at].memory.life != life || !self.nodes[at].is_up() {
+    pub(crate) fn end(&mut self, at: usize, writer: Writer) {
+        if self.nodes[at].memory.writer != writer || !self.nodes[at].is_up() {
             return;
         }
-        if self.healing || self.rng.one_in(2) {
+        if self.quiet || self.rng.one_in(2) {
             while !self.nodes[at].disk.queue.is_empty() {
                 self.flush_one(at);
             }
@@ -177,7 +199,8 @@ impl World {
 
     fn lose_disk(&mut self, at: usize) {
         let member = self.member(at);
-        if !self.truth.can_lose(&self.nodes, &self.raft, member) {
+        let keeps = |chain: &Chain, truth: &Truth| truth.can_lose(&self.nodes, chain, member);
+        if !self.raft.chains.iter().zip(&self.truths).all(|(chain, truth)| keeps(chain, truth)) {
             return;
         }
         self.lost_at = self.now;
@@ -188,29 +211,35 @@ impl World {
         self.go_down(at, ms);
     }
 
-    /// A process begins: a new life registers, applies all metadata, and opens what its disk has.
+    /// Starts a process: it registers with a new broker epoch, applies all metadata and opens the
+    /// segments on its disk.
     pub(crate) fn start(&mut self, at: usize) {
-        let before = self.nodes[at].process;
+        let Node { process: before, down_until, .. } = self.nodes[at];
         if before == Process::Up {
+            return;
+        }
+        if down_until > self.now {
+            self.at(down_until, Event::Start(at));
             return;
         }
         if before == Process::Down {
             self.nodes[at].process = Process::Starting;
+            self.nodes[at].voter = self.nodes[at].voter.again(self.now);
         }
         if !self.reaches_raft(at) {
             self.after(50, Event::Start(at));
             return;
         }
         let member = self.member(at);
-        let known = self.raft.newest().node(member.node).map(|node| node.incarnation);
-        let incarnation = known.map_or(Incarnation(1), |known| Incarnation(known.0 + 1));
-        let reply = self.raft.apply(&register(member, incarnation));
-        let life = match reply {
+        let known = self.raft.newest().node(member.node).map(|node| node.broker_epoch);
+        let broker_epoch = known.map_or(BrokerEpoch(1), |known| BrokerEpoch(known.0 + 1));
+        let reply = self.raft.apply(&register(member, broker_epoch));
+        let writer = match reply {
             Reply::Registered(Ok(_)) => {
                 self.nodes[at].process = Process::Up;
-                Writer { node: member.node, incarnation }
+                Writer { node: member.node, broker_epoch }
             }
-            // The disk is another one. An operator gives the node another number, after a while.
+            // The node id belongs to the lost disk. After a while an operator changes the node id.
             Reply::Registered(Err(_)) if before == Process::Refused => {
                 self.rename(at);
                 return;
@@ -221,44 +250,32 @@ impl World {
                 self.nodes[at].process = Process::Refused;
                 let ms = self.rng.between(300, 4000);
                 self.after(ms, Event::Start(at));
-                Writer { node: member.node, incarnation: Incarnation(0) }
+                Writer { node: member.node, broker_epoch: BrokerEpoch(0) }
             }
             reply => panic!("{reply:?}"),
         };
-        self.open_all(at, life);
+        self.open_all(at, writer);
     }
 
     fn rename(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         node.id.0 += NEXT_ID;
         node.disk.crash();
-        node.memory = Memory::new(node.memory.life, &node.disk);
+        node.memory = Memory::new(node.memory.writer, &node.disk);
         node.process = Process::Down;
         let (id, ms) = (node.id, self.rng.between(1, 20));
-        self.note(|| format!("{at} is {id} from now on"));
+        self.note(|| format!("{at} has the node id {id} from now on"));
         self.after(ms, Event::Start(at));
     }
 
-    /// What the disk has of all segments.
-    fn open_all(&mut self, at: usize, life: Writer) {
-        self.note(|| format!("{at} begins life {}", life.incarnation));
+    /// Opens all segments of the disk.
+    fn open_all(&mut self, at: usize, writer: Writer) {
+        self.note(|| format!("{at} starts with broker epoch {}", writer.broker_epoch));
         let Node { disk, memory, .. } = &mut self.nodes[at];
-        *memory = Memory::new(life, disk);
+        *memory = Memory::new(writer, disk);
         memory.applied = self.raft.len();
-        let newest = disk.states.last_key_value();
-        let mut table = newest.map_or_else(ProducerTable::default, |(_, table)| {
-            ProducerTable::decode(table).unwrap()
-        });
-        let chain: Vec<_> =
-            self.raft.chain.iter().map(|r| (r.open.epoch, r.open.base, r.end)).collect();
-        for (epoch, base, end) in chain {
-            let known = (table.end() == base).then(|| table.clone());
-            self.opened(at, epoch, known);
-            if let Some(end) = end
-                && let Some(after) = self.seal_member(at, epoch, end)
-            {
-                table = after;
-            }
+        for part in 0..self.raft.chains.len() {
+            self.open_chain(at, part);
         }
         for leader in 0..self.nodes.len() {
             let to = self.nodes[at].id;
@@ -266,7 +283,25 @@ impl World {
         }
     }
 
-    /// The metadata's next command is applied here.
+    fn open_chain(&mut self, at: usize, part: usize) {
+        let newest = self.nodes[at].disk.states.range(Seg::all(part)).next_back();
+        let mut table = newest.map_or_else(ProducerTable::default, |(_, table)| {
+            ProducerTable::decode(table).unwrap()
+        });
+        let records = self.raft.chains[part].records.iter();
+        let chain: Vec<_> = records.map(|r| (r.seg(), r.open.base, r.end)).collect();
+        for (seg, base, end) in chain {
+            let known = (table.end() == base).then(|| table.clone());
+            self.opened(at, seg, known);
+            if let Some(end) = end
+                && let Some(after) = self.seal_replica(at, seg, end)
+            {
+                table = after;
+            }
+        }
+    }
+
+    /// Applies the next command of the metadata.
     pub(crate) fn apply_event(&mut self, at: usize) {
         let memory = &mut self.nodes[at].memory;
         if memory.applied == self.raft.len() {
@@ -274,22 +309,27 @@ impl World {
         }
         let sealed = self.raft.sealed_by(memory.applied);
         memory.applied += 1;
-        if let Some(epoch) = sealed {
-            let memory = &self.nodes[at].memory;
-            let end = self.raft.record(epoch).unwrap().end.unwrap();
-            let leads = memory.lead.as_ref().is_some_and(|lead| lead.leader.epoch() == epoch);
-            let table =
-                if leads { self.lead_sealed(at, end) } else { self.seal_member(at, epoch, end) };
-            self.settle_waiting(at, epoch, end);
-            self.opened(at, epoch.next(), table);
-            self.hand_in_parked(at);
+        if let Some(seg) = sealed {
+            let lead = self.nodes[at].memory.leads.get(&seg.part);
+            let end = self.raft.record(seg).unwrap().end.unwrap();
+            let leads = lead.is_some_and(|lead| lead.leader.epoch() == seg.epoch);
+            let table = if leads {
+                self.lead_sealed(at, seg, end)
+            } else {
+                self.seal_replica(at, seg, end)
+            };
+            self.settle_waiting(at, seg, end);
+            self.opened(at, seg.next(), table);
+            self.append_parked(at, seg.part);
         }
         let Node { memory, process, .. } = &self.nodes[at];
-        let over = !self.raft.may_lead(memory.applied, memory.life);
+        let over = !self.raft.may_lead(memory.applied, memory.writer);
         if over && *process == Process::Up {
-            self.end_soon(at);
+            self.restart_fenced(at);
         } else {
-            self.look_at_members(at);
+            for part in self.led(at) {
+                self.update_live_replicas(at, part);
+            }
         }
     }
 }

@@ -1,29 +1,35 @@
-//! The end of a world: all faults stop, and what was sent must become readable.
+//! The end of a world: all faults stop, and everything that was sent must become readable.
 
-use walrus_replication::Member;
+use walrus_replication::ReplicaId;
 
 use crate::{
     node::{Memory, Process},
-    raft::Record,
-    world::World,
+    raft::{Chain, Record, Seg},
+    world::{Event, World},
 };
 
-/// After so long without a fault everything must be well.
+/// Everything must have recovered this long after the last fault.
 const HEALED_AFTER_MS: u64 = 60_000;
 
 impl World {
-    /// All faults stop. Everything that was sent must be acknowledged, and every member whole; but
-    /// where the last disk with an end goes while its seal is proposed, the world ends there.
+    /// Stops all faults. Then every batch must be acknowledged and every replica be complete. A
+    /// world ends without this check if the last disk with a segment's end was lost while the seal
+    /// was proposed.
     pub(crate) fn heal(&mut self) {
         self.note(|| "all faults stop".into());
-        self.healing = true;
+        (self.healing, self.quiet) = (true, true);
         self.mend_all();
         self.undrain_all();
         for at in 0..self.nodes.len() {
             self.nodes[at].paused_until = 0;
             self.nodes[at].disk_stuck = None;
+            self.nodes[at].disk.hangs_since = None;
             self.nodes[at].behind_until = 0;
-            // A message that was lost is a connection that was: those that live on lost nothing.
+            if std::mem::take(&mut self.nodes[at].down_until) > self.now {
+                self.after(1, Event::Start(at));
+            }
+            self.nodes[at].slow_flush = (0, 0);
+            // A lost message means a lost connection, so all connections are made again.
             self.reset_all(at);
         }
         let (begun, mut looked) = (self.now, self.now);
@@ -35,8 +41,7 @@ impl World {
             if self.now >= looked + 100 {
                 looked = self.now;
                 if self.is_well() {
-                    let sent = self.clients.iter().map(|client| (client.id, client.next));
-                    self.truth.check_end(&sent.collect());
+                    self.check_end();
                     return;
                 }
             }
@@ -46,15 +51,19 @@ impl World {
 
     fn standing(&self) -> String {
         let stuck: Vec<usize> = self.clients.iter().map(|client| client.in_flight.len()).collect();
-        let (open, visible) = (self.raft.open(), self.truth.visible_end());
-        let mut told = format!("{stuck:?} in flight, open {open:?}, visible {visible}\n");
+        let mut told = format!("{stuck:?} in flight\n");
+        for (chain, truth) in self.raft.chains.iter().zip(&self.truths) {
+            let (open, visible) = (chain.open(), truth.visible_end());
+            told += &format!("open {open:?}, visible {visible}\n");
+        }
         for (at, node) in self.nodes.iter().enumerate() {
-            let Memory { life, lead, replicas, .. } = &node.memory;
-            let lead = lead.as_ref().map(|lead| (lead.leader.epoch(), lead.leader.phase()));
-            told += &format!("{at} is {:?}, {:?}, leads {lead:?}", life, node.process);
-            for replica in replicas.values() {
-                let (epoch, end, upto) = (replica.epoch(), replica.end(), replica.readable_end());
-                told += &format!(", {epoch}: {end} {upto} {:?}", replica.sealed_end());
+            let Memory { writer, leads, replicas, .. } = &node.memory;
+            let leads = leads.iter().map(|(part, lead)| (lead.seg(*part), lead.leader.phase()));
+            let leads: Vec<_> = leads.collect();
+            told += &format!("{at} is {:?}, {:?}, leads {leads:?}", writer, node.process);
+            for (Seg { part, epoch }, replica) in replicas {
+                let (end, upto) = (replica.end(), replica.readable_end());
+                told += &format!(", {part}/{epoch}: {end} {upto} {:?}", replica.sealed_end());
             }
             told.push('\n');
         }
@@ -63,22 +72,32 @@ impl World {
 
     fn is_well(&self) -> bool {
         let up = self.nodes.iter().all(|node| node.process == Process::Up && !node.memory.ends);
-        let led = self.nodes.iter().any(|node| {
-            let lead = node.memory.lead.as_ref();
-            lead.is_some_and(|lead| lead.leader.epoch() == self.raft.open().open.epoch)
-        });
-        up && led
+        let is_led = |chain: &Chain| {
+            let (part, epoch) = (chain.open().part, chain.open().open.epoch);
+            let mut leads = self.nodes.iter().filter_map(|node| node.memory.leads.get(&part));
+            leads.any(|lead| lead.leader.epoch() == epoch)
+        };
+        up && self.raft.chains.iter().all(is_led)
             && self.clients.iter().all(|client| client.in_flight.is_empty())
-            && self.raft.chain.iter().all(|record| self.is_whole(record))
+            && self.raft.chains.iter().all(|chain| chain.records.iter().all(|r| self.is_whole(r)))
     }
 
-    /// Whether those that have to have a segment have all that is visible of it.
+    /// Checks that the log has everything that producers sent, at the offsets that were
+    /// acknowledged.
+    fn check_end(&self) {
+        for (part, truth) in self.truths.iter().enumerate() {
+            let mine = self.clients.iter().filter(|client| client.part == part);
+            truth.check_end(&mine.map(|client| (client.id, client.next)).collect());
+        }
+    }
+
+    /// Whether every replica that must have the segment has all committed batches of it.
     fn is_whole(&self, record: &Record) -> bool {
-        let (epoch, visible) = (record.open.epoch, self.truth.visible_end());
-        let must: Vec<Member> =
-            if record.end.is_some() { self.must_have(epoch) } else { record.open.members.clone() };
+        let (seg, visible) = (record.seg(), self.truths[record.part].visible_end());
+        let must: Vec<ReplicaId> =
+            if record.end.is_some() { self.must_have(seg) } else { record.open.replicas.clone() };
         self.nodes.iter().all(|node| {
-            let replica = node.memory.replicas.get(&epoch);
+            let replica = node.memory.replicas.get(&seg);
             let replica = replica.filter(|_| must.contains(&node.member()));
             replica.is_none_or(|replica| match record.end {
                 Some(end) => replica.end() == end,

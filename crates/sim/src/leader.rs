@@ -1,56 +1,63 @@
-//! The leader's side of a node: carries out what `PartitionLeader` and `Senders` say.
+//! The leader side of a node: carries out what `PartitionLeader` and `Senders` decide.
 
 use std::collections::VecDeque;
 
+use walrus_controller::{
+    liveness::PartitionLease,
+    placement::{self, LeaderPolicy, Occasion},
+};
 use walrus_metadata::{Command, Coverage, Reason, Roll, SealedAt};
 use walrus_replication::{
-    Accepted, Acks, Advance, Append, AppendRefusal, Effect, Limits, Member, PartitionLeader, Phase,
-    Position, ProducerTable, Proposal, Refusal, RollLimits, RollReason, Rolled, SenderLimits,
-    Senders, SequenceError, Writer,
-    liveness::PartitionLease,
-    placement::{self, Occasion},
+    Accepted, Acks, Advance, Append, AppendFailure, AppendRefusal, Effect, Limits, PartitionLeader,
+    Phase, Position, ProducerTable, Proposal, Refusal, ReplicaId, RollLimits, RollReason, Rolled,
+    SenderLimits, Senders, SequenceError, Writer,
 };
-use walrus_types::{Epoch, NodeId, Offset, TimestampMs, batch::BatchHeader};
+use walrus_types::{NodeId, Offset, TimestampMs, batch::BatchHeader};
 
 use crate::{
     message::{Body, key},
     node::{Lead, Waiting},
-    raft::PARTITION,
+    raft::Seg,
     world::{By, Event, World},
 };
 
-/// Three batches without records fit the window.
+/// The window has room for three batches without records.
 const LIMITS: SenderLimits =
     SenderLimits { window_bytes: 200, read_bytes_max: 130, lag_max_ms: 100, commit_idle_ms: 5 };
-/// Members of an idle partition are asked so often, for the lease.
+/// How often the leader of an idle partition contacts its followers to extend its lease.
 const PROBE_MS: u64 = 200;
-/// A proposal without an outcome is repeated after this.
+/// A proposal without an outcome is repeated after this time (M1).
 const PROPOSE_AGAIN_MS: u64 = 200;
 
 impl World {
-    /// Node `at` leads the segment of `epoch`, which was just opened.
-    pub(crate) fn lead(&mut self, at: usize, epoch: Epoch, table: Option<ProducerTable>) {
-        let record = self.raft.record(epoch).unwrap();
+    /// Node `at` leads a segment that was just opened.
+    pub(crate) fn lead(&mut self, at: usize, seg: Seg, table: Option<ProducerTable>) {
+        let record = self.raft.record(seg).unwrap();
         let (open, base) = (&record.open, record.open.base);
-        // A leader that was no member of the segment before fetches the table from one that was.
-        let table = table.unwrap_or_else(|| self.truth.table(base));
-        // Through its bytes, as it comes from a file or from another node.
+        // A leader that was not a replica of the previous segment fetches the table from one.
+        let table = table.unwrap_or_else(|| self.truths[seg.part].table(base));
+        // Encoded and decoded, as if it came from a file or from another node.
         let table = ProducerTable::decode(&table.encode()).unwrap();
         let roll = RollLimits { bytes: 0, entries: 0, age_ms: 0, interval_ms: 0, burst: 1 };
         let limits = Limits { min_insync: 1, roll };
         let (me, now) = (self.member(at), self.clock(at));
         let leader = PartitionLeader::open(me, open, Offset::ZERO, table, limits, now);
         let senders = Senders::open(me, open, base, LIMITS, now);
-        let others = open.members.iter().filter(|member| **member != me);
+        let others = open.replicas.iter().filter(|member| **member != me);
         let lease = PartitionLease::open(open.write_quorum, others.map(|member| member.node));
         let (parked, proposed_at) = (VecDeque::new(), None);
         let lead = Lead { leader, senders, lease, parked, proposed_at, probed_at: now };
-        self.nodes[at].memory.lead = Some(lead);
-        self.connect_all(at);
-        self.look_at_members(at);
+        self.nodes[at].memory.leads.insert(seg.part, lead);
+        self.connect_all(at, seg.part);
+        self.update_live_replicas(at, seg.part);
     }
 
-    /// What a leader does now and then.
+    /// The partitions that node `at` leads.
+    pub(crate) fn led(&self, at: usize) -> Vec<usize> {
+        self.nodes[at].memory.leads.keys().copied().collect()
+    }
+
+    /// The periodic work of a leader.
     pub(crate) fn tick(&mut self, at: usize) {
         if !self.nodes[at].listens() {
             return;
@@ -58,135 +65,160 @@ impl World {
         if self.rng.one_in(10) {
             self.pull(at);
         }
-        let now = self.clock(at);
-        if let Some(lead) = &mut self.nodes[at].memory.lead {
-            let mut out = Vec::new();
-            lead.senders.tick(now, &mut out);
-            if now.since(lead.probed_at) >= PROBE_MS {
-                lead.probed_at = now;
-                lead.senders.probe(now, &mut out);
-            }
-            let again = lead.proposed_at.is_none_or(|then| now.since(then) >= PROPOSE_AGAIN_MS);
-            let proposal = lead.leader.proposal().filter(|_| again);
-            let waits = lead.proposed_at.is_some();
-            self.carry_out(at, out);
-            if waits && !self.healing && self.rng.one_in(50) {
-                // Somebody has no patience with a roll that does not come.
-                self.cancel_roll(at);
-            }
-            if let Some(proposal) = proposal {
-                self.propose_roll(at, proposal);
-            }
-            self.hand_in_parked(at);
-            self.go_on_without_quorum(at);
+        for part in self.led(at) {
+            self.tick_lead(at, part);
         }
+        self.tick_groups(at);
         self.check_lease(at);
-        self.truth.check_reads(&self.nodes[at], &self.raft);
+        self.check_reads(at);
     }
 
-    /// Whether the leader here may write: it has a lease, or this world has no law.
-    pub(crate) fn may_append(&self, at: usize) -> bool {
+    fn tick_lead(&mut self, at: usize, part: usize) {
+        let now = self.clock(at);
+        let Some(lead) = self.nodes[at].memory.leads.get_mut(&part) else {
+            return;
+        };
+        let mut out = Vec::new();
+        lead.senders.tick(now, &mut out);
+        if now.since(lead.probed_at) >= PROBE_MS {
+            lead.probed_at = now;
+            lead.senders.probe(now, &mut out);
+        }
+        let again = lead.proposed_at.is_none_or(|then| now.since(then) >= PROPOSE_AGAIN_MS);
+        let proposal = lead.leader.proposal().filter(|_| again);
+        let waits = lead.proposed_at.is_some();
+        self.carry_out(at, part, out);
+        if waits && !self.quiet && self.rng.one_in(50) {
+            // An operator cancels a roll that takes too long.
+            self.cancel_roll(at, part);
+        }
+        if let Some(proposal) = proposal {
+            self.propose_roll(at, part, proposal);
+        }
+        self.append_parked(at, part);
+        self.roll_without_quorum(at, part);
+    }
+
+    /// Whether the leader may write: it has a lease, or this world ignores leases.
+    pub(crate) fn may_append(&self, at: usize, part: usize) -> bool {
         let memory = &self.nodes[at].memory;
         let now = self.clock(at);
-        memory
-            .lead
-            .as_ref()
-            .is_some_and(|lead| self.rules.lawless || memory.lease.may_append(&lead.lease, now))
+        memory.leads.get(&part).is_some_and(|lead| {
+            self.rules.ignores_leases || memory.lease.may_append(&lead.lease, now)
+        })
     }
 
-    /// Metadata says which members are in service.
-    pub(crate) fn look_at_members(&mut self, at: usize) {
+    /// Updates which replicas are alive according to the metadata.
+    pub(crate) fn update_live_replicas(&mut self, at: usize, part: usize) {
         let memory = &mut self.nodes[at].memory;
-        let Some(lead) = &mut memory.lead else {
+        let Some(lead) = memory.leads.get_mut(&part) else {
             return;
         };
         let state = self.raft.at(memory.applied);
-        for member in &self.raft.record(lead.leader.epoch()).unwrap().open.members {
+        for member in &self.raft.record(lead.seg(part)).unwrap().open.replicas {
             let serves = state
                 .node(member.node)
                 .is_some_and(|node| node.state.serves() && node.storage == member.storage);
             lead.leader.set_live(*member, serves);
         }
-        self.go_on_without_quorum(at);
+        self.roll_without_quorum(at, part);
     }
 
-    /// A leader that lives and cannot commit any more, for its members are fenced, rolls.
-    fn go_on_without_quorum(&mut self, at: usize) {
-        let lead = self.nodes[at].memory.lead.as_ref();
+    /// A leader rolls when too many of its replicas are fenced for a commit (M5).
+    fn roll_without_quorum(&mut self, at: usize, part: usize) {
+        let lead = self.nodes[at].memory.leads.get(&part);
         if lead.is_some_and(|lead| {
             !lead.leader.has_quorum()
                 && matches!(lead.leader.phase(), Phase::Open | Phase::Draining(_))
         }) {
-            self.begin_roll(at, RollReason::QuorumLost);
+            self.begin_roll(at, part, RollReason::QuorumLost);
         }
     }
 
-    /// The connection to a member was lost, and is made again when that can be.
+    /// The connection to a follower was lost. The leader connects again as soon as possible.
     pub(crate) fn reset(&mut self, at: usize, to: NodeId) {
-        let Some(lead) = &mut self.nodes[at].memory.lead else {
-            return;
-        };
-        let record = self.raft.record(lead.leader.epoch()).unwrap();
-        let Some(member) = record.open.members.iter().find(|m| m.node == to).copied() else {
-            return;
-        };
-        lead.senders.disconnected(member);
-        self.connect(at, member);
-    }
-
-    pub(crate) fn connect_all(&mut self, at: usize) {
-        let epoch = self.nodes[at].memory.lead.as_ref().unwrap().leader.epoch();
-        let me = self.nodes[at].id;
-        let members = self.raft.record(epoch).unwrap().open.members.clone();
-        for member in members.into_iter().filter(|member| member.node != me) {
-            self.connect(at, member);
-        }
-    }
-
-    /// All connections of a leader were lost.
-    pub(crate) fn reset_all(&mut self, at: usize) {
-        if let Some(lead) = &self.nodes[at].memory.lead {
-            let members = self.raft.record(lead.leader.epoch()).unwrap().open.members.clone();
-            for member in members {
-                self.reset(at, member.node);
+        self.net.waiting.remove(&(at, to));
+        let mut members = Vec::new();
+        for (part, lead) in &mut self.nodes[at].memory.leads {
+            let record = self.raft.record(lead.seg(*part)).unwrap();
+            if let Some(member) = record.open.replicas.iter().find(|member| member.node == to) {
+                lead.senders.disconnected(*member);
+                members.push((*part, *member));
             }
         }
+        self.connect(at, to, &members);
     }
 
-    pub(crate) fn connect(&mut self, at: usize, member: Member) {
-        let there = self.slot_of(member.node).filter(|there| self.linked(at, *there));
-        if there.is_none() {
-            self.after(50, Event::Reset { at, to: member.node });
+    pub(crate) fn connect_all(&mut self, at: usize, part: usize) {
+        let seg = self.nodes[at].memory.leads[&part].seg(part);
+        let me = self.nodes[at].id;
+        let members = self.raft.record(seg).unwrap().open.replicas.clone();
+        for member in members.into_iter().filter(|member| member.node != me) {
+            self.connect(at, member.node, &[(part, member)]);
+        }
+    }
+
+    /// Resets all connections of a leader.
+    pub(crate) fn reset_all(&mut self, at: usize) {
+        let members = |(part, lead): (&usize, &Lead)| {
+            let members = &self.raft.record(lead.seg(*part)).unwrap().open.replicas;
+            members.iter().map(|member| member.node)
+        };
+        let mut nodes: Vec<NodeId> = Vec::new();
+        for node in self.nodes[at].memory.leads.iter().flat_map(members) {
+            if !nodes.contains(&node) {
+                nodes.push(node);
+            }
+        }
+        for node in nodes {
+            self.reset(at, node);
+        }
+    }
+
+    /// Connects to a node. One connection carries the streams of all partitions that are led here.
+    fn connect(&mut self, at: usize, to: NodeId, members: &[(usize, ReplicaId)]) {
+        if members.is_empty() {
             return;
         }
-        let (mut out, now) = (Vec::new(), self.clock(at));
-        if let Some(lead) = &mut self.nodes[at].memory.lead {
-            lead.senders.connected(member, now, &mut out);
+        let there = self.slot_of(to).filter(|there| self.linked(at, *there));
+        if there.is_none() {
+            // One retry is enough for all partitions.
+            if self.net.waiting.insert((at, to)) || self.playbook.is_none() {
+                self.after(50, Event::Reset { at, to });
+            }
+            return;
         }
-        self.carry_out(at, out);
+        let now = self.clock(at);
+        for (part, member) in members {
+            let mut out = Vec::new();
+            if let Some(lead) = self.nodes[at].memory.leads.get_mut(part) {
+                lead.senders.connected(*member, now, &mut out);
+            }
+            self.carry_out(at, *part, out);
+        }
     }
 
-    fn carry_out(&mut self, at: usize, mut effects: Vec<Effect>) {
+    fn carry_out(&mut self, at: usize, part: usize, mut effects: Vec<Effect>) {
         while let Some(effect) = effects.pop() {
-            let Some(lead) = &mut self.nodes[at].memory.lead else {
+            let Some(lead) = self.nodes[at].memory.leads.get_mut(&part) else {
                 return;
             };
             match effect {
                 Effect::Send { to, stream } => {
-                    let (epoch, end) = (lead.leader.epoch(), lead.leader.cursors().log_end());
-                    let all = self.nodes[at].disk.batches(epoch, Offset::ZERO, end);
+                    let (seg, end) = (lead.seg(part), lead.leader.cursors().log_end());
+                    let all = self.nodes[at].disk.batches(seg, Offset::ZERO, end);
                     let last = all.last().copied();
-                    self.send_append(at, (to, stream), last);
+                    self.send_append(at, part, (to, stream), last);
                 }
                 Effect::ReadFromDisk { to, stream, from, bytes_max } => {
-                    self.feed(at, (to, stream), (from, bytes_max), &mut effects);
+                    self.feed(at, part, (to, stream), (from, bytes_max), &mut effects);
                 }
-                Effect::Ask { to, stream } | Effect::TellCommit { to, stream } => {
-                    self.send_append(at, (to, stream), None);
+                Effect::Ask { to, stream } | Effect::SendHighWatermark { to, stream } => {
+                    self.send_append(at, part, (to, stream), None);
                 }
-                Effect::MemberGone(member) => lead.leader.set_live(member, false),
+                Effect::ReplicaGone(member) => lead.leader.set_live(member, false),
                 Effect::Fenced => lead.leader.fenced(),
-                Effect::Sealed => lead.leader.member_sealed(),
+                Effect::Sealed => lead.leader.replica_sealed(),
             }
         }
     }
@@ -194,21 +226,22 @@ impl World {
     fn feed(
         &mut self,
         at: usize,
-        to: (Member, u32),
+        part: usize,
+        to: (ReplicaId, u32),
         (from, bytes_max): (Offset, u64),
         effects: &mut Vec<Effect>,
     ) {
-        let fails = !self.healing && self.rng.one_in(20);
+        let fails = !self.quiet && self.rng.one_in(20);
         let now = self.clock(at);
         let node = &mut self.nodes[at];
-        let lead = node.memory.lead.as_mut().unwrap();
+        let lead = node.memory.leads.get_mut(&part).unwrap();
         if fails {
             lead.senders.not_sent(to, now);
             return;
         }
-        let (epoch, mut bytes) = (lead.leader.epoch(), 0);
+        let (seg, mut bytes) = (lead.seg(part), 0);
         let mut read: Vec<BatchHeader> = Vec::new();
-        for batch in node.disk.batches(epoch, from, lead.leader.cursors().log_end()) {
+        for batch in node.disk.batches(seg, from, lead.leader.cursors().log_end()) {
             let more = u64::try_from(batch.batch_bytes).unwrap();
             if !read.is_empty() && bytes + more > bytes_max {
                 break;
@@ -219,31 +252,42 @@ impl World {
         let end = read.last().expect("a member is fed what is there").end();
         if lead.senders.read(to, (end, bytes), now, effects) {
             for batch in read {
-                self.send_append(at, to, Some(batch));
+                self.send_append(at, part, to, Some(batch));
             }
         }
     }
 
-    fn send_append(&mut self, at: usize, to: (Member, u32), batch: Option<BatchHeader>) {
-        let (member, stream) = to;
+    fn send_append(
+        &mut self,
+        at: usize,
+        part: usize,
+        (member, stream): (ReplicaId, u32),
+        batch: Option<BatchHeader>,
+    ) {
         let memory = &self.nodes[at].memory;
-        let leader = &memory.lead.as_ref().unwrap().leader;
+        let leader = &memory.leads[&part].leader;
         let append = Append {
-            from: memory.life,
+            from: memory.writer,
             storage: member.storage,
             epoch: leader.epoch(),
             prev_end: batch.map_or(Offset::ZERO, |batch| batch.base_offset),
-            commit: leader.cursors().commit(),
+            high_watermark: leader.cursors().high_watermark(),
             stream,
             sent_at: self.clock(at),
         };
-        self.send(at, member.node, Body::Append { append, batch });
+        self.send(at, member.node, Body::Append { part, append, batch });
     }
 
-    /// A member answers the leader of its segment, if that still is one.
-    pub(crate) fn answered(&mut self, at: usize, from: Member, position: &Position) {
+    /// The leader of a segment receives the position of a follower.
+    pub(crate) fn answered(
+        &mut self,
+        at: usize,
+        part: usize,
+        from: ReplicaId,
+        position: &Position,
+    ) {
         let now = self.clock(at);
-        let Some(lead) = &mut self.nodes[at].memory.lead else {
+        let Some(lead) = self.nodes[at].memory.leads.get_mut(&part) else {
             return;
         };
         let mut out = Vec::new();
@@ -252,149 +296,174 @@ impl World {
             lead.lease.append_answered(from.node, position.sent_at);
         }
         let advance = lead.leader.acked(position.epoch, from, position.durable);
-        self.advance(at, advance);
-        self.carry_out(at, out);
+        self.advance(at, part, advance);
+        self.carry_out(at, part, out);
     }
 
-    pub(crate) fn refused(
-        &mut self,
-        at: usize,
-        epoch: Epoch,
-        from: (NodeId, u32),
-        refusal: &Refusal,
-    ) {
+    pub(crate) fn refused(&mut self, at: usize, seg: Seg, from: (NodeId, u32), refusal: &Refusal) {
         let now = self.clock(at);
-        if let Some(lead) = &mut self.nodes[at].memory.lead
-            && lead.leader.epoch() == epoch
+        if let Some(lead) = self.nodes[at].memory.leads.get_mut(&seg.part)
+            && lead.leader.epoch() == seg.epoch
         {
             let mut out = Vec::new();
             lead.senders.refused(from, refusal, now, &mut out);
-            self.carry_out(at, out);
+            self.carry_out(at, seg.part, out);
         }
     }
 
-    pub(crate) fn advance(&mut self, at: usize, advance: Advance) {
-        if let Some(commit) = advance.commit {
-            let lead = self.nodes[at].memory.lead.as_mut().unwrap();
+    pub(crate) fn advance(&mut self, at: usize, part: usize, advance: Advance) {
+        if let Some(commit) = advance.high_watermark {
+            let lead = self.nodes[at].memory.leads.get_mut(&part).unwrap();
             lead.senders.committed(commit);
-            let record = self.raft.record(lead.leader.epoch()).unwrap();
-            self.truth.committed(&self.nodes, record, commit);
-            self.answer_waiting(at);
+            let record = self.raft.record(lead.seg(part)).unwrap();
+            self.truths[part].committed(&self.nodes, record, commit);
+            self.answer_waiting(at, part);
         }
         if let Some(proposal) = advance.propose {
-            self.propose_roll(at, proposal);
+            self.propose_roll(at, part, proposal);
         }
     }
 
-    /// A batch of a client's, or one that was parked.
-    pub(crate) fn request(&mut self, at: usize, batch: BatchHeader) {
+    /// Appends a batch of a client.
+    pub(crate) fn request(&mut self, at: usize, part: usize, batch: BatchHeader) {
         let now = self.clock(at);
-        let lead = self.nodes[at].memory.lead.as_mut().unwrap();
+        let memory = &mut self.nodes[at].memory;
+        if let Some(why) = memory.gaps.follows_refused(part, &batch, now) {
+            return self.client_refused(&batch, &why);
+        }
+        let lead = memory.leads.get_mut(&part).unwrap();
         let answer = lead.leader.append(&batch, Acks::All, now);
-        self.judged(at, batch, answer);
+        self.judged(at, part, batch, answer);
     }
 
-    fn judged(&mut self, at: usize, batch: BatchHeader, answer: Result<Accepted, AppendRefusal>) {
+    fn judged(
+        &mut self,
+        at: usize,
+        part: usize,
+        batch: BatchHeader,
+        answer: Result<Accepted, AppendRefusal>,
+    ) {
         let memory = &mut self.nodes[at].memory;
-        let lead = memory.lead.as_mut().unwrap();
-        let epoch = lead.leader.epoch();
+        let lead = memory.leads.get_mut(&part).unwrap();
+        let seg = lead.seg(part);
         match answer {
             Ok(Accepted::Fresh { base, end }) => {
-                // The store is full. Not at a producer's first batch: its second would then be taken
-                // for the first of one that was forgotten, as Kafka does (KIP-360).
-                if !self.healing && batch.base_sequence.0 > 0 && self.rng.one_in(30) {
+                if memory.log_failed {
                     lead.leader.retract(base);
-                    self.client_begins_again(batch.producer_id);
-                    return;
+                    lead.leader.log_failed();
+                    let why = AppendFailure::Storage("the log failed".into());
+                    return self.refuse(at, part, &batch, &why);
                 }
-                memory.waiting.push(Waiting { epoch, key: key(&batch), base, end });
-                self.wrote(at, BatchHeader { base_offset: base, epoch, ..batch });
+                // The store is busy. Without a record of gaps this must not happen to the first batch of
+                // a producer: the second one would then count as the first one of a producer that has
+                // expired, as in Kafka (KIP-360).
+                let may = self.rules.pipelines || batch.base_sequence.0 > 0;
+                if !self.quiet && may && self.rng.one_in(30) {
+                    lead.leader.retract(base);
+                    return self.refuse(at, part, &batch, &AppendFailure::Busy);
+                }
+                memory.waiting.push(Waiting { seg, key: key(&batch), base, end });
+                let epoch = seg.epoch;
+                self.wrote(at, part, BatchHeader { base_offset: base, epoch, ..batch });
             }
             Ok(Accepted::Duplicate { base, end, .. }) => {
                 self.counts.duplicates += 1;
-                memory.waiting.push(Waiting { epoch, key: key(&batch), base, end });
-                self.answer_waiting(at);
+                memory.waiting.push(Waiting { seg, key: key(&batch), base, end });
+                self.answer_waiting(at, part);
             }
             Ok(Accepted::Parked) => lead.parked.push_back(batch),
             Err(AppendRefusal::Sequence(SequenceError::DuplicateOld { .. })) => {
-                let there = self.truth.visible.iter().any(|old| key(old) == key(&batch));
-                assert!(there, "{batch:?} was called an old duplicate and is not in the log");
-                self.client_is_done(key(&batch));
+                let there = self.truths[part].is_visible(key(&batch));
+                assert!(there, "{batch:?} was refused as an old duplicate, but is not in the log");
+                self.client_is_done(key(&batch), None);
             }
-            Err(AppendRefusal::Fenced(_) | AppendRefusal::Sequence(_)) => {
-                self.client_begins_again(batch.producer_id);
+            Err(AppendRefusal::Fenced(_)) if memory.log_failed => {
+                // The partition is closed. Batches that are being written may be stored.
+                self.refuse(at, part, &batch, &AppendFailure::Storage("the log failed".into()));
+            }
+            Err(refusal @ (AppendRefusal::Fenced(_) | AppendRefusal::Sequence(_))) => {
+                self.refuse(at, part, &batch, &refusal.into());
             }
             Err(refusal) => panic!("refused: {refusal}"),
         }
     }
 
-    /// The leader's store has a batch of its own.
-    fn wrote(&mut self, at: usize, batch: BatchHeader) {
-        self.truth.wrote(batch);
+    /// The leader has stored a new batch.
+    fn wrote(&mut self, at: usize, part: usize, batch: BatchHeader) {
+        self.truths[part].wrote(batch);
         let now = self.clock(at);
         let node = &mut self.nodes[at];
-        node.disk.store(batch);
+        node.disk.store(part, batch);
         let mut out = Vec::new();
         let bytes = u64::try_from(batch.batch_bytes).unwrap();
-        let lead = node.memory.lead.as_mut().unwrap();
+        let lead = node.memory.leads.get_mut(&part).unwrap();
         lead.senders.appended(batch.end(), bytes, now, &mut out);
-        self.carry_out(at, out);
+        self.carry_out(at, part, out);
     }
 
-    fn answer_waiting(&mut self, at: usize) {
+    fn answer_waiting(&mut self, at: usize, part: usize) {
         let memory = &mut self.nodes[at].memory;
-        let commit = memory.lead.as_ref().unwrap().leader.cursors().commit();
-        let done: Vec<Waiting> =
-            memory.waiting.extract_if(.., |waiting| waiting.end <= commit).collect();
-        self.tell(&done);
+        let commit = memory.leads[&part].leader.cursors().high_watermark();
+        let is_done = |waiting: &mut Waiting| waiting.seg.part == part && waiting.end <= commit;
+        let done: Vec<Waiting> = memory.waiting.extract_if(.., is_done).collect();
+        self.acknowledge(at, &done);
     }
 
-    pub(crate) fn tell(&mut self, done: &[Waiting]) {
+    pub(crate) fn acknowledge(&mut self, at: usize, done: &[Waiting]) {
         for waiting in done {
-            self.truth.acked(waiting.key, waiting.base);
+            self.groups_committed(at, waiting.key);
+            self.truths[waiting.seg.part].acked(waiting.key, waiting.base);
             self.counts.acked += 1;
-            self.client_is_done(waiting.key);
+            self.client_is_done(waiting.key, Some(waiting.base));
         }
     }
 
-    pub(crate) fn hand_in_parked(&mut self, at: usize) {
+    pub(crate) fn append_parked(&mut self, at: usize, part: usize) {
         let now = self.clock(at);
-        while let Some(lead) = &mut self.nodes[at].memory.lead
-            && let Some(batch) = lead.parked.pop_front()
-        {
+        let next =
+            |world: &mut Self| world.nodes[at].memory.leads.get_mut(&part)?.parked.pop_front();
+        while let Some(batch) = next(self) {
+            let memory = &mut self.nodes[at].memory;
+            let lead = memory.leads.get_mut(&part).unwrap();
+            if let Some(why) = memory.gaps.follows_refused(part, &batch, now) {
+                lead.leader.parked_gone();
+                self.client_refused(&batch, &why);
+                continue;
+            }
             let answer = lead.leader.append_parked(&batch, Acks::All, now);
             if answer == Ok(Accepted::Parked) {
                 lead.parked.push_front(batch);
                 return;
             }
-            self.judged(at, batch, answer);
+            self.judged(at, part, batch, answer);
         }
     }
 
-    pub(crate) fn begin_roll(&mut self, at: usize, reason: RollReason) {
+    pub(crate) fn begin_roll(&mut self, at: usize, part: usize, reason: RollReason) {
         let now = self.clock(at);
-        if let Some(lead) = &mut self.nodes[at].memory.lead
+        if let Some(lead) = self.nodes[at].memory.leads.get_mut(&part)
             && let Ok(Some(proposal)) = lead.leader.begin_roll(reason, now)
         {
-            self.propose_roll(at, proposal);
+            self.propose_roll(at, part, proposal);
         }
     }
 
-    pub(crate) fn cancel_roll(&mut self, at: usize) {
-        if let Some(lead) = &mut self.nodes[at].memory.lead
+    pub(crate) fn cancel_roll(&mut self, at: usize, part: usize) {
+        if let Some(lead) = self.nodes[at].memory.leads.get_mut(&part)
             && lead.leader.cancel_roll()
         {
-            self.hand_in_parked(at);
+            self.append_parked(at, part);
         }
     }
 
-    fn propose_roll(&mut self, at: usize, proposal: Proposal) {
+    fn propose_roll(&mut self, at: usize, part: usize, proposal: Proposal) {
         let Proposal { expected, end, bytes, max_timestamp, reason } = proposal;
         let now = self.clock(at);
-        let lead = self.nodes[at].memory.lead.as_mut().unwrap();
+        let lead = self.nodes[at].memory.leads.get_mut(&part).unwrap();
         lead.proposed_at = Some(now);
         lead.lease.proposed(now);
-        let Ok(next) = self.place(at, expected, Occasion::Planned(reason), &[]) else {
+        let seg = Seg { part, epoch: expected };
+        let Ok(next) = self.place(at, seg, Occasion::Planned(reason), &[]) else {
             return;
         };
         let reason = match reason {
@@ -402,7 +471,7 @@ impl World {
             _ => Reason::Operator,
         };
         let roll = Roll {
-            partition: PARTITION,
+            partition: self.raft.chains[part].id,
             expected,
             sealed: SealedAt { end, bytes, max_timestamp },
             coverage: Coverage::Quorum,
@@ -413,30 +482,32 @@ impl World {
         self.propose(at, By::Leader, Command::Roll(vec![roll]));
     }
 
-    /// Where the successor of a segment goes, as node `at` sees the cluster.
+    /// The placement of a segment's successor, as node `at` knows the cluster.
     pub(crate) fn place(
         &mut self,
         at: usize,
-        epoch: Epoch,
+        seg: Seg,
         occasion: Occasion,
         short: &[NodeId],
     ) -> Result<walrus_metadata::Placement, placement::Refusal> {
         let nodes = self.view(at);
-        let record = self.raft.record(epoch).unwrap();
+        let record = self.raft.record(seg).unwrap();
+        let chain = &self.raft.chains[seg.part];
         let known = self.raft.at(self.nodes[at].memory.applied);
-        let assigned = known.assigned(known.partition(PARTITION).unwrap());
+        let assigned = known.assigned(known.partition(chain.id).unwrap());
         let assigned: Vec<NodeId> = assigned.iter().map(|member| member.node).collect();
-        let policy = [
-            placement::LeaderPolicy::LeastLoaded,
-            placement::LeaderPolicy::Rotate,
-            placement::LeaderPolicy::Keep,
-        ][self.rng.index(3)];
+        let policies = [LeaderPolicy::LeastLoaded, LeaderPolicy::Rotate, LeaderPolicy::Keep];
+        let policy = match &self.playbook {
+            Some(playbook) if playbook.moves.contains(&seg.part) => LeaderPolicy::Rotate,
+            Some(_) => LeaderPolicy::LeastLoaded,
+            None => policies[self.rng.index(3)],
+        };
         let request = placement::Request {
-            partition: PARTITION.partition,
-            target: self.rules.target,
-            min_insync: self.rules.min_insync,
+            partition: chain.id.partition,
+            target: chain.target,
+            min_insync: chain.min_insync,
             previous: Some(placement::Previous {
-                members: &record.open.members,
+                replicas: &record.open.replicas,
                 leader: record.writer.node,
                 short,
             }),
@@ -446,50 +517,52 @@ impl World {
             assigned: &assigned,
         };
         let placed = placement::place(&nodes, &request)?;
-        let Writer { node, incarnation } = placed.leader;
+        let Writer { node, broker_epoch } = placed.leader;
         Ok(walrus_metadata::Placement {
-            leader: walrus_metadata::Leader { node, incarnation },
-            members: placed.members.iter().map(crate::raft::to_metadata).collect(),
-            w: u8::try_from(placed.w).unwrap(),
+            leader: walrus_metadata::Leader { node, broker_epoch },
+            replicas: placed.replicas.clone(),
+            write_quorum: u8::try_from(placed.write_quorum).unwrap(),
         })
     }
 
-    /// The segment that node `at` leads is sealed at `end`. Returns the table for its successor,
-    /// unless this node goes on in that.
-    pub(crate) fn lead_sealed(&mut self, at: usize, end: Offset) -> Option<ProducerTable> {
+    /// Seals at `end` the segment that node `at` leads. Returns the producer table for the
+    /// successor, unless this node leads it too.
+    pub(crate) fn lead_sealed(
+        &mut self,
+        at: usize,
+        seg: Seg,
+        end: Offset,
+    ) -> Option<ProducerTable> {
         let (me, now) = (self.member(at), self.clock(at));
         let node = &mut self.nodes[at];
-        let mut lead = node.memory.lead.take().unwrap();
-        let epoch = lead.leader.epoch();
-        let next = self.raft.record(epoch.next()).unwrap();
-        let mine = next.writer == node.memory.life && !node.memory.lease.is_fenced();
+        let mut lead = node.memory.leads.remove(&seg.part).unwrap();
+        let next = self.raft.record(seg.next()).unwrap();
+        let mine = next.writer == node.memory.writer && !node.memory.lease.is_fenced();
         let log_end = lead.leader.cursors().log_end();
         match lead.leader.sealed(end, mine.then_some(&next.open), now) {
             Rolled::Stopped => {
-                node.disk.cut(epoch, end);
+                node.disk.cut(seg, end);
                 self.counts.cuts += u64::from(end < log_end);
-                let life = node.memory.life;
-                self.client_lost_leader(life);
+                self.leader_stopped(at, Some(seg.part));
                 Some(lead.leader.producers().clone())
             }
             Rolled::Leads { carry } => {
                 assert_eq!(carry, end..log_end);
-                let carried: Vec<BatchHeader> =
-                    node.disk.batches(epoch, end, log_end).copied().collect();
-                node.disk.cut(epoch, end);
+                let carried = node.disk.batches(seg, end, log_end).to_vec();
+                node.disk.cut(seg, end);
                 lead.senders = Senders::open(me, &next.open, log_end, LIMITS, now);
-                let others = next.open.members.iter().filter(|member| **member != me);
+                let others = next.open.replicas.iter().filter(|member| **member != me);
                 let w = next.open.write_quorum;
                 lead.lease = PartitionLease::open(w, others.map(|member| member.node));
                 lead.proposed_at = None;
                 for batch in carried {
-                    let batch = BatchHeader { epoch: epoch.next(), ..batch };
+                    let batch = BatchHeader { epoch: seg.next().epoch, ..batch };
                     self.counts.carried += 1;
-                    self.truth.wrote(batch);
-                    node.disk.store(batch);
+                    self.truths[seg.part].wrote(batch);
+                    node.disk.store(seg.part, batch);
                 }
-                node.memory.lead = Some(lead);
-                self.connect_all(at);
+                node.memory.leads.insert(seg.part, lead);
+                self.connect_all(at, seg.part);
                 None
             }
         }

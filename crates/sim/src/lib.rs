@@ -1,32 +1,39 @@
-//! One partition of a cluster, by seeds. The deciders are the real ones: what a leader, its senders,
-//! its members and the controller (`walrus-replication`) and the metadata (`walrus-metadata`) say is
-//! carried out; everything around them is played, and goes wrong.
+//! Simulates a cluster from a seed. The decisions are the real ones: leaders, followers
+//! (`walrus-replication`), the controller (`walrus-controller`) and the metadata
+//! (`walrus-metadata`) run unchanged. Everything around them is simulated and fails.
 //!
-//! Messages are late, lost, repeated and reordered, links are cut in one direction or both; nodes
-//! are paused, crash and lose what was not flushed, or lose their disk; clocks drift; proposals are
-//! applied late, twice or never, and each node has applied what it has heard of. After each step
-//! what really happened is held against the invariants (`invariants/`, one in each file). At the
-//! end all faults stop, and everything that was sent must become readable.
+//! Messages are late, lost, repeated and reordered, and links are cut in one direction or both.
+//! Nodes are paused, crash and lose what was not flushed, or lose their disk. Clocks drift.
+//! Proposals are applied late, twice or never, and nodes apply metadata at different times. After
+//! each step the invariants are checked (`invariants/`, one per file). At the end all faults stop,
+//! and everything that was sent must become readable.
 //!
-//! Where to read next: `world.rs`, which says what can happen; `main.rs` is the program.
+//! A seed alone gives a world with one partition and random faults. [`playbook`] simulates the load
+//! and the faults of a playbook.
+//!
+//! Where to read next: `world.rs` for the events; `main.rs` is the program.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "what cannot be is a finding, and a panic is how it is told"
-)]
+#![expect(clippy::unwrap_used, reason = "an impossible state is a finding, and a panic reports it")]
 
+mod begin;
+mod client;
 mod clients;
 mod controller;
 mod counts;
+mod election;
 mod faults;
+mod first;
+mod follower;
 mod heal;
 mod invariants;
 mod leader;
-mod member;
 mod message;
 mod network;
 mod node;
+mod pipelined;
+pub mod playbook;
 mod raft;
+mod rules;
 mod trace;
 mod world;
 
@@ -38,16 +45,16 @@ use std::{
 };
 
 pub use counts::Counts;
+use trace::Steps;
 use world::World;
 
-/// A world in which something did not hold.
+/// A world in which an invariant did not hold.
 #[derive(Debug, Clone)]
 pub struct Failure {
-    /// Which world.
     pub seed: u64,
-    /// What did not hold, and where in the code it was noticed.
+    /// The invariant, and where in the code it was checked.
     pub what: String,
-    /// What happened last.
+    /// The last steps.
     pub trace: Vec<String>,
 }
 
@@ -64,13 +71,29 @@ thread_local! {
     static SAID: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Runs the world of this seed to its end; `aloud` tells every step of it.
+/// Runs the world of this seed to its end. `print` prints every step.
 ///
 /// # Errors
-/// [`Failure`] when something did not hold.
-pub fn run(seed: u64, aloud: bool) -> Result<Counts, Box<Failure>> {
+/// [`Failure`] if an invariant did not hold.
+pub fn run(seed: u64, print: bool) -> Result<Counts, Box<Failure>> {
+    let steps = if print { Steps::Printed } else { Steps::Ignored };
+    run_with(seed, steps).or_else(|failure| match steps {
+        Steps::Ignored => run_with(seed, Steps::Kept),
+        Steps::Kept | Steps::Printed => Err(failure),
+    })
+}
+
+fn run_with(seed: u64, steps: Steps) -> Result<Counts, Box<Failure>> {
+    let mut world = World::new(seed, steps);
+    match caught(|| world.play()) {
+        Ok(()) => Ok(world.counts),
+        Err(what) => Err(Box::new(Failure { seed, what, trace: world.trace.lines() })),
+    }
+}
+
+/// Returns the message of a panic, which is not printed then.
+fn caught(act: impl FnOnce()) -> Result<(), String> {
     static QUIET: Once = Once::new();
-    // What a panic says goes into the failure, and not to the terminal.
     QUIET.call_once(|| {
         let before = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
@@ -82,11 +105,7 @@ pub fn run(seed: u64, aloud: bool) -> Result<Counts, Box<Failure>> {
         }));
     });
     SAID.set(Some(String::new()));
-    let mut world = World::new(seed, aloud);
-    let ended = panic::catch_unwind(AssertUnwindSafe(|| world.play()));
+    let ended = panic::catch_unwind(AssertUnwindSafe(act));
     let what = SAID.take().unwrap_or_default();
-    match ended {
-        Ok(()) => Ok(world.counts),
-        Err(_) => Err(Box::new(Failure { seed, what, trace: world.trace.lines() })),
-    }
+    ended.map_err(|_panic| what)
 }

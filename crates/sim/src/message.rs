@@ -1,25 +1,34 @@
-//! What nodes tell each other.
+//! The messages between nodes.
 
-use walrus_replication::{
-    Append, Held, Member, Position, Refusal, UptimeMs, Writer,
-    liveness::{Answer, Beat},
+use walrus_controller::{
+    liveness::{Answer, Heartbeat},
     seal::Report,
 };
+use walrus_replication::{Append, Held, Position, Refusal, ReplicaId, UptimeMs, Writer};
 use walrus_types::{
-    Epoch, NodeId, Offset, ProducerId, SegmentId, Sequence, StorageId, batch::BatchHeader,
+    NodeId, Offset, ProducerId, SegmentId, Sequence, StorageId, batch::BatchHeader,
 };
 
-/// A batch is known by its producer and first sequence: producers never use one twice here.
+use crate::raft::Seg;
+
+/// Names a batch by its producer and the number of its first record. The number stays the same when
+/// the batch gets another sequence.
 pub(crate) type Key = (ProducerId, Sequence);
 
 pub(crate) fn key(batch: &BatchHeader) -> Key {
-    (batch.producer_id, batch.base_sequence)
+    (batch.producer_id, number(batch))
 }
 
-/// An order of a controller's, so that the answer finds what it belongs to.
+/// The number of a batch's first record among all records of its producer. No decision depends on
+/// the field that stores it.
+pub(crate) fn number(batch: &BatchHeader) -> Sequence {
+    Sequence(i32::try_from(batch.base_timestamp.0).expect("a world is short"))
+}
+
+/// A controller's order to copy part of a segment. The response repeats it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CopyOrder {
-    /// Who ordered it: a slot and its Raft term.
+    /// The controller's slot and Raft term.
     pub(crate) controller: (usize, u64),
     pub(crate) fenced: Writer,
     pub(crate) segment: SegmentId,
@@ -28,22 +37,24 @@ pub(crate) struct CopyOrder {
 
 #[derive(Debug, Clone)]
 pub(crate) enum Body {
-    /// From the leader, with a batch or without.
+    /// From the leader, with or without a batch.
     Append {
+        part: usize,
         append: Append,
         batch: Option<BatchHeader>,
     },
     Position {
-        from: Member,
+        part: usize,
+        from: ReplicaId,
         position: Position,
     },
     Refused {
         from: NodeId,
-        epoch: Epoch,
+        seg: Seg,
         stream: u32,
         refusal: Refusal,
     },
-    /// From a controller, which has read the metadata up to `index`.
+    /// From a controller that has applied the metadata up to `index`.
     Fence {
         controller: (usize, u64),
         writer: Writer,
@@ -56,22 +67,22 @@ pub(crate) enum Body {
         from: NodeId,
         reports: Vec<(SegmentId, Report)>,
     },
-    /// From a controller to the member that lacks something.
+    /// From a controller to a replica that lacks part of a segment.
     Order {
         order: CopyOrder,
-        from: Member,
+        from: ReplicaId,
     },
-    /// From a member to another one.
+    /// From one replica to another.
     Read {
-        epoch: Epoch,
+        seg: Seg,
         from: Offset,
         upto: Offset,
-        /// Who asks, with the disk that the segment's record names for it.
-        to: Member,
+        /// The requesting node, with the disk that the segment's record has for it.
+        to: ReplicaId,
         order: Option<CopyOrder>,
     },
     Copy {
-        epoch: Epoch,
+        seg: Seg,
         storage: StorageId,
         batches: Vec<BatchHeader>,
         upto: Offset,
@@ -83,21 +94,21 @@ pub(crate) enum Body {
         held: Option<Held>,
     },
     /// From a node to the controller.
-    Beat {
-        beat: Beat,
+    Heartbeat {
+        beat: Heartbeat,
         sent: UptimeMs,
     },
     BeatAnswer {
         term: u64,
         sent: UptimeMs,
-        /// Which life was answered.
-        life: Writer,
+        /// The broker epoch that sent the heartbeat.
+        writer: Writer,
         answer: Answer,
     },
 }
 
 impl Body {
-    /// Whether a leader has to learn that it was lost: its connection is, then.
+    /// Whether the loss of this message means that a replication stream is lost.
     pub(crate) fn is_fed(&self) -> bool {
         matches!(self, Self::Append { .. } | Self::Position { .. } | Self::Refused { .. })
     }

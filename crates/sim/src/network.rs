@@ -1,25 +1,15 @@
-//! The links between nodes: each direction by itself is cut or not, and on it messages are late,
-//! lost, repeated and reordered.
+//! The links between nodes. Each direction can be cut, and messages are late, lost, repeated and
+//! reordered.
 
-use std::collections::BTreeMap;
+mod links;
 
 use walrus_types::NodeId;
 
+pub(crate) use self::links::Network;
 use crate::{
     message::Body,
     world::{Event, World},
 };
-
-/// A slot of the one that sends, a slot of the one that hears.
-pub(crate) type Link = (usize, usize);
-
-#[derive(Debug, Default)]
-pub(crate) struct Network {
-    /// Until when nothing gets through.
-    cut: BTreeMap<Link, u64>,
-    /// When the newest message arrives: later ones follow it.
-    busy: BTreeMap<Link, u64>,
-}
 
 impl World {
     pub(crate) fn cut(&mut self, from: usize, to: usize, ms: u64) {
@@ -29,19 +19,37 @@ impl World {
 
     pub(crate) fn mend_all(&mut self) {
         self.net.cut.clear();
+        self.net.delayed.clear();
+    }
+
+    /// Resets the connections between two nodes. Messages on the way are lost.
+    pub(crate) fn reset_link(&mut self, a: usize, b: usize) {
+        for (from, to) in [(a, b), (b, a)] {
+            self.net.reset.insert((from, to), self.now);
+            let ms = self.rng.between(1, 20);
+            let to = self.nodes[to].id;
+            self.after(ms, Event::Reset { at: from, to });
+        }
+    }
+
+    /// The additional delay of a message.
+    fn delay(&mut self, from: usize, to: usize) -> u64 {
+        let delayed = |at| self.net.delayed.get(at).filter(|(_, until)| *until > self.now);
+        let by = [&from, &to].into_iter().filter_map(delayed).map(|(by, _)| *by).max();
+        by.map_or(0, |by| self.rng.between(by, 2 * by))
     }
 
     pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {
         self.net.cut.get(&(from, to)).is_some_and(|until| *until > self.now)
     }
 
-    /// Whether two processes can talk now.
+    /// Whether two processes can communicate now.
     pub(crate) fn linked(&self, a: usize, b: usize) -> bool {
         let run = self.nodes[a].runs(self.now) && self.nodes[b].runs(self.now);
         run && !self.is_cut(a, b) && !self.is_cut(b, a)
     }
 
-    /// Whether a node can propose and hears what was applied.
+    /// Whether a node reaches a majority, so that it can propose commands and apply new ones.
     pub(crate) fn reaches_raft(&self, at: usize) -> bool {
         let total = self.nodes.len();
         let others = (0..total).filter(|other| *other != at && self.linked(at, *other)).count();
@@ -53,33 +61,35 @@ impl World {
             return;
         };
         if slot == from {
-            self.after(0, Event::Deliver { from, to, body });
+            let sent = self.now;
+            self.after(0, Event::Deliver { from, to, sent, body });
             return;
         }
-        let lost = self.is_cut(from, slot) || (!self.healing && self.rng.one_in(self.rules.loss));
+        let lost = self.is_cut(from, slot) || (!self.quiet && self.rng.one_in(self.rules.loss));
         if lost {
             self.counts.lost_messages += 1;
             self.note(|| format!("lost {from} to {slot}: {body:?}"));
             self.connection_lost(from, slot, &body);
             return;
         }
-        let mut arrives = self.now + self.rng.between(1, 4);
-        if self.healing || !self.rng.one_in(40) {
+        let sent = self.now;
+        let mut arrives = sent + self.rng.between(1, 4) + self.delay(from, slot);
+        if self.quiet || !self.rng.one_in(40) {
             let busy = self.net.busy.entry((from, slot)).or_default();
             arrives = arrives.max(*busy);
             *busy = arrives;
         } else {
             arrives += self.rng.between(1, 400);
         }
-        if !self.healing && self.rng.one_in(50) {
+        if !self.quiet && self.rng.one_in(50) {
             self.counts.repeated_messages += 1;
             let again = arrives + self.rng.between(0, 300);
-            self.at(again, Event::Deliver { from, to, body: body.clone() });
+            self.at(again, Event::Deliver { from, to, sent, body: body.clone() });
         }
-        self.at(arrives, Event::Deliver { from, to, body });
+        self.at(arrives, Event::Deliver { from, to, sent, body });
     }
 
-    /// What fed a member is lost with its connection, which is made again.
+    /// Ends the replication stream that lost a message. The leader connects again.
     fn connection_lost(&mut self, a: usize, b: usize, body: &Body) {
         if !body.is_fed() {
             return;

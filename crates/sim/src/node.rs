@@ -1,30 +1,33 @@
-//! A node: a disk that keeps what was flushed, a memory that a crash empties, a clock that drifts.
+//! A node: its disk keeps what was flushed, a crash clears its memory, and its clock drifts.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use walrus_controller::liveness::{LeaseTimes, NodeLease, PartitionLease};
 use walrus_replication::{
-    Fences, Member, OnDisk, PartitionLeader, ReplicaSegment, Senders, UptimeMs, Writer,
-    liveness::{NodeLease, PartitionLease, Terms},
+    Fences, Gaps, OnDisk, PartitionLeader, ReplicaId, ReplicaSegment, Senders, UptimeMs, Writer,
 };
 use walrus_types::{
-    Epoch, Incarnation, NodeId, Offset, SegmentId, StorageId, TimestampMs, batch::BatchHeader,
+    BrokerEpoch, NodeId, Offset, SegmentId, StorageId, TimestampMs, batch::BatchHeader,
 };
 
 use crate::{
     controller::Controller,
+    election::Voter,
     message::{CopyOrder, Key},
+    playbook::Shard,
+    raft::Seg,
 };
 
-/// What was written and is not flushed, in the order of the WAL.
+/// A write that is not flushed yet, in the order of the WAL.
 pub(crate) enum Write {
     Batch {
-        epoch: Epoch,
+        seg: Seg,
         end: Offset,
     },
     Fence(Writer),
-    /// The producers' table beside a sealed segment.
+    /// The producer table beside a sealed segment.
     State {
-        epoch: Epoch,
+        seg: Seg,
         table: Vec<u8>,
     },
 }
@@ -32,15 +35,27 @@ pub(crate) enum Write {
 struct Log {
     batches: Vec<BatchHeader>,
     durable: Offset,
+    /// All batches below this offset were compared with the committed ones.
+    checked: Offset,
+}
+
+impl Log {
+    fn between(&self, from: Offset, upto: Offset) -> &[BatchHeader] {
+        let first = self.batches.partition_point(|batch| batch.base_offset < from);
+        let end = self.batches.partition_point(|batch| batch.end() <= upto);
+        self.batches.get(first..end).unwrap_or_default()
+    }
 }
 
 pub(crate) struct Disk {
     pub(crate) storage: StorageId,
-    /// Those that were flushed.
+    /// The fences that were flushed.
     pub(crate) fences: Fences,
-    pub(crate) states: BTreeMap<Epoch, Vec<u8>>,
-    logs: BTreeMap<Epoch, Log>,
+    pub(crate) states: BTreeMap<Seg, Vec<u8>>,
+    logs: BTreeMap<Seg, Log>,
     pub(crate) queue: VecDeque<Write>,
+    /// Since when a flush hangs. A flush starts only if there is something to write.
+    pub(crate) hangs_since: Option<u64>,
 }
 
 impl Disk {
@@ -51,59 +66,67 @@ impl Disk {
             states: BTreeMap::new(),
             logs: BTreeMap::new(),
             queue: VecDeque::new(),
+            hangs_since: None,
         }
     }
 
-    pub(crate) fn store(&mut self, batch: BatchHeader) {
-        let (epoch, end) = (batch.epoch, batch.end());
-        let new = || Log { batches: Vec::new(), durable: batch.base_offset };
-        let log = self.logs.entry(epoch).or_insert_with(new);
+    pub(crate) fn store(&mut self, part: usize, batch: BatchHeader) {
+        let (seg, end) = (Seg { part, epoch: batch.epoch }, batch.end());
+        let base = batch.base_offset;
+        let new = || Log { batches: Vec::new(), durable: base, checked: base };
+        let log = self.logs.entry(seg).or_insert_with(new);
         let follows = log.batches.last().is_none_or(|last| last.end() == batch.base_offset);
         assert!(follows, "a log has no gaps");
         log.batches.push(batch);
-        self.queue.push_back(Write::Batch { epoch, end });
+        self.queue.push_back(Write::Batch { seg, end });
     }
 
     /// The batches of a segment in `[from, upto)`, flushed or not.
-    pub(crate) fn batches(
-        &self,
-        epoch: Epoch,
-        from: Offset,
-        upto: Offset,
-    ) -> impl Iterator<Item = &BatchHeader> {
-        let batches = self.logs.get(&epoch).into_iter().flat_map(|log| &log.batches);
-        batches.filter(move |batch| batch.base_offset >= from && batch.end() <= upto)
+    pub(crate) fn batches(&self, seg: Seg, from: Offset, upto: Offset) -> &[BatchHeader] {
+        self.logs.get(&seg).map(|log| log.between(from, upto)).unwrap_or_default()
     }
 
-    pub(crate) fn durable(&self, epoch: Epoch) -> Offset {
-        self.logs.get(&epoch).map_or(Offset::ZERO, |log| log.durable)
+    /// The batches of a segment below `upto` that this has not returned before, unless they were
+    /// cut off.
+    pub(crate) fn unchecked(&mut self, seg: Seg, upto: Offset) -> &[BatchHeader] {
+        let Some(log) = self.logs.get_mut(&seg) else { return &[] };
+        let from = log.checked;
+        log.checked = from.max(upto);
+        log.between(from, upto)
     }
 
-    pub(crate) fn flushed(&mut self, epoch: Epoch, end: Offset) {
-        if let Some(log) = self.logs.get_mut(&epoch) {
+    pub(crate) fn durable(&self, seg: Seg) -> Offset {
+        self.logs.get(&seg).map_or(Offset::ZERO, |log| log.durable)
+    }
+
+    pub(crate) fn flushed(&mut self, seg: Seg, end: Offset) {
+        if let Some(log) = self.logs.get_mut(&seg) {
             let there = log.batches.last().map_or(log.durable, BatchHeader::end);
             log.durable = log.durable.max(end.min(there));
         }
     }
 
-    pub(crate) fn cut(&mut self, epoch: Epoch, end: Offset) {
-        if let Some(log) = self.logs.get_mut(&epoch) {
+    pub(crate) fn cut(&mut self, seg: Seg, end: Offset) {
+        if let Some(log) = self.logs.get_mut(&seg) {
             log.batches.retain(|batch| batch.end() <= end);
             log.durable = log.durable.min(end);
+            log.checked = log.checked.min(end);
         }
     }
 
-    /// What was not flushed is gone.
+    /// Loses everything that was not flushed.
     pub(crate) fn crash(&mut self) {
         self.queue.clear();
+        self.hangs_since = None;
         for log in self.logs.values_mut() {
             log.batches.retain(|batch| batch.end() <= log.durable);
+            log.checked = log.checked.min(log.durable);
         }
     }
 
-    pub(crate) fn on_disk(&self, epoch: Epoch, base: Offset) -> OnDisk {
+    pub(crate) fn on_disk(&self, seg: Seg, base: Offset) -> OnDisk {
         let mut has = OnDisk::nothing(base);
-        for batch in self.batches(epoch, base, Offset(i64::MAX)) {
+        for batch in self.batches(seg, base, Offset(i64::MAX)) {
             has.end = batch.end();
             has.bytes += u64::try_from(batch.batch_bytes).unwrap();
             has.max_timestamp = TimestampMs(has.max_timestamp.0.max(batch.max_timestamp.0));
@@ -112,9 +135,9 @@ impl Disk {
     }
 }
 
-/// A producer that waits for a commit.
+/// A producer that waits until its batch is committed.
 pub(crate) struct Waiting {
-    pub(crate) epoch: Epoch,
+    pub(crate) seg: Seg,
     pub(crate) key: Key,
     pub(crate) base: Offset,
     pub(crate) end: Offset,
@@ -130,56 +153,72 @@ pub(crate) struct Lead {
     pub(crate) probed_at: UptimeMs,
 }
 
-/// A controller that waits for the answer to a fence.
+impl Lead {
+    pub(crate) fn seg(&self, part: usize) -> Seg {
+        Seg { part, epoch: self.leader.epoch() }
+    }
+}
+
+/// A controller that waits for the response to a fence request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Asked {
+pub(crate) struct PendingFence {
     pub(crate) controller: (usize, u64),
     pub(crate) writer: Writer,
     pub(crate) segments: Vec<SegmentId>,
 }
 
 pub(crate) struct Memory {
-    pub(crate) life: Writer,
+    pub(crate) writer: Writer,
     pub(crate) lease: NodeLease,
     pub(crate) fences: Fences,
-    pub(crate) replicas: BTreeMap<Epoch, ReplicaSegment>,
-    pub(crate) lead: Option<Lead>,
+    pub(crate) replicas: BTreeMap<Seg, ReplicaSegment>,
+    /// The partitions that this node leads.
+    pub(crate) leads: BTreeMap<usize, Lead>,
     pub(crate) waiting: Vec<Waiting>,
-    /// Commands of the metadata that are applied here.
+    /// The number of metadata commands that are applied here.
     pub(crate) applied: usize,
-    pub(crate) asked: Vec<Asked>,
+    pub(crate) pending_fences: Vec<PendingFence>,
     pub(crate) orders: Vec<CopyOrder>,
     pub(crate) controller: Option<Controller>,
-    /// A new life is due: this one was told that it is fenced.
+    /// The node is fenced and will restart with a new broker epoch.
     pub(crate) ends: bool,
+    /// Batches that were refused a moment ago.
+    pub(crate) gaps: Gaps<usize>,
+    /// A flush failed, so nothing is written any more.
+    pub(crate) log_failed: bool,
+    /// The consumer groups, if this node is their coordinator.
+    pub(crate) groups: Option<Box<Shard>>,
 }
 
 impl Memory {
-    pub(crate) fn new(life: Writer, disk: &Disk) -> Self {
+    pub(crate) fn new(writer: Writer, disk: &Disk) -> Self {
         Self {
-            life,
-            lease: NodeLease::new(Terms::default()),
+            writer,
+            lease: NodeLease::new(LeaseTimes::default()),
             fences: Fences::restore(disk.fences.records()),
             replicas: BTreeMap::new(),
-            lead: None,
+            leads: BTreeMap::new(),
             waiting: Vec::new(),
             applied: 0,
-            asked: Vec::new(),
+            pending_fences: Vec::new(),
             orders: Vec::new(),
             controller: None,
             ends: false,
+            gaps: Gaps::default(),
+            log_failed: false,
+            groups: None,
         }
     }
 }
 
-/// Where a node's process stands.
+/// The state of a node's process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Process {
     Down,
-    /// It takes part in Raft and is not registered.
+    /// A member of the Raft quorum, but not registered yet.
     Starting,
-    /// It has an empty disk and calls itself what it was before: metadata does not take it in, and
-    /// it answers for a disk that is gone.
+    /// It has an empty disk and its old node id, so the metadata refuses it. It responds for a disk
+    /// that is lost.
     Refused,
     Up,
 }
@@ -187,40 +226,57 @@ pub(crate) enum Process {
 pub(crate) struct Node {
     pub(crate) id: NodeId,
     pub(crate) process: Process,
-    /// It takes no steps until then.
+    /// The process is stopped until then.
     pub(crate) paused_until: u64,
-    /// Nothing is flushed until then.
-    pub(crate) disk_stuck: Option<(u64, u64)>,
-    /// It applies no metadata by itself until then.
+    /// Flushes hang until then.
+    pub(crate) disk_stuck: Option<u64>,
+    /// The node applies no new metadata until then.
     pub(crate) behind_until: u64,
-    /// Its clock's milliseconds in a second.
+    /// The process does not start again before then.
+    pub(crate) down_until: u64,
+    /// The least duration of a flush, and until when this applies.
+    pub(crate) slow_flush: (u64, u64),
+    /// How many milliseconds its clock advances per second.
     pub(crate) rate: u64,
     pub(crate) disk: Disk,
     pub(crate) memory: Memory,
+    pub(crate) voter: Voter,
 }
 
 impl Node {
     pub(crate) fn new(id: NodeId, disk: Disk, rate: u64) -> Self {
-        let life = Writer { node: id, incarnation: Incarnation(1) };
-        let memory = Memory::new(life, &disk);
+        let writer = Writer { node: id, broker_epoch: BrokerEpoch(1) };
+        let memory = Memory::new(writer, &disk);
         let process = Process::Up;
-        let (paused_until, behind_until, disk_stuck) = (0, 0, None);
-        Self { id, process, paused_until, disk_stuck, behind_until, rate, disk, memory }
+        Self {
+            id,
+            process,
+            paused_until: 0,
+            disk_stuck: None,
+            behind_until: 0,
+            down_until: 0,
+            slow_flush: (0, 0),
+            rate,
+            disk,
+            memory,
+            voter: Voter::default(),
+        }
     }
 
     /// This node with the disk that it has.
-    pub(crate) fn member(&self) -> Member {
-        Member { node: self.id, storage: self.disk.storage }
+    pub(crate) fn member(&self) -> ReplicaId {
+        ReplicaId { node: self.id, storage: self.disk.storage }
     }
 
-    /// Batches from an offset on, as far as this node serves them.
-    pub(crate) fn readable(&self, from: Offset) -> Vec<BatchHeader> {
+    /// The batches of a partition from an offset on that this node would return to a consumer.
+    pub(crate) fn readable(&self, part: usize, from: Offset) -> Vec<BatchHeader> {
         let memory = &self.memory;
-        let replicas = memory.replicas.values().map(|r| (r.epoch(), r.readable_end()));
-        let lead =
-            memory.lead.iter().map(|lead| (lead.leader.epoch(), lead.leader.cursors().commit()));
-        for (epoch, end) in replicas.chain(lead) {
-            let batches: Vec<_> = self.disk.batches(epoch, from, end).copied().collect();
+        let replicas = memory.replicas.range(Seg::all(part));
+        let replicas = replicas.map(|(seg, replica)| (*seg, replica.readable_end()));
+        let lead = memory.leads.get(&part).into_iter();
+        let lead = lead.map(|lead| (lead.seg(part), lead.leader.cursors().high_watermark()));
+        for (seg, end) in replicas.chain(lead) {
+            let batches = self.disk.batches(seg, from, end).to_vec();
             if batches.first().is_some_and(|first| first.base_offset == from) {
                 return batches;
             }
@@ -228,11 +284,16 @@ impl Node {
         Vec::new()
     }
 
+    /// The age of the oldest unfinished flush.
+    pub(crate) fn flush_age(&self, now: u64) -> u64 {
+        self.disk.hangs_since.map_or(0, |since| now - since)
+    }
+
     pub(crate) fn is_up(&self) -> bool {
         self.process == Process::Up
     }
 
-    /// Whether its parts beside Raft are there.
+    /// Whether the node accepts connections from other nodes.
     pub(crate) fn listens(&self) -> bool {
         matches!(self.process, Process::Refused | Process::Up)
     }

@@ -1,86 +1,159 @@
-//! Raft as one list that everybody agrees on: proposals come late, twice or never, answers get
-//! lost, and each node has applied the list so far. The judge is the real `Metadata::apply`.
+//! Raft as one list of commands on which all nodes agree. Proposals are applied late, twice or
+//! never, responses are lost, and each node has applied a part of the list. The commands are
+//! applied by the real `Metadata::apply`.
+
+use std::collections::BTreeMap;
 
 use uuid::Uuid;
+use walrus_controller::seal::UnsealedSegment;
 use walrus_metadata::{
     Address, Addresses, Assignment, Command, Leader, Metadata, NewTopic, Placement, Register, Reply,
 };
-use walrus_replication::{Member, OpenSegment, Writer, write_quorum};
+use walrus_replication::{OpenSegment, ReplicaId, Writer, write_quorum};
 use walrus_types::{
-    ClusterId, Epoch, Incarnation, NodeId, Offset, PartitionIndex, SegmentId, StorageId,
+    BrokerEpoch, ClusterId, Epoch, NodeId, Offset, PartitionIndex, SegmentId, StorageId,
     TimestampMs, TopicId, TopicPartition,
 };
 
-pub(crate) const PARTITION: TopicPartition =
-    TopicPartition { topic: TopicId(Uuid::from_u128(1)), partition: PartitionIndex(0) };
+/// A segment: the index of its partition in the cluster's list, and its leader epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Seg {
+    pub(crate) part: usize,
+    pub(crate) epoch: Epoch,
+}
 
-/// A segment, as the Roll that opened it wrote it, and its end.
+impl Seg {
+    pub(crate) fn next(self) -> Self {
+        Self { epoch: self.epoch.next(), ..self }
+    }
+
+    /// All segments of a partition.
+    pub(crate) fn all(part: usize) -> std::ops::RangeInclusive<Self> {
+        Self { part, epoch: Epoch(0) }..=Self { part, epoch: Epoch(i32::MAX) }
+    }
+}
+
+/// A topic that exists from the start.
+#[derive(Debug, Clone)]
+pub(crate) struct FirstTopic {
+    pub(crate) name: String,
+    pub(crate) partitions: usize,
+    pub(crate) target: usize,
+    pub(crate) min_insync: usize,
+}
+
+/// A segment as the Roll that opened it described it, and its end.
 #[derive(Debug, Clone)]
 pub(crate) struct Record {
+    pub(crate) part: usize,
+    partition: TopicPartition,
+    /// The number of commands after which a node knows the segment.
+    opened_by: usize,
     pub(crate) open: OpenSegment,
     pub(crate) writer: Writer,
     pub(crate) end: Option<Offset>,
-    /// Who has to have it: its members, or those that a narrow seal names.
-    pub(crate) holders: Vec<Member>,
+    /// The replicas that must have it: all, or those that a narrow seal names.
+    pub(crate) holders: Vec<ReplicaId>,
 }
 
 impl Record {
-    /// So many members have to answer a forced seal.
+    /// The number of replicas that have to respond for a forced seal.
     pub(crate) fn fences_needed(&self) -> usize {
-        self.open.members.len() - self.open.write_quorum + 1
+        self.open.replicas.len() - self.open.write_quorum + 1
     }
 
     pub(crate) fn id(&self) -> SegmentId {
-        SegmentId { partition: PARTITION, base: self.open.base, epoch: self.open.epoch }
+        SegmentId { partition: self.partition, base: self.open.base, epoch: self.open.epoch }
+    }
+
+    pub(crate) fn seg(&self) -> Seg {
+        Seg { part: self.part, epoch: self.open.epoch }
+    }
+}
+
+/// A partition and its segments by leader epoch, without gaps.
+#[derive(Debug)]
+pub(crate) struct Chain {
+    pub(crate) id: TopicPartition,
+    pub(crate) topic: usize,
+    pub(crate) target: usize,
+    pub(crate) min_insync: usize,
+    pub(crate) records: Vec<Record>,
+}
+
+impl Chain {
+    pub(crate) fn open(&self) -> &Record {
+        self.records.last().unwrap()
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Raft {
-    /// The metadata after each command, from none on.
+    /// The metadata after each command, beginning with the empty one.
     states: Vec<Metadata>,
     /// The segment that each command sealed.
-    sealed: Vec<Option<Epoch>>,
-    /// By epoch, from the first on without a gap.
-    pub(crate) chain: Vec<Record>,
+    sealed: Vec<Option<Seg>>,
+    pub(crate) chains: Vec<Chain>,
 }
 
 impl Raft {
-    /// A cluster of these nodes, and one partition on the first of them.
-    pub(crate) fn new(nodes: &[Member], target: usize, min_insync: usize) -> Self {
+    /// Creates a cluster of these nodes. The first leaders of the partitions are spread over them.
+    pub(crate) fn new(nodes: &[ReplicaId], topics: &[FirstTopic]) -> Self {
         let mut raft =
-            Self { states: vec![Metadata::default()], sealed: Vec::new(), chain: Vec::new() };
+            Self { states: vec![Metadata::default()], sealed: Vec::new(), chains: Vec::new() };
         for node in nodes {
-            let reply = raft.apply(&register(*node, Incarnation(1)));
+            let reply = raft.apply(&register(*node, BrokerEpoch(1)));
             assert!(matches!(reply, Reply::Registered(Ok(_))), "{reply:?}");
         }
-        let members: Vec<Member> = nodes.iter().copied().take(target).collect();
-        let w = write_quorum(members.len(), min_insync);
-        let leader = Leader { node: members[0].node, incarnation: Incarnation(1) };
-        let first = NewTopic {
-            id: PARTITION.topic,
-            name: "t".into(),
-            replicas_target: u8::try_from(target).unwrap(),
-            partitions: vec![Placement {
-                leader,
-                members: members.iter().map(to_metadata).collect(),
-                w: u8::try_from(w).unwrap(),
-            }],
-            configs: Vec::new(),
-            at: TimestampMs(0),
-        };
-        let reply = raft.apply(&Command::CreateTopics(vec![first]));
-        assert!(matches!(&reply, Reply::TopicsCreated(each) if each[0].is_ok()), "{reply:?}");
-        raft.note_open();
+        for (topic, first) in topics.iter().enumerate() {
+            raft.create(nodes, topic, first);
+        }
         raft
     }
 
-    /// How many commands were applied.
+    fn create(&mut self, nodes: &[ReplicaId], topic: usize, first: &FirstTopic) {
+        let FirstTopic { name, partitions, target, min_insync } = first;
+        let id = TopicId(Uuid::from_u128(1 + u128::try_from(topic).unwrap()));
+        let before = self.chains.len();
+        let place = |partition: usize| {
+            let all = nodes.iter().copied().cycle().skip((before + partition) % nodes.len());
+            let members: Vec<ReplicaId> = all.take((*target).min(nodes.len())).collect();
+            let w = write_quorum(members.len(), *min_insync);
+            Placement {
+                leader: Leader { node: members[0].node, broker_epoch: BrokerEpoch(1) },
+                replicas: members,
+                write_quorum: u8::try_from(w).unwrap(),
+            }
+        };
+        let new = NewTopic {
+            id,
+            name: name.as_str().into(),
+            replicas_target: u8::try_from(*target).unwrap(),
+            partitions: (0..*partitions).map(place).collect(),
+            configs: Vec::new(),
+            at: TimestampMs(0),
+        };
+        let reply = self.apply(&Command::CreateTopics(vec![new]));
+        assert!(matches!(&reply, Reply::TopicsCreated(each) if each[0].is_ok()), "{reply:?}");
+        for partition in 0..*partitions {
+            let partition = PartitionIndex(i32::try_from(partition).unwrap());
+            self.chains.push(Chain {
+                id: TopicPartition { topic: id, partition },
+                topic,
+                target: *target,
+                min_insync: *min_insync,
+                records: Vec::new(),
+            });
+            self.note_open(self.chains.len() - 1);
+        }
+    }
+
+    /// The number of applied commands.
     pub(crate) fn len(&self) -> usize {
         self.sealed.len()
     }
 
-    /// The metadata after so many commands.
+    /// The metadata after `applied` commands.
     pub(crate) fn at(&self, applied: usize) -> &Metadata {
         &self.states[applied]
     }
@@ -89,8 +162,8 @@ impl Raft {
         self.at(self.len())
     }
 
-    /// The segment that the command at this place sealed.
-    pub(crate) fn sealed_by(&self, at: usize) -> Option<Epoch> {
+    /// The segment that the command with this index sealed.
+    pub(crate) fn sealed_by(&self, at: usize) -> Option<Seg> {
         self.sealed[at]
     }
 
@@ -106,78 +179,124 @@ impl Raft {
         self.sealed.push(None);
         if rolled {
             let Command::Roll(rolls) = command else { unreachable!("a Roll was answered") };
-            let last = self.chain.last_mut().unwrap();
+            let part = self.part_of(rolls[0].partition).unwrap();
+            let last = self.chains[part].records.last_mut().unwrap();
             last.end = Some(rolls[0].sealed.end);
             if let Some(holders) = rolls[0].coverage.holders() {
-                last.holders = holders.iter().map(from_metadata).collect();
+                last.holders = holders.to_vec();
             }
-            *self.sealed.last_mut().unwrap() = Some(last.open.epoch);
-            self.note_open();
+            *self.sealed.last_mut().unwrap() = Some(last.seg());
+            self.note_open(part);
         }
         reply
     }
 
-    fn note_open(&mut self) {
-        let open = self.newest().partition(PARTITION).unwrap().open();
-        let members: Vec<Member> = open.members.iter().map(from_metadata).collect();
+    fn note_open(&mut self, part: usize) {
+        let partition = self.chains[part].id;
+        let open = self.newest().partition(partition).unwrap().open();
+        let members = open.replicas.to_vec();
         let record = Record {
-            writer: Writer { node: open.leader.node, incarnation: open.leader.incarnation },
+            part,
+            partition,
+            opened_by: self.len(),
+            writer: Writer { node: open.leader.node, broker_epoch: open.leader.broker_epoch },
             end: None,
             holders: members.clone(),
             open: OpenSegment {
                 epoch: open.key.epoch,
                 base: open.key.base,
-                members,
-                write_quorum: usize::from(open.w),
+                replicas: members,
+                write_quorum: usize::from(open.write_quorum),
             },
         };
-        self.chain.push(record);
+        self.chains[part].records.push(record);
     }
 
-    pub(crate) fn record(&self, epoch: Epoch) -> Option<&Record> {
-        let first = self.chain[0].open.epoch;
-        self.chain.get(usize::try_from(epoch.0 - first.0).ok()?)
+    pub(crate) fn part_of(&self, partition: TopicPartition) -> Option<usize> {
+        self.chains.iter().position(|chain| chain.id == partition)
     }
 
-    /// Where the partition is to be.
-    pub(crate) fn assignment(&self) -> Option<&Assignment> {
-        self.newest().partition(PARTITION)?.assignment().map(|assignment| &**assignment)
+    /// # Panics
+    /// When the segment is in no partition of this cluster.
+    pub(crate) fn seg(&self, id: &SegmentId) -> Seg {
+        Seg { part: self.part_of(id.partition).unwrap(), epoch: id.epoch }
     }
 
-    pub(crate) fn open(&self) -> &Record {
-        self.chain.last().unwrap()
+    pub(crate) fn record(&self, seg: Seg) -> Option<&Record> {
+        let records = &self.chains[seg.part].records;
+        let first = records[0].open.epoch;
+        records.get(usize::try_from(seg.epoch.0 - first.0).ok()?)
     }
 
-    /// How many segments a node knows that has applied so many commands.
-    pub(crate) fn known(&self, applied: usize) -> usize {
-        1 + self.sealed[..applied].iter().flatten().count()
+    /// The assignment of a partition.
+    pub(crate) fn assignment(&self, part: usize) -> Option<&Assignment> {
+        let partition = self.newest().partition(self.chains[part].id)?;
+        partition.assignment().map(|assignment| &**assignment)
+    }
+
+    pub(crate) fn open(&self, part: usize) -> &Record {
+        self.chains[part].open()
+    }
+
+    /// The number of a partition's segments that a node knows after `applied` commands.
+    pub(crate) fn known(&self, part: usize, applied: usize) -> usize {
+        let records = &self.chains[part].records;
+        records.partition_point(|record| record.opened_by <= applied).max(1)
+    }
+
+    /// The open segment of each partition, as a node knows it after `applied` commands.
+    pub(crate) fn opened(&self, applied: usize) -> impl Iterator<Item = &Record> {
+        let chains = self.chains.iter().enumerate();
+        chains.map(move |(part, chain)| &chain.records[self.known(part, applied) - 1])
+    }
+
+    /// The segments of a leader that a node knows to be sealed.
+    pub(crate) fn sealed_of(
+        &self,
+        applied: usize,
+        writer: Writer,
+    ) -> impl Iterator<Item = &Record> {
+        let sealed =
+            self.chains.iter().enumerate().flat_map(move |(part, chain)| {
+                chain.records[..self.known(part, applied) - 1].iter()
+            });
+        sealed.filter(move |record| record.writer == writer)
+    }
+
+    /// The open segments of each leader that may not lead any more.
+    pub(crate) fn orphans(&self, applied: usize) -> BTreeMap<Writer, Vec<UnsealedSegment>> {
+        let mut orphans: BTreeMap<Writer, Vec<UnsealedSegment>> = BTreeMap::new();
+        for record in self.opened(applied) {
+            if !self.may_lead(applied, record.writer) {
+                orphans.entry(record.writer).or_default().push(UnsealedSegment {
+                    id: record.id(),
+                    replicas: record.open.replicas.clone(),
+                    write_quorum: record.open.write_quorum,
+                    hotness: 0,
+                    lax: false,
+                });
+            }
+        }
+        orphans
     }
 
     pub(crate) fn may_lead(&self, applied: usize, writer: Writer) -> bool {
-        let Writer { node, incarnation } = writer;
-        self.at(applied).may_lead(Leader { node, incarnation })
+        let Writer { node, broker_epoch } = writer;
+        self.at(applied).may_lead(Leader { node, broker_epoch })
     }
 }
 
-pub(crate) fn register(member: Member, incarnation: Incarnation) -> Command {
+pub(crate) fn register(member: ReplicaId, broker_epoch: BrokerEpoch) -> Command {
     let door = |port| Address { host: member.node.to_string(), port };
     Command::Register(Register {
         node: member.node,
         storage: member.storage,
-        incarnation,
+        broker_epoch,
         cluster: ClusterId(Uuid::from_u128(7)),
         rack: None,
         addresses: Addresses { client: door(9091), peer: door(6001), admin: door(7071) },
         at: TimestampMs(0),
     })
-}
-
-pub(crate) fn to_metadata(member: &Member) -> walrus_metadata::Member {
-    walrus_metadata::Member { node: member.node, storage: member.storage }
-}
-
-pub(crate) fn from_metadata(member: &walrus_metadata::Member) -> Member {
-    Member { node: member.node, storage: member.storage }
 }
 
 pub(crate) fn storage(number: u64) -> StorageId {

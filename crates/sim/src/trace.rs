@@ -1,25 +1,40 @@
-//! What happened last, for whoever looks into a seed that failed.
+//! The last steps of a world, to understand why a seed failed.
 
 use std::collections::VecDeque;
 
-/// So many lines are kept.
+/// The number of steps that are kept.
 const LINES_MAX: usize = 60;
 
-#[derive(Debug, Default)]
+/// What to do with the steps of a world.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Steps {
+    /// Ignore them, because formatting them takes most of the time. A seed that fails is simulated
+    /// again.
+    Ignored,
+    /// Keep the last ones.
+    Kept,
+    /// Also print all of them.
+    Printed,
+}
+
+#[derive(Debug)]
 pub(crate) struct Trace {
     lines: VecDeque<String>,
-    /// Tell each line at once as well.
-    aloud: bool,
+    steps: Steps,
 }
 
 impl Trace {
-    pub(crate) fn new(aloud: bool) -> Self {
-        Self { aloud, ..Self::default() }
+    pub(crate) const fn new(steps: Steps) -> Self {
+        Self { lines: VecDeque::new(), steps }
     }
 
-    #[expect(clippy::print_stdout, reason = "whoever asked for a trace reads it there")]
-    pub(crate) fn note(&mut self, line: String) {
-        if self.aloud {
+    #[expect(clippy::print_stdout, reason = "the user has asked for a trace")]
+    pub(crate) fn note(&mut self, line: impl FnOnce() -> String) {
+        if self.steps == Steps::Ignored {
+            return;
+        }
+        let line = line();
+        if self.steps == Steps::Printed {
             println!("{line}");
         }
         if self.lines.len() == LINES_MAX {

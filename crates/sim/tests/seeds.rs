@@ -1,14 +1,14 @@
-//! Seeds as tests: the first worlds every time, others for a while, and every planted bug.
+//! Seeds as tests: the same first worlds each time, then others for a while, and every planted bug.
 //!
-//! `WALRUS_SIM_SECONDS` says how long to go on with other seeds.
+//! `WALRUS_SIM_SECONDS` is how long to continue with other seeds.
 
 use std::time::{Duration, Instant};
 
 use walrus_sim::{Counts, run};
 
-/// The same worlds every time, whatever the clock says; and a test that does nothing finds nothing.
+/// The same worlds each time, and a check that every kind of event happened in them.
 #[test]
-fn the_first_worlds_hold_and_reach_everything() {
+fn the_first_seeds_hold_and_cover_every_event() {
     let mut counts = Counts::default();
     for seed in 1..=60 {
         counts.add(&run(seed, false).unwrap_or_else(|failure| panic!("{failure}")));
@@ -18,7 +18,7 @@ fn the_first_worlds_hold_and_reach_everything() {
 }
 
 #[test]
-fn the_chain_holds_whatever_happens() {
+fn every_invariant_holds_for_random_seeds() {
     let seconds = std::env::var("WALRUS_SIM_SECONDS").ok().and_then(|text| text.parse().ok());
     let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(50)));
     let first = 1000 + u64::from(std::process::id()) * 1_000_000;
@@ -33,25 +33,24 @@ fn the_chain_holds_whatever_happens() {
 const ONCE_FAILED: [u64; 7] =
     [10_006_359, 10_011_022, 900_049_084, 900_062_013, 900_116_746, 900_159_640, 900_165_009];
 
-/// In these a member voted with the greatest end and then lost its disk for good: before it was
-/// asked again; after it had said so again, while copies from it failed; or it was another one that
-/// had more, and lost its vote in the place of the first. In the last one the disk went while the
-/// seal was proposed, which nobody can help.
+/// In these worlds a replica reported the greatest end and then lost its disk: before the second
+/// request; after it, while copies from it failed; or another replica had more and lost its vote. In
+/// the last one the disk was lost while the seal was proposed, which cannot be prevented.
 #[test]
-fn worlds_that_once_failed_hold() {
+fn seeds_that_once_failed_hold() {
     for seed in ONCE_FAILED {
         run(seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     }
 }
 
-/// A world is its seed, and nothing else.
+/// A world depends on its seed and nothing else.
 #[test]
-fn a_seed_plays_the_same_world_every_time() {
+fn a_seed_replays_identically() {
     let once = |seed| run(seed, false).unwrap_or_else(|failure| panic!("{failure}"));
     assert_eq!(once(7), once(7));
 }
 
-/// Bugs that are planted on purpose, and the worlds within which each must be caught.
+/// Planted bugs, and the number of worlds within which each must be found.
 #[cfg(feature = "planted")]
 const PLANTED: &[(&str, u64)] = &[
     ("fence-one-too-few", 100),
@@ -68,9 +67,12 @@ const PLANTED: &[(&str, u64)] = &[
     ("late-roll-accepted", 100),
     ("gap-accepted", 100),
     ("uncommitted-served", 100),
+    ("unknown-called-not-stored", 400),
+    ("gap-judged", 400),
+    ("failed-log-goes-on", 400),
 ];
 
-/// Each bug is planted in a process of its own, which runs the test below.
+/// Each bug runs in a process of its own, with the test below.
 #[cfg(feature = "planted")]
 #[test]
 fn every_planted_bug_is_caught() {

@@ -1,11 +1,11 @@
-//! Commits of offsets, one in flight for each consumer: as fast as they are answered, or at a rate.
+//! Measures offset commits, with one in flight per consumer: as fast as possible, or at a steady
+//! rate.
 //!
-//! A commit is an OffsetCommit of one partition by a client that is no member, which is what tools
-//! and clients with partitions of their own choosing send; that of a member takes the same way
-//! through a broker. At a rate a commit is due by the timetable of [`crate::pace`] and its latency
-//! counts from then on, whatever its consumer was waiting for: the commit before, or the timer,
-//! which rings every millisecond. Afterwards every consumer asks for its offset, which must be the
-//! last one that was acknowledged.
+//! A commit is an OffsetCommit for one partition by a client outside of the group, as tools send
+//! it. The commit of a member takes the same path through a broker. At a steady rate the latency
+//! counts from the scheduled time ([`crate::pace`]), even if the consumer still waited for its
+//! previous commit. At the end every consumer fetches its offset, which must be the last
+//! acknowledged one.
 
 use std::time::{Duration, Instant};
 
@@ -30,40 +30,40 @@ use crate::produce::as_f64;
 
 const COMMIT_VERSION: i16 = 8;
 const FETCH_VERSION: i16 = 5;
-/// Something is broken when a commit takes so long.
+/// The run fails if a commit takes longer.
 const COMMIT_MAX: Duration = Duration::from_secs(60);
-/// What is due at a rate and was not sent so long after the window is given up.
+/// Scheduled commits that are not sent this long after the end are given up.
 const DRAIN_MAX: Duration = Duration::from_secs(20);
 
-/// Who commits what.
+/// Settings of `commits`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct CommitsSettings {
-    /// Name of the topic; it must be there
+    /// Name of an existing topic
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// Its partitions
+    /// Number of partitions of the topic
     #[arg(long, short = 'p', default_value_t = 6)]
     pub partitions: usize,
-    /// Consumers, each with a connection and one commit in flight
+    /// Number of consumers, each with a connection and one commit in flight
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     pub consumers: u16,
-    /// Groups that they are spread over; 0 is one for each. Those of one group commit for
-    /// partitions of their own
+    /// Number of groups; 0: one for each consumer. The consumers of a group commit for different
+    /// partitions
     #[arg(long, default_value_t = 0)]
     pub groups: u16,
-    /// What the groups' names begin with
+    /// Prefix of the group names
     #[arg(long, default_value = "commits")]
     pub group: String,
-    /// Commits per second of all together; 0 is as fast as they are answered
+    /// Commits per second, all consumers together; 0: as fast as possible
     #[arg(long, short = 'r', default_value_t = 0)]
     pub rate: u64,
-    /// Seconds before the measured window
+    /// Seconds of warm-up, which are not measured
     #[arg(long, default_value_t = 5.0)]
     pub warmup: f64,
-    /// Seconds of the measured window
+    /// Seconds to measure
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
-    /// Measure CPU and memory of this process in the window; may be repeated, all are added up
+    /// Measure CPU and memory of this process; repeatable, the values are added up
     #[arg(long)]
     pub broker_pid: Vec<u32>,
 }
@@ -74,30 +74,35 @@ impl CommitsSettings {
         let groups = if self.groups == 0 { self.consumers } else { self.groups };
         let partition = consumer / groups;
         if usize::from(partition) >= self.partitions {
-            bail!("{} partitions are too few for {} consumers", self.partitions, self.consumers);
+            bail!(
+                "{} partitions are too few for {} consumers in {groups} groups: raise --partitions \
+                 or --groups",
+                self.partitions,
+                self.consumers
+            );
         }
         Ok((format!("{}-{}", self.group, consumer % groups), i32::from(partition)))
     }
 }
 
-/// What came of it.
+/// The result of `commits`.
 #[derive(Debug, Clone, Serialize)]
 pub struct CommitsReport {
     pub settings: CommitsSettings,
-    /// Length of the measured window.
+    /// Measured time.
     pub seconds: f64,
-    /// Commits that were acknowledged in the window.
+    /// Commits that were acknowledged while measuring.
     pub committed: u64,
     pub commits_per_s: f64,
-    /// From the instant when a commit was due; as fast as possible, from when it was sent.
+    /// From the scheduled time of a commit, or without a rate from when it was sent.
     pub latency: LatencySummary,
-    /// Why commits were sent again, warm-up included.
+    /// Errors after which commits were sent again, warm-up included.
     pub repeated: Reasons,
-    /// Commits that were due and never sent; their latency is the time that they waited.
+    /// Scheduled commits that were never sent. Their latency is the time that they waited.
     pub given_up: u64,
-    /// Consumers whose offset was the last one acknowledged; it is an error if one is not.
+    /// Consumers whose committed offset was checked. A wrong one is an error of the run.
     pub verified: usize,
-    /// How late a timer rang at worst: the client's share of the latency.
+    /// The longest delay of a timer: the client's share of the latency.
     pub timer_late_max_us: u64,
     pub broker: Option<Cost>,
     pub broker_cpu_s_per_million: Option<f64>,
@@ -147,7 +152,7 @@ async fn run_here(cluster: &Cluster, settings: &CommitsSettings) -> Result<Commi
     Ok(report(settings, window, consumers, (broker, client_cpu_s)))
 }
 
-/// When a consumer, one of several, commits.
+/// The schedule of one consumer of several.
 #[derive(Debug, Clone, Copy)]
 struct Timetable {
     start: Instant,
@@ -184,7 +189,7 @@ fn report(
     let verified = consumers.len();
     let mut all = Tally::default();
     for consumer in consumers {
-        all.absorb(consumer.tally);
+        all.merge(consumer.tally);
     }
     let per_million =
         broker.filter(|_| all.committed > 0).map(|cost| cost.cpu_s * 1e6 / as_f64(all.committed));
@@ -204,7 +209,7 @@ fn report(
     }
 }
 
-/// What consumers counted.
+/// The counts of consumers.
 #[derive(Debug, Default)]
 struct Tally {
     committed: u64,
@@ -224,24 +229,24 @@ impl Tally {
         }
     }
 
-    fn absorb(&mut self, other: Self) {
+    fn merge(&mut self, other: Self) {
         self.committed += other.committed;
         self.given_up += other.given_up;
         self.timer_late_ns = self.timer_late_ns.max(other.timer_late_ns);
-        self.latencies.absorb(&other.latencies);
+        self.latencies.merge(&other.latencies);
         for (why, times) in other.repeated {
             *self.repeated.entry(why).or_default() += times;
         }
     }
 }
 
-/// One committing consumer.
+/// A client that commits offsets.
 struct Consumer {
     finder: Finder,
     group: StrBytes,
     link: Option<Link>,
     request: OffsetCommitRequest,
-    /// The last offset that was acknowledged.
+    /// The last acknowledged offset.
     acked: i64,
     tally: Tally,
 }
@@ -297,7 +302,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Commits until it is acknowledged.
+    /// Repeats a commit until it is acknowledged.
     async fn commit(&mut self, offset: i64) -> Result<()> {
         self.request.topics[0].partitions[0].committed_offset = offset;
         let began = Instant::now();
@@ -324,13 +329,13 @@ impl Consumer {
         };
         let answer = link.ask(COMMIT_VERSION, &self.request).await?;
         let told = answer.topics.first().and_then(|topic| topic.partitions.first());
-        match told.context("an answer without the partition")?.error_code {
+        match told.context("the response does not contain the partition")?.error_code {
             0 => Ok(()),
             code => bail!(name_of(code)),
         }
     }
 
-    /// Asks for the offset, which must be the one that was acknowledged last.
+    /// Fetches the committed offset, which must be the last acknowledged one.
     async fn verify(&mut self) -> Result<()> {
         let wanted = &self.request.topics[0];
         let partition = wanted.partitions[0].partition_index;
@@ -343,10 +348,10 @@ impl Consumer {
         let (_, mut link) = self.finder.wait(&self.group, COMMIT_MAX).await?;
         let answer = link.ask(FETCH_VERSION, &request).await?;
         let told = answer.topics.first().and_then(|topic| topic.partitions.first());
-        let told = told.context("an answer without the partition")?;
+        let told = told.context("the response does not contain the partition")?;
         ensure!(
             answer.error_code == 0 && told.error_code == 0 && told.committed_offset == self.acked,
-            "{} acknowledged {}, and its offset is {} ({}, {})",
+            "the coordinator of group {} acknowledged offset {}, but returns {} ({}, {})",
             self.group.as_str(),
             self.acked,
             told.committed_offset,
@@ -387,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_waited_for_the_one_before_is_counted_from_when_it_was_due() {
+    fn the_latency_of_a_commit_counts_from_its_due_time() {
         let window = Window::new(Duration::ZERO, Duration::from_secs(2));
         let mut tally = Tally::default();
         for due_ms in 0..1000_u64 {

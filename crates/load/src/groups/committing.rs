@@ -1,7 +1,7 @@
-//! When each commit of librdkafka's members was acknowledged, while something is done to their
-//! coordinator, and whether they were told of a rebalance.
+//! Records when each commit of a consumer group was acknowledged, and counts rebalances, while the
+//! caller disturbs the group's coordinator.
 //!
-//! As in [`crate::pauses`], whoever runs this does the deed and ends standard input.
+//! The members use librdkafka. As in [`crate::pauses`], the caller ends standard input to stop.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,74 +17,74 @@ use serde::Serialize;
 use super::{Reasons, count};
 use crate::client::Cluster;
 use crate::pace::nanos;
-use crate::pauses::{at_end_of_input, say_going};
+use crate::pauses::{at_end_of_input, print_started};
 
-/// Until all partitions are somebody's.
+/// The run fails if the partitions are not assigned in this time.
 const ASSIGNED_MAX: Duration = Duration::from_secs(60);
 
-/// Who commits, and how often.
+/// Settings of `committing`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct CommittingSettings {
-    /// Name of the topic; it must be there
+    /// Name of an existing topic
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// Its partitions
+    /// Number of partitions of the topic
     #[arg(long, short = 'p', default_value_t = 6)]
     pub partitions: usize,
     /// Name of the group
     #[arg(long, default_value = "committing")]
     pub group: String,
-    /// Its members
+    /// Number of members
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub members: u16,
-    /// A member's time between commits
+    /// Time between two commits of a member, in milliseconds
     #[arg(long, default_value_t = 50)]
     pub every_ms: u64,
-    /// Longest that it runs, in seconds
+    /// Stop after this many seconds, even if standard input stays open
     #[arg(long, default_value_t = 120.0)]
     pub seconds: f64,
 }
 
-/// The instants of all commits.
+/// The times of all commits.
 #[derive(Debug, Clone, Serialize)]
 pub struct CommittingReport {
     pub settings: CommittingSettings,
-    /// The wall clock at the start, in seconds since 1970; all else is counted from it.
+    /// Start of the run in seconds since 1970. Other times are relative to it.
     pub started_unix_s: f64,
     pub members: Vec<MemberReport>,
 }
 
-/// One member's.
+/// The result of one member.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct MemberReport {
-    /// When commits were asked for and acknowledged, in µs since the start.
+    /// Times at which commits were sent and acknowledged, in µs.
     pub committed_us: Vec<(u64, u64)>,
-    /// Commits that the client gave up.
+    /// Failed commits by error.
     pub failed: Reasons,
-    /// Rebalances that it was told of since all partitions were somebody's.
+    /// Rebalances after the first assignment of all partitions.
     pub rebalances: u64,
 }
 
-/// Counts what librdkafka tells of rebalances.
+/// Counts the rebalances that librdkafka reports.
 #[derive(Debug, Default)]
-pub(super) struct Told(AtomicU64);
+pub(super) struct RebalanceCounter(AtomicU64);
 
-impl Told {
+impl RebalanceCounter {
     pub(super) fn rebalances(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-impl ClientContext for Told {}
+impl ClientContext for RebalanceCounter {}
 
-impl ConsumerContext for Told {
+impl ConsumerContext for RebalanceCounter {
     fn post_rebalance(&self, _consumer: &BaseConsumer<Self>, _rebalance: &Rebalance<'_>) {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// Runs the workload until standard input ends. Says `going` on standard error as soon as all
-/// partitions are somebody's and every member has committed.
+/// Runs the workload until standard input ends. Writes `going` to standard error when all
+/// partitions are assigned and every member has committed.
 pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<CommittingReport> {
     let config = cluster.member(&settings.group)?;
     let ended = at_end_of_input()?;
@@ -109,10 +109,10 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
         thread::sleep(Duration::from_millis(10));
     }
     all.going.store(true, Ordering::Release);
-    say_going()?;
+    print_started()?;
     let mut members = Vec::new();
     for thread in threads {
-        members.push(thread.join().expect("a member has nothing to panic about")?);
+        members.push(thread.join().expect("a member does not panic")?);
     }
     Ok(CommittingReport {
         settings: settings.clone(),
@@ -121,21 +121,22 @@ pub fn run(cluster: &Cluster, settings: &CommittingSettings) -> Result<Committin
     })
 }
 
-/// What all members know.
+/// The state that all members share.
 struct All {
     settings: CommittingSettings,
     start: Instant,
     ended: Arc<AtomicBool>,
-    /// Partitions that members had when they looked last.
+    /// Partitions that are assigned to members.
     assigned: AtomicU64,
-    /// Members that have their partitions and a commit.
+    /// Members that have their partitions and an acknowledged commit.
     ready: AtomicU64,
-    /// All are.
+    /// Whether all members are ready.
     going: AtomicBool,
 }
 
 fn member(all: &All, config: &ClientConfig) -> Result<MemberReport> {
-    let consumer: BaseConsumer<Told> = config.create_with_context(Told::default())?;
+    let consumer: BaseConsumer<RebalanceCounter> =
+        config.create_with_context(RebalanceCounter::default())?;
     consumer.subscribe(&[&all.settings.topic])?;
     let places = until_shared(all, &consumer)?;
     let mut report = MemberReport::default();
@@ -152,12 +153,16 @@ fn member(all: &All, config: &ClientConfig) -> Result<MemberReport> {
             before = Some(consumer.context().rebalances());
         }
     }
-    report.rebalances = consumer.context().rebalances() - before.context("it never began")?;
+    report.rebalances = consumer.context().rebalances()
+        - before.context("the run ended before all members were ready")?;
     Ok(report)
 }
 
-/// Polls until the members have all partitions among them; this member's.
-fn until_shared(all: &All, consumer: &BaseConsumer<Told>) -> Result<TopicPartitionList> {
+/// Polls until all partitions are evenly assigned. Returns those of this member.
+fn until_shared(
+    all: &All,
+    consumer: &BaseConsumer<RebalanceCounter>,
+) -> Result<TopicPartitionList> {
     let mut mine = 0;
     let partitions = u64::try_from(all.settings.partitions)?;
     while all.start.elapsed() < ASSIGNED_MAX {
@@ -172,12 +177,15 @@ fn until_shared(all: &All, consumer: &BaseConsumer<Told>) -> Result<TopicPartiti
             return Ok(assigned);
         }
     }
-    bail!("a member has {mine} partitions of {partitions}")
+    bail!(
+        "the partitions were not evenly assigned within {ASSIGNED_MAX:?}: a member has {mine} of \
+         {partitions}"
+    )
 }
 
 fn commit(
     all: &All,
-    consumer: &BaseConsumer<Told>,
+    consumer: &BaseConsumer<RebalanceCounter>,
     places: &TopicPartitionList,
     offset: &mut i64,
     report: &mut MemberReport,

@@ -1,4 +1,4 @@
-//! Members of groups, each going its own way, and what became of their heartbeats.
+//! Runs the members of many groups, and counts their heartbeats.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -13,29 +13,29 @@ use super::member::{Beat, Member};
 use super::{Reasons, count};
 use crate::pace::nanos;
 
-/// Members that join at once: nobody starts thousands of clients in one instant. A coordinator may
-/// keep each of them for seconds, for more of its group to come.
+/// Most members that join at once. A coordinator may delay each of them for seconds, to wait for
+/// more members of the group.
 const JOINING_MAX: usize = 900;
-/// Until all groups have all their members.
+/// The run fails if groups are incomplete after this time.
 const SETTLED_MAX: Duration = Duration::from_secs(180);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// What became of one member.
+/// The counts of one member.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Life {
     pub(super) generation: i32,
-    /// Members of the generation, if it leads it.
+    /// Number of members of the generation, if this one is the group leader.
     pub(super) led: Option<usize>,
-    /// Times that it joined.
+    /// How often it joined.
     pub(super) joined: u64,
-    /// Heartbeats that kept the session.
+    /// Successful heartbeats.
     pub(super) kept: u64,
-    /// When each of them was sent and answered, in µs; only where that is asked for.
+    /// When each of them was sent and answered, in µs. Filled only with [`Ways::instants`].
     pub(super) kept_us: Vec<(u64, u64)>,
     pub(super) missed: Reasons,
 }
 
-/// How the members live.
+/// The settings of the members.
 #[derive(Debug, Clone)]
 pub(super) struct Ways {
     pub(super) bootstrap: String,
@@ -43,11 +43,11 @@ pub(super) struct Ways {
     pub(super) members: usize,
     pub(super) every: Duration,
     pub(super) session_timeout_ms: i32,
-    /// Keep the instants of all heartbeats.
+    /// Whether to record the times of all heartbeats.
     pub(super) instants: bool,
 }
 
-/// All members; they end when this is dropped, and say no goodbye.
+/// All members. Dropping this ends them without leaving their groups.
 pub(super) struct Crew {
     lives: Arc<Vec<Mutex<Life>>>,
     members: usize,
@@ -70,7 +70,7 @@ impl Crew {
             let finder = Finder::new(&ways.bootstrap, number);
             let mut member = Member::new(finder, group, ways.session_timeout_ms);
             let (lives, joining, ways) = (Arc::clone(&lives), Arc::clone(&joining), ways.clone());
-            // Evenly over the interval, whatever instants they came in at.
+            // Spread the heartbeats of all members evenly over the interval.
             let phase = ways.every * u32::try_from(number).unwrap_or(0)
                 / u32::try_from(all).unwrap_or(u32::MAX);
             tasks.spawn(async move {
@@ -89,7 +89,7 @@ impl Crew {
         loop {
             if let Some(ended) = self.tasks.try_join_next() {
                 ended??;
-                bail!("a member ended");
+                bail!("a member ended unexpectedly");
             }
             let lives = self.lives();
             let settled = lives.chunks(self.members).filter(|group| is_settled(group)).count();
@@ -97,13 +97,16 @@ impl Crew {
                 return Ok(());
             }
             if Instant::now() > until {
-                bail!("{settled} groups of {} are settled", lives.len() / self.members);
+                bail!(
+                    "only {settled} of {} groups were complete after {SETTLED_MAX:?}",
+                    lives.len() / self.members
+                );
             }
             sleep(LOOK_EVERY).await;
         }
     }
 
-    /// As they are now.
+    /// The current counts of all members.
     pub(super) fn lives(&self) -> Vec<Life> {
         self.lives.iter().map(|life| lock(life).clone()).collect()
     }
@@ -163,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_is_settled_when_all_are_in_one_generation_that_counts_them() {
+    fn a_rebalance_ends_when_all_members_share_a_generation() {
         let life = |generation, led| Life { generation, led, ..Life::default() };
         let cases = [
             ([life(2, Some(3)), life(2, None), life(2, None)], true),

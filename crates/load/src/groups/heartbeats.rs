@@ -1,8 +1,8 @@
-//! When each heartbeat of a group was answered, while something is done to its coordinator.
+//! Records when each heartbeat of a group was answered, while the caller disturbs its coordinator.
 //!
-//! As in [`crate::pauses`], whoever runs this does the deed and ends standard input; nothing is
-//! judged here. A member that meets nobody asks the other nodes for its coordinator with every
-//! heartbeat, and joins again where it is told to.
+//! As in [`crate::pauses`], the caller ends standard input to stop, and evaluates the result. A
+//! member that cannot reach its coordinator looks for the new one at every heartbeat, and joins
+//! again if the response requires it.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -14,52 +14,52 @@ use tokio::time::sleep;
 use super::Reasons;
 use super::crew::{Crew, Life, Ways};
 use crate::client::Cluster;
-use crate::pauses::{at_end_of_input, say_going};
+use crate::pauses::{at_end_of_input, print_started};
 
-/// Who is there, and how often it is heard of.
+/// Settings of `heartbeats`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct HeartbeatsSettings {
     /// Name of the group
     #[arg(long, default_value = "heartbeats")]
     pub group: String,
-    /// Its members
+    /// Number of members
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub members: u16,
-    /// A member's time between heartbeats, and until it looks for its coordinator again
+    /// Time between two heartbeats of a member, in milliseconds
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     pub heartbeat_ms: u64,
-    /// Without a heartbeat for so long a member is out; the default is the least that brokers take
+    /// Session timeout in milliseconds; the default is the shortest that brokers accept
     #[arg(long, default_value_t = 6000)]
     pub session_timeout_ms: i32,
-    /// Longest that it runs, in seconds
+    /// Stop after this many seconds, even if standard input stays open
     #[arg(long, default_value_t = 120.0)]
     pub seconds: f64,
 }
 
-/// The instants of all heartbeats.
+/// The times of all heartbeats.
 #[derive(Debug, Clone, Serialize)]
 pub struct HeartbeatsReport {
     pub settings: HeartbeatsSettings,
-    /// The wall clock at the start, in seconds since 1970; all else is counted from it.
+    /// Start of the run in seconds since 1970. Other times are relative to it.
     pub started_unix_s: f64,
     pub members: Vec<MemberReport>,
 }
 
-/// One member's.
+/// The result of one member.
 #[derive(Debug, Clone, Serialize)]
 pub struct MemberReport {
-    /// When heartbeats were sent and answered without an error, in µs since the start.
+    /// Times at which successful heartbeats were sent and answered, in µs.
     pub kept_us: Vec<(u64, u64)>,
-    /// What else became of them.
+    /// Failed heartbeats by error.
     pub missed: Reasons,
-    /// The group's generation when all members were there, and at the end.
+    /// The group's generation when it was complete, and at the end.
     pub generations: (i32, i32),
-    /// Times that it joined since all members were there.
+    /// How often it joined again after the group was complete.
     pub joined_again: u64,
 }
 
-/// Runs the workload until standard input ends. Says `going` on standard error as soon as all
-/// members are in one generation and each had a heartbeat answered.
+/// Runs the workload until standard input ends. Writes `going` to standard error when the group is
+/// complete and every member had a successful heartbeat.
 pub fn run(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<HeartbeatsReport> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(run_here(cluster, settings))
@@ -83,7 +83,7 @@ async fn run_here(cluster: &Cluster, settings: &HeartbeatsSettings) -> Result<He
     crew.settle().await?;
     sleep(2 * every).await;
     let at_first = crew.lives();
-    say_going()?;
+    print_started()?;
     while !ended.load(Ordering::Acquire) && began.elapsed() < longest {
         sleep(Duration::from_millis(10)).await;
     }

@@ -1,4 +1,4 @@
-//! Very many groups whose members do nothing but heartbeat: what that costs the brokers.
+//! Measures what many idle consumer groups cost the brokers. Their members only send heartbeats.
 
 use std::time::{Duration, Instant};
 
@@ -12,54 +12,54 @@ use crate::client::Cluster;
 use crate::process::{Cost, Meter};
 use crate::produce::as_f64;
 
-/// How many there are, and how often they are heard of.
+/// Settings of `idle-groups`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct IdleGroupsSettings {
-    /// How many groups
+    /// Number of groups
     #[arg(long, default_value_t = 1000)]
     pub groups: usize,
-    /// Members of each; each has a connection
+    /// Members of each group, each with its own connection
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub members: u16,
-    /// What the groups' names begin with
+    /// Prefix of the group names
     #[arg(long, default_value = "idle")]
     pub group: String,
-    /// A member's time between heartbeats; the default is that of clients
+    /// Time between two heartbeats of a member, in milliseconds; the default is that of clients
     #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u64).range(1..))]
     pub heartbeat_ms: u64,
-    /// Without a heartbeat for so long a member is out; the default is that of clients
+    /// Session timeout in milliseconds; the default is that of clients
     #[arg(long, default_value_t = 45_000)]
     pub session_timeout_ms: i32,
-    /// Seconds between the last member's joining and the measured window
+    /// Seconds of warm-up after the last member joined, which are not measured
     #[arg(long, default_value_t = 5.0)]
     pub warmup: f64,
-    /// Seconds of the measured window
+    /// Seconds to measure
     #[arg(long, default_value_t = 30.0)]
     pub seconds: f64,
-    /// Measure CPU and memory of this process in the window; may be repeated, all are added up
+    /// Measure CPU and memory of this process; repeatable, the values are added up
     #[arg(long)]
     pub broker_pid: Vec<u32>,
 }
 
-/// What came of it.
+/// The result of `idle-groups`.
 #[derive(Debug, Clone, Serialize)]
 pub struct IdleGroupsReport {
     pub settings: IdleGroupsSettings,
-    /// From the first connection until every group had all its members.
+    /// Time until all groups were complete.
     pub settled_s: f64,
-    /// Length of the measured window.
+    /// Measured time.
     pub seconds: f64,
-    /// Heartbeats that were answered without an error in the window.
+    /// Successful heartbeats while measuring.
     pub heartbeats: u64,
     pub heartbeats_per_s: f64,
-    /// What else was answered since the beginning; rebalances are heard of while groups fill.
+    /// Errors of heartbeats since the start. Rebalances are normal while groups fill.
     pub errors: Reasons,
-    /// How many of those in the window.
+    /// Errors while measuring.
     pub errors_in_window: u64,
-    /// Members that had to join again in the window.
+    /// Members that joined again while measuring.
     pub joined_in_window: u64,
     pub broker: Option<Cost>,
-    /// Of one core, all processes together.
+    /// In percent of one core, all processes together.
     pub broker_cpu_percent: Option<f64>,
 }
 
@@ -107,7 +107,7 @@ async fn run_here(cluster: &Cluster, settings: &IdleGroupsSettings) -> Result<Id
     })
 }
 
-/// Of all members together.
+/// The sums over all members.
 struct Sums {
     kept: u64,
     joined: u64,

@@ -1,5 +1,5 @@
-//! One connection that speaks the protocol by itself, a request at a time, and who coordinates a
-//! group.
+//! A connection that sends one request at a time without a client library, and the search for the
+//! coordinator of a group.
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::name_of;
 
-/// How long an answer may take: `request.timeout.ms` of the Java client.
+/// Timeout of a request: `request.timeout.ms` of the Java client.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 const CONNECT_MAX: Duration = Duration::from_secs(10);
-/// Until it is tried again: `retry.backoff.ms` of the Java client.
+/// The pause before a retry: `retry.backoff.ms` of the Java client.
 pub const RETRY: Duration = Duration::from_millis(100);
-/// No answer that is asked for here is longer.
+/// Responses to the requests of this program are smaller.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// The last version that asks for one group.
+/// A FindCoordinator version for a single group.
 const FIND_VERSION: i16 = 2;
 
 /// A connection with one request in flight.
@@ -37,15 +37,18 @@ impl Link {
     /// Connects to `host:port`.
     pub async fn connect(address: &str) -> Result<Self> {
         let stream = timeout(CONNECT_MAX, TcpStream::connect(address)).await;
-        let stream = stream.context("no connection in time")??;
+        let stream = stream
+            .with_context(|| format!("no connection to {address} within {CONNECT_MAX:?}"))??;
         stream.set_nodelay(true)?;
         let (out, read) = (BytesMut::with_capacity(256), BytesMut::with_capacity(4096));
         Ok(Self { stream, correlation_id: 0, out, read })
     }
 
-    /// Sends a request and waits for its answer. After an error the connection is of no use.
+    /// Sends a request and waits for its response. After an error the connection cannot be used.
     pub async fn ask<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
-        timeout(ANSWER_MAX, self.exchange(version, request)).await.context("no answer in time")?
+        timeout(ANSWER_MAX, self.exchange(version, request))
+            .await
+            .with_context(|| format!("no response within {ANSWER_MAX:?}"))?
     }
 
     async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
@@ -65,7 +68,11 @@ impl Link {
         let mut answer = self.receive().await?;
         let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version))?;
         if header.correlation_id != self.correlation_id {
-            bail!("answer {} to request {}", header.correlation_id, self.correlation_id);
+            bail!(
+                "the broker responded to request {} instead of {}",
+                header.correlation_id,
+                self.correlation_id
+            );
         }
         R::Response::decode(&mut answer, version)
     }
@@ -75,7 +82,7 @@ impl Link {
             if let Some(prefix) = self.read.first_chunk() {
                 let length = usize::try_from(i32::from_be_bytes(*prefix))?;
                 if length > ANSWER_BYTES_MAX {
-                    bail!("an answer of {length} bytes");
+                    bail!("the response is too large: {length} bytes");
                 }
                 if self.read.len() >= 4 + length {
                     let answer = self.read.split_to(4 + length).freeze();
@@ -83,20 +90,20 @@ impl Link {
                 }
             }
             if self.stream.read_buf(&mut self.read).await? == 0 {
-                bail!("the connection was closed");
+                bail!("the broker closed the connection");
             }
         }
     }
 }
 
-/// Who coordinates a group now.
+/// The coordinator of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Coordinator {
     pub node: i32,
     pub address: String,
 }
 
-/// Asks the nodes of a cluster in turn.
+/// Finds coordinators by asking the brokers in turn.
 #[derive(Debug, Clone)]
 pub struct Finder {
     addresses: Vec<String>,
@@ -104,12 +111,12 @@ pub struct Finder {
 }
 
 impl Finder {
-    /// `bootstrap` is host:port, comma-separated; `first` is whom to ask first.
+    /// `bootstrap` is host:port, separated by commas; `first` selects the first broker to ask.
     pub fn new(bootstrap: &str, first: usize) -> Self {
         Self { addresses: bootstrap.split(',').map(str::to_owned).collect(), next: first }
     }
 
-    /// Asks each node once, until one names a coordinator that takes a connection.
+    /// Asks each broker once for the coordinator, and connects to it.
     pub async fn connect(&mut self, group: &StrBytes) -> Result<(Coordinator, Link)> {
         let mut why = None;
         for _ in 0..self.addresses.len() {
@@ -125,7 +132,7 @@ impl Finder {
         Err(why.context("no address was given")?)
     }
 
-    /// The same until there is one; gives up after `patience`.
+    /// Repeats [`Self::connect`] until it succeeds, at most for `patience`.
     pub async fn wait(
         &mut self,
         group: &StrBytes,
@@ -147,7 +154,7 @@ impl Finder {
         let request = FindCoordinatorRequest::default().with_key(group.clone());
         let answer = link.ask(FIND_VERSION, &request).await?;
         if answer.error_code != 0 {
-            bail!("no coordinator: {}", name_of(answer.error_code));
+            bail!("the group has no coordinator: {}", name_of(answer.error_code));
         }
         let address = format!("{}:{}", answer.host.as_str(), answer.port);
         Ok(Coordinator { node: answer.node_id.0, address })

@@ -1,5 +1,5 @@
-//! What a client does in a group: joins, has the leader assign, keeps its session, and goes after
-//! its coordinator. It is assigned nothing, for it reads nothing.
+//! A member of a consumer group without a client library: it joins, syncs, sends heartbeats and
+//! follows its coordinator. It subscribes to nothing, so it gets no partitions.
 
 use std::time::Duration;
 
@@ -22,23 +22,22 @@ use super::name_of;
 const JOIN_VERSION: i16 = 7;
 const SYNC_VERSION: i16 = 5;
 const HEARTBEAT_VERSION: i16 = 4;
-/// What is said of subscriptions and assignments is in the words of the first clients.
+/// The version of subscriptions and assignments.
 const EMBEDDED_VERSION: i16 = 0;
 const PROTOCOL: StrBytes = StrBytes::from_static_str("range");
 const CONSUMER: StrBytes = StrBytes::from_static_str("consumer");
-/// How long the others wait for a member that has to join again.
 const REBALANCE_TIMEOUT_MS: i32 = 20_000;
-/// Something is broken when joining takes so long.
+/// The run fails if joining takes longer.
 const JOIN_MAX: Duration = Duration::from_secs(60);
 
-/// What became of a heartbeat.
+/// The result of a heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Beat {
-    /// The session is kept, in the generation that the member is in.
+    /// The coordinator extended the session.
     Kept,
     /// The member has to join again.
     Rejoin(String),
-    /// Nobody heard it; the next one may be heard.
+    /// It failed; the next one may succeed.
     Missed(String),
 }
 
@@ -50,9 +49,9 @@ pub struct Member {
     session_timeout_ms: i32,
     link: Option<Link>,
     id: StrBytes,
-    /// Of the group, as it joined last; 0 before.
+    /// The generation that it joined last; 0 before the first.
     pub generation: i32,
-    /// Members of that generation, if it leads it.
+    /// Number of members of that generation, if this one is the group leader.
     pub led: Option<usize>,
 }
 
@@ -76,8 +75,7 @@ impl Member {
         Ok(self.link.as_mut().expect("it was just set"))
     }
 
-    /// Sends a heartbeat. One that meets nobody, or a node that coordinates no more, is sent once
-    /// more to whom the others name now.
+    /// Sends a heartbeat. If the coordinator is gone, looks for the new one and tries once more.
     pub async fn beat(&mut self) -> Beat {
         match self.beat_once().await {
             Beat::Missed(_) if self.link.is_none() => self.beat_once().await,
@@ -104,7 +102,7 @@ impl Member {
         }
     }
 
-    /// What a client makes of an error code.
+    /// The reaction of a client to an error code.
     fn refused(&mut self, code: i16) -> Beat {
         let name = name_of(code);
         match ResponseError::try_from_code(code) {
@@ -123,13 +121,16 @@ impl Member {
         }
     }
 
-    /// Joins the group, or joins again, until it is in a generation.
+    /// Joins the group, or joins it again, with retries.
     pub async fn join(&mut self) -> Result<()> {
         let until = Instant::now() + JOIN_MAX;
         loop {
             match self.join_once().await {
                 Ok(()) => return Ok(()),
-                Err(why) if Instant::now() > until => return Err(why).context("it never joined"),
+                Err(why) if Instant::now() > until => {
+                    return Err(why)
+                        .with_context(|| format!("a member could not join within {JOIN_MAX:?}"));
+                }
                 Err(_) => sleep(RETRY).await,
             }
         }
@@ -144,7 +145,7 @@ impl Member {
         self.accept(joined.error_code)?;
         self.id = joined.member_id.clone();
         let leads = joined.leader == self.id;
-        let assignments = if leads { nothing_for_each(&joined)? } else { Vec::new() };
+        let assignments = if leads { empty_assignments(&joined)? } else { Vec::new() };
         let request = SyncGroupRequest::default()
             .with_group_id(GroupId(self.group.clone()))
             .with_generation_id(joined.generation_id)
@@ -197,7 +198,7 @@ impl Member {
     }
 }
 
-/// Without user data, and behind its version, as clients embed it.
+/// Encodes a message with its version in front, as clients embed it.
 fn embedded(message: &impl Encodable) -> Result<Bytes> {
     let mut bytes = BytesMut::new();
     bytes.extend_from_slice(&EMBEDDED_VERSION.to_be_bytes());
@@ -205,7 +206,7 @@ fn embedded(message: &impl Encodable) -> Result<Bytes> {
     Ok(bytes.freeze())
 }
 
-fn nothing_for_each(joined: &JoinGroupResponse) -> Result<Vec<SyncGroupRequestAssignment>> {
+fn empty_assignments(joined: &JoinGroupResponse) -> Result<Vec<SyncGroupRequestAssignment>> {
     let nothing = embedded(&ConsumerProtocolAssignment::default())?;
     let assignment = |member: &StrBytes| {
         SyncGroupRequestAssignment::default()

@@ -1,15 +1,14 @@
 //! Workloads of consumer groups.
 //!
-//! | module | what it measures or shows |
+//! | module | what it measures |
 //! |---|---|
-//! | [`commits`] | commits per second and their latency, and that each is there afterwards |
-//! | [`idle`] | very many groups that do nothing but heartbeat |
-//! | [`heartbeats`] | when a group's heartbeats are answered while something is done to its coordinator |
-//! | [`committing`] | the same of librdkafka's commits |
-//! | [`rebalance`] | how long partitions that stay where they are stop while members come and go |
+//! | [`commits`] | throughput and latency of commits, and whether each is stored |
+//! | [`idle`] | the cost of many groups that only send heartbeats |
+//! | [`heartbeats`] | gaps between heartbeats while a coordinator is disturbed |
+//! | [`committing`] | the same for commits of librdkafka |
+//! | [`rebalance`] | how long partitions that are not reassigned stop during a rebalance |
 //!
-//! Where a client library's own pace would be measured, [`link`] speaks the protocol by itself and
-//! [`member`] does what a client does in a group.
+//! [`link`] and [`member`] replace a client library where that would limit the measurement.
 
 pub mod commits;
 pub mod committing;
@@ -24,7 +23,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::ResponseError;
 
-/// How often something went wrong, by its reason.
+/// Number of errors by their message.
 pub type Reasons = BTreeMap<String, u64>;
 
 fn count(reasons: &mut Reasons, why: impl Into<String>) {

@@ -1,9 +1,9 @@
-//! Members of librdkafka come to a large group and one goes, under steady production: how long the
-//! partitions that stay where they are go without a record.
+//! Measures how long partitions stop when members join and leave a large consumer group, under
+//! steady load. The members use librdkafka.
 //!
-//! Every record that comes is noted with its member. A partition stays if one member alone read it
-//! from before the change until all have their share again; its gap is the longest time between two
-//! of its records, and what it is held against is the same of a time when nobody comes or goes.
+//! Every consumed record is recorded with its member. A partition stayed if one member alone read
+//! it from before the change until all partitions were evenly assigned again. Its gap is the
+//! longest time between two of its records. A phase without changes gives the gap to compare with.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -18,74 +18,74 @@ use rdkafka::message::Message as _;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
 use serde::Serialize;
 
-use super::committing::Told;
+use super::committing::RebalanceCounter;
 use super::{Reasons, count};
 use crate::client::{Cluster, Producing};
 use crate::pace::{Pace, nanos};
 use crate::payload::Payloads;
 use crate::produce::is_queue_full;
 
-/// Until all have their share.
+/// The run fails if the partitions are not evenly assigned in this time.
 const SHARED_MAX: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// Time to look on when all have their share, and to be at rest before something begins.
+/// How long a phase continues after the partitions are evenly assigned.
 const AFTER: Duration = Duration::from_secs(2);
 
-/// Who comes and goes, and what is read meanwhile.
+/// Settings of `rebalance`.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct RebalanceSettings {
-    /// Name of the topic; it must be there
+    /// Name of an existing topic
     #[arg(long, short = 't', default_value = "load")]
     pub topic: String,
-    /// Its partitions
+    /// Number of partitions of the topic
     #[arg(long, short = 'p', default_value_t = 100)]
     pub partitions: usize,
     /// Name of the group
     #[arg(long, default_value = "rebalance")]
     pub group: String,
-    /// Members at first
+    /// Members at the start
     #[arg(long, default_value_t = 50)]
     pub members: usize,
-    /// Members that come; one of the first goes afterwards
+    /// Members that join later; after them one of the first members leaves
     #[arg(long, default_value_t = 2)]
     pub joiners: usize,
-    /// librdkafka's `partition.assignment.strategy`
+    /// partition.assignment.strategy of librdkafka
     #[arg(long, default_value = "cooperative-sticky")]
     pub strategy: String,
     /// Records per second to each partition
     #[arg(long, short = 'r', default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     pub rate: u64,
-    /// Seconds of looking on while nobody comes or goes
+    /// Seconds to measure without any change of the group
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
 }
 
-/// What came of it.
+/// The result of `rebalance`.
 #[derive(Debug, Clone, Serialize)]
 pub struct RebalanceReport {
     pub settings: RebalanceSettings,
-    /// From the first member's start until all had their share.
+    /// Time until the partitions were evenly assigned for the first time.
     pub shared_s: f64,
-    /// While nobody comes or goes.
+    /// Without any change of the group.
     pub quiet: Phase,
     pub join: Phase,
     pub leave: Phase,
-    /// Errors that members were told of.
+    /// Errors that librdkafka reported to members.
     pub errors: Reasons,
 }
 
-/// What a time did to the partitions.
+/// The effect of one phase on the partitions.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Phase {
-    /// Until all had their share again.
+    /// Time until the partitions were evenly assigned again.
     pub seconds: f64,
-    /// Rebalances that all members together were told of.
+    /// Rebalances, summed over all members.
     pub rebalances: u64,
     pub stayed: Gaps,
     pub moved: Gaps,
 }
 
-/// The longest gap of each of several partitions.
+/// Statistics of the longest gap of each partition.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Gaps {
     pub partitions: usize,
@@ -126,7 +126,7 @@ pub fn run(cluster: &Cluster, settings: &RebalanceSettings) -> Result<RebalanceR
     let mut seen = Vec::new();
     let mut errors = Reasons::new();
     let staying = std::mem::take(&mut group.members);
-    staying.iter().for_each(Reader::tell_to_end);
+    staying.iter().for_each(Reader::request_stop);
     for reader in staying.into_iter().chain(group.gone) {
         let read = reader.end()?;
         seen.extend(read.seen);
@@ -145,7 +145,7 @@ pub fn run(cluster: &Cluster, settings: &RebalanceSettings) -> Result<RebalanceR
     })
 }
 
-/// The members, while they run.
+/// The running members.
 struct Group<'a> {
     cluster: &'a Cluster,
     settings: &'a RebalanceSettings,
@@ -165,13 +165,12 @@ impl Group<'_> {
 
     fn go(&mut self) -> Result<()> {
         let reader = self.members.swap_remove(0);
-        reader.tell_to_end();
+        reader.request_stop();
         self.gone.push(reader);
         Ok(())
     }
 
-    /// Waits until every member has as many partitions as any other, or one less; the seconds since
-    /// `began`.
+    /// Waits until the partitions are evenly assigned. Returns the seconds since `began`.
     fn until_shared(&self, began: Instant) -> Result<f64> {
         loop {
             let shares: Vec<usize> = self.members.iter().map(Reader::share).collect();
@@ -181,10 +180,13 @@ impl Group<'_> {
                 return Ok(began.elapsed().as_secs_f64());
             }
             if began.elapsed() > SHARED_MAX {
-                bail!("the members' shares are {shares:?}");
+                bail!(
+                    "the partitions were not evenly assigned within {SHARED_MAX:?}: members have \
+                     {shares:?}"
+                );
             }
             if let Some(ended) = self.members.iter().position(|one| one.thread.is_finished()) {
-                bail!("member {ended} ended");
+                bail!("member {ended} ended unexpectedly");
             }
             thread::sleep(LOOK_EVERY);
         }
@@ -195,7 +197,7 @@ impl Group<'_> {
         all.map(|reader| reader.rebalances.load(Ordering::Relaxed)).sum()
     }
 
-    /// Does something, and looks on until all have their share and a little longer.
+    /// Changes the group, and waits until the partitions are evenly assigned, plus [`AFTER`].
     fn observe(&mut self, deed: impl FnOnce(&mut Self) -> Result<()>) -> Result<Watched> {
         let (began, rebalances) = (Instant::now(), self.rebalances());
         let from_us = nanos(self.start.elapsed()) / 1000;
@@ -211,7 +213,7 @@ impl Group<'_> {
     }
 }
 
-/// When something was looked at.
+/// The time of a phase.
 #[derive(Debug, Clone, Copy)]
 struct Watched {
     from_us: u64,
@@ -236,7 +238,7 @@ impl Watched {
     }
 }
 
-/// A record that came to a member.
+/// A record that a member consumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Arrival {
     at_us: u64,
@@ -256,8 +258,9 @@ fn by_partition(seen: Vec<(usize, Arrival)>, partitions: usize) -> Vec<Vec<Arriv
     arrivals
 }
 
-/// The longest time without a record between two instants, counted from the last record before the
-/// first of them, and whether one member had them all. Nothing at all is a gap as long as that time.
+/// The longest time without a record between `from_us` and `to_us`, counted from the last record
+/// before that, and whether one member consumed them all. Without any record the whole time is the
+/// gap.
 fn longest_gap(records: &[Arrival], from_us: u64, to_us: u64) -> (u64, bool) {
     let first = records.partition_point(|record| record.at_us < from_us).saturating_sub(1);
     let end = records.partition_point(|record| record.at_us <= to_us);
@@ -268,14 +271,14 @@ fn longest_gap(records: &[Arrival], from_us: u64, to_us: u64) -> (u64, bool) {
     (between.unwrap_or(0).max(open), window.iter().all(|record| record.member == last.member))
 }
 
-/// What a member read.
+/// The records and errors of a member.
 #[derive(Debug, Default)]
 struct Read {
     seen: Vec<(usize, Arrival)>,
     errors: Vec<String>,
 }
 
-/// A member on a thread of its own.
+/// A member with its own thread.
 struct Reader {
     thread: JoinHandle<Result<Read>>,
     stop: Arc<AtomicBool>,
@@ -291,7 +294,8 @@ impl Reader {
         let topic = topic.to_owned();
         let thread = thread::Builder::new().name(format!("member {number}")).spawn(move || {
             let (stop, share, rebalances) = of_thread;
-            let consumer: BaseConsumer<Told> = config.create_with_context(Told::default())?;
+            let consumer: BaseConsumer<RebalanceCounter> =
+                config.create_with_context(RebalanceCounter::default())?;
             consumer.subscribe(&[&topic])?;
             let mut read = Read::default();
             while !stop.load(Ordering::Acquire) {
@@ -314,25 +318,30 @@ impl Reader {
             }
             Ok(read)
         });
-        Ok(Self { thread: thread.context("no thread for a member")?, stop, share, rebalances })
+        Ok(Self {
+            thread: thread.context("cannot start a thread for a member")?,
+            stop,
+            share,
+            rebalances,
+        })
     }
 
     fn share(&self) -> usize {
         self.share.load(Ordering::Acquire)
     }
 
-    /// It leaves the group when it has ended what it does.
-    fn tell_to_end(&self) {
+    /// Makes the member leave the group.
+    fn request_stop(&self) {
         self.stop.store(true, Ordering::Release);
     }
 
     fn end(self) -> Result<Read> {
-        self.tell_to_end();
-        self.thread.join().expect("a member has nothing to panic about")
+        self.request_stop();
+        self.thread.join().expect("a member does not panic")
     }
 }
 
-/// A steady producer on a thread of its own.
+/// A steady producer with its own thread.
 struct Production {
     thread: JoinHandle<Result<()>>,
     stop: Arc<AtomicBool>,
@@ -348,12 +357,12 @@ impl Production {
         let thread = thread::Builder::new()
             .name("producer".into())
             .spawn(move || produce(&producer, &settings, start, &of_thread));
-        Ok(Self { thread: thread.context("no thread for the producer")?, stop })
+        Ok(Self { thread: thread.context("cannot start a thread for the producer")?, stop })
     }
 
     fn end(self) -> Result<()> {
         self.stop.store(true, Ordering::Release);
-        self.thread.join().expect("it has nothing to panic about")
+        self.thread.join().expect("the producer does not panic")
     }
 }
 
@@ -379,12 +388,12 @@ fn produce(
         match producer.send(record) {
             Ok(()) => sent += 1,
             Err((error, _)) if is_queue_full(&error) => thread::sleep(Duration::from_millis(1)),
-            Err((error, _)) => return Err(error).context("the client refused a record"),
+            Err((error, _)) => return Err(error).context("librdkafka rejected a record"),
         }
     }
     match producer.flush(SHARED_MAX) {
         Err(why) if why.rdkafka_error_code() != Some(RDKafkaErrorCode::OperationTimedOut) => {
-            Err(why).context("the last records")
+            Err(why).context("the last records were not acknowledged")
         }
         _ => Ok(()),
     }

@@ -1,16 +1,16 @@
-//! Decides whether a topic holds what its producers were promised. Pure.
+//! Checks whether a topic contains what its producers were promised. Pure.
 //!
-//! It is fed the outcomes first, then every record of every partition in the order a consumer got
-//! them. What it holds:
+//! The checker gets the results of all sent records, then every record in the order of consumption.
+//! It checks that
 //!
-//! - every acked value is read, at the offset of its ack;
-//! - no value is read twice;
-//! - offsets run from log start to end without a hole;
-//! - the values of one run in one partition come in the order they were sent;
-//! - nothing is read that was refused, or that nobody sent.
+//! - every acknowledged record is stored at the acknowledged offset;
+//! - no record is stored twice;
+//! - there is no gap between log start offset and high watermark;
+//! - the records of a run are in the order in which they were sent;
+//! - there are no rejected or foreign records.
 //!
-//! It assumes idempotent producers and a topic that is neither compacted nor transactional; a
-//! value below log start was pruned and is not lost.
+//! This requires idempotent producers and a topic without compaction and transactions. Records
+//! below the log start offset were deleted by retention and do not count as lost.
 
 use std::collections::BTreeMap;
 
@@ -18,30 +18,30 @@ use serde::Serialize;
 
 use super::{History, Outcome, ValueId};
 
-/// Kept of each kind; the count says how many there were.
+/// Most examples of each kind of anomaly.
 const EXAMPLES_MAX: usize = 10;
 
-/// One broken promise.
+/// A violation of the guarantees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "anomaly", rename_all = "kebab-case")]
 pub enum Anomaly {
-    /// Acked at this offset, and read nowhere.
+    /// The record was acknowledged and is not stored.
     Lost { value: ValueId, offset: i64 },
-    /// Read at more than one offset.
+    /// The record is stored at two offsets.
     Duplicate { value: ValueId, first: i64, again: i64 },
-    /// Acked at one offset, read at another.
+    /// The record is stored at another offset than the acknowledged one.
     Moved { value: ValueId, acked_at: i64, read_at: i64 },
-    /// Offsets `[from, to)` should be there and were not read.
+    /// There are no records at the offsets `[from, to)`.
     Gap { partition: i32, from: i64, to: i64 },
-    /// A consumer that asked for one partition in order was given an offset it already had.
+    /// The consumer got an offset that it had already consumed.
     Backwards { partition: i32, expected: i64, got: i64 },
-    /// A later value of the same run stands before it.
+    /// A later record of the same run is stored before this one.
     Reordered { value: ValueId, offset: i64, after_seq: u64 },
-    /// Read, although its producer was told for certain that it was not stored.
+    /// The record is stored, although the broker reported that it is not.
     RefusedButRead { value: ValueId, offset: i64, why: String },
-    /// A record that no known run sent here, or whose bytes were altered.
+    /// No known run sent the record to this partition, or its bytes changed.
     Foreign { partition: i32, offset: i64, value: Option<ValueId> },
-    /// One value was acked twice, or two values at one offset.
+    /// A record was acknowledged twice, or two records were acknowledged at one offset.
     AckedTwice { value: ValueId, offset: i64 },
 }
 
@@ -61,19 +61,19 @@ impl Anomaly {
     }
 }
 
-/// What the checker found.
+/// The result of the check.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Verdict {
     pub acked: u64,
     pub refused: u64,
     pub unknown: u64,
-    /// Unknown to the producer, and found in the topic.
+    /// Records with an unknown result that are stored.
     pub unknown_read: u64,
-    /// Acked, but the log starts above them now.
+    /// Acknowledged records below the log start offset.
     pub below_log_start: u64,
     pub records_read: u64,
     pub partitions: usize,
-    /// How often each kind of anomaly was found.
+    /// Number of anomalies of each kind.
     pub anomalies: BTreeMap<&'static str, u64>,
     /// The first few of each kind.
     pub examples: Vec<Anomaly>,
@@ -93,21 +93,21 @@ impl Verdict {
     }
 }
 
-/// What is known of one value.
+/// The state of one record.
 #[derive(Debug, Clone, Default)]
-struct Known {
+struct RecordState {
     outcome: Option<Outcome>,
     read_at: Option<i64>,
 }
 
-/// One run's values in one partition, by number.
+/// The records of one run in one partition, by sequence number.
 #[derive(Debug, Default)]
 struct Stream {
-    values: Vec<Known>,
+    values: Vec<RecordState>,
     last_read: Option<u64>,
 }
 
-/// How far one partition was read.
+/// The progress of reading one partition.
 #[derive(Debug)]
 struct Progress {
     log_start: i64,
@@ -115,7 +115,7 @@ struct Progress {
     end: i64,
 }
 
-/// Collects outcomes and records; [`Self::finish`] gives the verdict.
+/// Collects results and records. [`Self::finish`] returns the verdict.
 #[derive(Debug, Default)]
 pub struct Checker {
     streams: BTreeMap<(u64, i32), Stream>,
@@ -147,13 +147,13 @@ impl Checker {
         checker
     }
 
-    /// Partition `partition` is about to be read from `log_start` to `end`.
+    /// Starts reading a partition from `log_start` to `end`.
     pub fn open(&mut self, partition: i32, log_start: i64, end: i64) {
         self.progress.insert(partition, Progress { log_start, next: log_start, end });
         self.verdict.partitions = self.progress.len();
     }
 
-    /// A record was read; `value` is `None` if it is not one of ours.
+    /// Checks a consumed record; `value` is `None` if this program did not send it.
     pub fn read(&mut self, partition: i32, offset: i64, value: Option<ValueId>) {
         self.verdict.records_read += 1;
         let progress = self.progress.get_mut(&partition).expect("a partition is opened, then read");
@@ -198,7 +198,7 @@ impl Checker {
         }
     }
 
-    /// Every partition was read as far as it goes.
+    /// Returns the verdict after all partitions were read.
     pub fn finish(mut self) -> Verdict {
         for (&partition, progress) in &self.progress {
             if progress.next < progress.end {
@@ -222,11 +222,11 @@ impl Checker {
         self.verdict
     }
 
-    fn known(&mut self, value: ValueId) -> &mut Known {
+    fn known(&mut self, value: ValueId) -> &mut RecordState {
         let stream = self.streams.entry((value.run, value.partition)).or_default();
         let index = usize::try_from(value.seq).expect("this program is for 64-bit machines");
         if stream.values.len() <= index {
-            stream.values.resize(index + 1, Known::default());
+            stream.values.resize(index + 1, RecordState::default());
         }
         &mut stream.values[index]
     }
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_value_without_any_outcome_is_unknown_too() {
-        // Its producer was killed before the answer came.
+        // Its producer was killed before the response arrived.
         check("acked 0@0", (0, 2), &[(0, 0), (1, 1)], &[]);
     }
 
@@ -346,7 +346,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_nobody_sent_here_is_foreign() {
+    fn a_record_of_another_run_or_partition_is_foreign() {
         let elsewhere = ValueId { partition: 1, ..value(0) };
         let other_run = ValueId { run: RUN + 1, ..value(0) };
         for record in [None, Some(elsewhere), Some(other_run)] {
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn two_values_acked_at_one_offset_break_a_promise_whatever_is_read() {
+    fn two_values_acked_at_one_offset_are_an_anomaly() {
         let expected = [("acked-twice", 1), ("lost", 1)];
         check("acked 0@0, acked 1@0", (0, 1), &[(0, 0)], &expected);
     }
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn examples_are_few_and_counts_are_whole() {
+    fn examples_are_limited_and_counts_are_complete() {
         let script: Vec<String> = (0..50).map(|n| format!("acked {n}@{n}")).collect();
         let found = verdict(&script.join(", "), (0, 0), &[]);
         assert_eq!(found.anomalies.get("lost"), Some(&50));

@@ -1,8 +1,8 @@
-//! What became of every value, kept in memory and, line by line, in a file.
+//! The result of every sent record, in memory and in a file.
 //!
-//! The file is JSON lines: a `run` line opens a session, the lines after it belong to it. Several
-//! sessions may stand in one file, so a crash test appends to the one it has. A value without a
-//! line has no known outcome; a last line that was cut short is skipped.
+//! The file has one JSON object per line. A `run` line starts a producer session, and the lines
+//! after it belong to it. A file can contain several sessions, so a crash test can append to it.
+//! The result of a record without a line is unknown. An incomplete last line is ignored.
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
@@ -13,18 +13,18 @@ use serde::{Deserialize, Serialize};
 
 use super::ValueId;
 
-/// What the producer was told about a value.
+/// The result of a sent record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Stored at this offset, said the broker.
+    /// The broker acknowledged it at this offset.
     Acked { offset: i64 },
-    /// Not stored, and it never will be. Only errors that say so for certain belong here.
+    /// It is certainly not stored, and never will be.
     Refused { why: String },
-    /// No answer, or one that leaves it open.
+    /// There was no response, or an error after which the record may be stored.
     Unknown { why: String },
 }
 
-/// One value and its outcome.
+/// A sent record with its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
     pub value: ValueId,
@@ -48,7 +48,7 @@ enum Line {
     Unknown { p: i32, s: u64, why: String },
 }
 
-/// Every outcome of one or more sessions.
+/// All results of one or more sessions.
 #[derive(Debug, Default)]
 pub struct History {
     pub runs: Vec<RunInfo>,
@@ -57,13 +57,13 @@ pub struct History {
 }
 
 impl History {
-    /// A history that is also written to the end of `path`.
+    /// A history that is also appended to the file `path`.
     pub fn appending_to(path: &Path) -> Result<Self> {
         let file = OpenOptions::new()
             .create(true)
             .append(true)
             .open(path)
-            .with_context(|| format!("history file {}", path.display()))?;
+            .with_context(|| format!("cannot open the history file {}", path.display()))?;
         Ok(Self { file: Some(BufWriter::new(file)), ..Self::default() })
     }
 
@@ -84,25 +84,28 @@ impl History {
         Ok(())
     }
 
-    /// Adds another session's outcomes; files are not touched.
-    pub fn absorb(&mut self, other: Self) {
+    /// Adds the results of another history in memory. No file changes.
+    pub fn merge(&mut self, other: Self) {
         self.runs.extend(other.runs);
         self.sent.extend(other.sent);
     }
 
     pub fn flush(&mut self) -> Result<()> {
-        self.file.as_mut().map_or(Ok(()), |file| file.flush().context("history file"))
+        self.file
+            .as_mut()
+            .map_or(Ok(()), |file| file.flush().context("cannot write the history file"))
     }
 
     fn write(&mut self, line: &Line) -> Result<()> {
         let Some(file) = &mut self.file else { return Ok(()) };
-        serde_json::to_writer(&mut *file, line).context("history file")?;
-        file.write_all(b"\n").context("history file")
+        serde_json::to_writer(&mut *file, line).context("cannot write the history file")?;
+        file.write_all(b"\n").context("cannot write the history file")
     }
 
     /// Reads a file that [`Self::appending_to`] wrote.
     pub fn load(path: &Path) -> Result<Self> {
-        let file = File::open(path).with_context(|| format!("history file {}", path.display()))?;
+        let file = File::open(path)
+            .with_context(|| format!("cannot open the history file {}", path.display()))?;
         let mut reader = BufReader::new(file);
         let (mut history, mut text, mut number) = (Self::default(), String::new(), 0);
         loop {
@@ -115,7 +118,7 @@ impl History {
                 Ok(line) => {
                     history.take(line).with_context(|| format!("{}:{number}", path.display()))?;
                 }
-                // The writer was killed inside its last line.
+                // The writer was killed while it wrote the last line.
                 Err(_) if !text.ends_with('\n') => return Ok(history),
                 Err(error) => bail!("{}:{number}: {error}", path.display()),
             }
@@ -132,7 +135,7 @@ impl History {
             Line::Refused { p, s, why } => (p, s, Outcome::Refused { why }),
             Line::Unknown { p, s, why } => (p, s, Outcome::Unknown { why }),
         };
-        let run = self.runs.last().context("an outcome before the first run line")?.run;
+        let run = self.runs.last().context("the file has a result before its first run line")?.run;
         self.sent.push(Sent { value: ValueId { run, partition, seq }, outcome });
         Ok(())
     }
@@ -158,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_history_comes_back_from_its_file_and_a_cut_last_line_is_skipped() {
+    fn a_history_is_read_from_its_file_without_an_incomplete_last_line() {
         let dir = tempfile::tempdir().expect("a temporary folder");
         let path = dir.path().join("history.jsonl");
         let (run, sent) = sample();

@@ -1,8 +1,8 @@
-//! Whether what was acked is there: once, at its offset, in order, with nothing missing between.
+//! Checks that acknowledged records are stored: once, in order, at their offsets, without gaps.
 //!
-//! A run has three parts. [`VerifyProducer`] sends values that say who they are and notes what
-//! became of each ([`history`]); something happens to the broker meanwhile; [`read_back`] reads
-//! the topic from its start and feeds a [`Checker`], which is pure and decides.
+//! [`VerifyProducer`] sends records with unique values and writes the result of each to a
+//! [`history`], while the caller disturbs the brokers. Then [`read_back`] reads the topic, and a
+//! [`Checker`] compares the two.
 //!
 //! ```text
 //!  producer.rs --values--> broker --values--> read.rs
@@ -10,8 +10,8 @@
 //!       +--> history.rs (acked | refused | unknown) --> check.rs --> Verdict
 //! ```
 //!
-//! A record without an ack is *unknown*: it may be there or not, and either is right. Calling it
-//! failed is the commonest mistake of such checkers, and finds faults that are none.
+//! A record without an acknowledgement is *unknown*: it may be stored or not, and both are correct.
+//! Checkers that count it as failed report errors that are none.
 
 mod check;
 mod history;
@@ -22,5 +22,7 @@ mod value;
 pub use check::{Anomaly, Checker, Verdict};
 pub use history::{History, Outcome, RunInfo, Sent};
 pub use producer::{VerifyProducer, VerifySettings};
+pub(crate) use producer::{fresh_run, is_refusal};
 pub use read::read_back;
+pub(crate) use read::watermarks;
 pub use value::ValueId;

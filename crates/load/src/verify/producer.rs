@@ -1,8 +1,8 @@
-//! An idempotent producer that remembers what it was promised.
+//! An idempotent producer that records the result of every record.
 //!
-//! It runs on a thread of its own until it is stopped, through restarts of the broker: librdkafka
-//! retries, and only what it gives up is *unknown*. A test can ask at any time how many records
-//! are under way, to be sure that a kill hits some.
+//! It runs on its own thread until it is stopped. While a broker restarts, librdkafka retries; only
+//! records that it gives up are *unknown*. Tests can query the number of records in flight, to kill
+//! a broker while there are some.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -24,25 +24,26 @@ use crate::client::{Acks, Cluster, Producing};
 use crate::pace::{Pace, nanos};
 use crate::produce::is_queue_full;
 
-/// What to send.
+/// Settings of `verify produce`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct VerifySettings {
-    /// Name of the topic; it must be there, and used by nothing else
+    /// Name of an existing topic that no other program writes to
     #[arg(long, short = 't', default_value = "verify")]
     pub topic: String,
-    /// Its partitions
+    /// Number of partitions of the topic
     #[arg(long, short = 'p', default_value_t = 6)]
     pub partitions: usize,
-    /// Bytes of each value, 32 at least
+    /// Size of each record's value in bytes, at least 32
     #[arg(long, short = 's', default_value_t = 200)]
     pub value_bytes: usize,
-    /// Records per second; 0 is as fast as possible
+    /// Records per second; 0: as fast as possible
     #[arg(long, short = 'r', default_value_t = 5000)]
     pub rate: u64,
-    /// Longest a record waits in the client for its batch to fill
+    /// Longest time that a record waits for its batch to fill, in milliseconds
     #[arg(long, default_value_t = 2.0)]
     pub linger_ms: f64,
-    /// A record without an ack after this time is given up as unknown
+    /// The result of a record without an acknowledgement is unknown after this time, in
+    /// milliseconds
     #[arg(long, default_value_t = 120_000)]
     pub message_timeout_ms: u32,
 }
@@ -56,11 +57,24 @@ pub struct VerifyProducer {
     sender: JoinHandle<Result<History>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Counts {
     sent: AtomicU64,
     settled: AtomicU64,
     acked: AtomicU64,
+    /// Number of records with a result, for each partition.
+    of_partitions: Vec<AtomicU64>,
+}
+
+impl Counts {
+    fn of(partitions: usize) -> Self {
+        Self {
+            sent: AtomicU64::new(0),
+            settled: AtomicU64::new(0),
+            acked: AtomicU64::new(0),
+            of_partitions: (0..partitions).map(|_| AtomicU64::new(0)).collect(),
+        }
+    }
 }
 
 impl VerifyProducer {
@@ -84,7 +98,7 @@ impl VerifyProducer {
         if config.get("retry.backoff.ms").is_none() {
             config.set("retry.backoff.ms", "50");
         }
-        let counts = Arc::new(Counts::default());
+        let counts = Arc::new(Counts::of(settings.partitions));
         let ledger = Ledger {
             run,
             counts: Arc::clone(&counts),
@@ -98,11 +112,11 @@ impl VerifyProducer {
                 let stop = Arc::clone(&stop);
                 move || send_until(&producer, &settings, &stop)
             })
-            .context("no thread for the producer")?;
+            .context("cannot start a thread for the producer")?;
         Ok(Self { run, counts, stop, sender })
     }
 
-    /// The number its values carry.
+    /// The run number in its values.
     pub fn run(&self) -> u64 {
         self.run
     }
@@ -111,18 +125,30 @@ impl VerifyProducer {
         self.counts.acked.load(Ordering::Acquire)
     }
 
-    /// Records that were sent and have no outcome yet.
+    /// Number of sent records without a result.
     pub fn in_flight(&self) -> u64 {
         let settled = self.counts.settled.load(Ordering::Acquire);
         self.counts.sent.load(Ordering::Acquire).saturating_sub(settled)
     }
 
-    /// True once the sender has given up by itself; [`Self::stop`] then says why.
+    /// Number of records that were sent to each partition.
+    pub fn sent_to_each(&self) -> u64 {
+        let partitions = self.counts.of_partitions.len().max(1) as u64;
+        self.counts.sent.load(Ordering::Acquire) / partitions
+    }
+
+    /// Number of records with a result, in the partition that has the fewest.
+    pub fn settled_of_each(&self) -> u64 {
+        let settled = self.counts.of_partitions.iter().map(|count| count.load(Ordering::Acquire));
+        settled.min().unwrap_or_default()
+    }
+
+    /// Whether the sender has ended with an error, which [`Self::stop`] returns.
     pub fn is_finished(&self) -> bool {
         self.sender.is_finished()
     }
 
-    /// Stops sending, waits for outcomes as long as records may take, and returns them all.
+    /// Stops sending, waits for the results of all records, and returns them.
     pub fn stop(self) -> Result<History> {
         self.stop.store(true, Ordering::Release);
         match self.sender.join() {
@@ -132,8 +158,8 @@ impl VerifyProducer {
     }
 }
 
-/// Different for every session, on one machine and across them.
-fn fresh_run() -> u64 {
+/// A run number that is unique across sessions and machines.
+pub(crate) fn fresh_run() -> u64 {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Chance::seeded(nanos(since_epoch) ^ u64::from(std::process::id()).rotate_left(40)).draw()
 }
@@ -174,7 +200,7 @@ fn send_until(
     Ok(std::mem::take(&mut book.history))
 }
 
-/// `false`: the producer was stopped, and the value was not sent.
+/// Returns false if the producer was stopped before it sent the record.
 fn send_one(
     producer: &ThreadedProducer<Ledger>,
     settings: &VerifySettings,
@@ -182,7 +208,7 @@ fn send_one(
     stop: &AtomicBool,
 ) -> Result<bool> {
     let bytes = value.encode(settings.value_bytes);
-    // Where the report finds the value's number again, without looking into its bytes.
+    // The delivery report gets the sequence number from this opaque value.
     let seq = usize::try_from(value.seq).expect("this program is for 64-bit machines");
     let counts = &producer.context().counts;
     while !stop.load(Ordering::Acquire) {
@@ -194,24 +220,27 @@ fn send_one(
         let Err((error, _)) = producer.send(record) else { return Ok(true) };
         counts.sent.fetch_sub(1, Ordering::AcqRel);
         if !is_queue_full(&error) {
-            return Err(error).context("the client refused a record");
+            return Err(error).context("librdkafka rejected a record");
         }
         thread::sleep(Duration::from_millis(1));
     }
     Ok(false)
 }
 
-/// Waits for what is under way; what does not come is purged, and thereby reported as unknown.
+/// Waits for records in flight. Those without a result are purged, so that librdkafka reports them
+/// as unknown.
 fn settle(producer: &ThreadedProducer<Ledger>, settings: &VerifySettings) -> Result<()> {
     let patience = Duration::from_millis(u64::from(settings.message_timeout_ms));
     if producer.flush(patience + Duration::from_secs(2)).is_err() {
         producer.purge(PurgeConfig::default().queue().inflight());
-        producer.flush(Duration::from_secs(10)).context("purged records without an outcome")?;
+        producer
+            .flush(Duration::from_secs(10))
+            .context("some records have no result even after a purge")?;
     }
     Ok(())
 }
 
-/// Notes outcomes, on the client's polling thread.
+/// Receives delivery reports on the polling thread of librdkafka.
 struct Ledger {
     run: u64,
     counts: Arc<Counts>,
@@ -220,7 +249,7 @@ struct Ledger {
 
 struct Book {
     history: History,
-    /// The first failure to write the history down.
+    /// The first error of writing the history file.
     broken: Option<anyhow::Error>,
 }
 
@@ -250,23 +279,31 @@ impl ProducerContext for Ledger {
             book.broken.get_or_insert(error);
         }
         drop(book);
+        let of = usize::try_from(partition).ok().and_then(|at| self.counts.of_partitions.get(at));
+        if let Some(settled) = of {
+            settled.fetch_add(1, Ordering::AcqRel);
+        }
         self.counts.settled.fetch_add(1, Ordering::AcqRel);
     }
 }
 
-/// Only an answer that says for certain "not stored, and not by an earlier try either" is a
-/// refusal. Everything else, time-outs first of all, leaves the outcome open.
 fn outcome_of(error: &KafkaError) -> Outcome {
     let why = error.to_string();
-    match error.rdkafka_error_code() {
+    if is_refusal(error) { Outcome::Refused { why } } else { Outcome::Unknown { why } }
+}
+
+/// Whether the error means that the record is certainly not stored, not even by an earlier attempt.
+/// After all other errors, such as timeouts, it may be stored.
+pub(crate) fn is_refusal(error: &KafkaError) -> bool {
+    matches!(
+        error.rdkafka_error_code(),
         Some(
             RDKafkaErrorCode::MessageSizeTooLarge
-            | RDKafkaErrorCode::InvalidTopic
-            | RDKafkaErrorCode::InvalidRecord
-            | RDKafkaErrorCode::TopicAuthorizationFailed,
-        ) => Outcome::Refused { why },
-        _ => Outcome::Unknown { why },
-    }
+                | RDKafkaErrorCode::InvalidTopic
+                | RDKafkaErrorCode::InvalidRecord
+                | RDKafkaErrorCode::TopicAuthorizationFailed
+        )
+    )
 }
 
 #[cfg(test)]
@@ -274,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timeout_is_unknown_and_never_a_refusal() {
+    fn a_timeout_is_an_unknown_result() {
         let cases = [
             (RDKafkaErrorCode::MessageTimedOut, false),
             (RDKafkaErrorCode::OperationTimedOut, false),

@@ -1,23 +1,24 @@
-//! Reads a topic back, whole, and feeds the checker.
+//! Reads a whole topic for the checker.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use rdkafka::TopicPartitionList;
-use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
 
 use super::{Checker, History, ValueId, Verdict};
 use crate::client::Cluster;
+use crate::retry::retried;
 use crate::topic::Topics;
 
 const METADATA_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Reads `topic` (one topic) from log start to the end it has now and judges it by `history`.
-/// An error means that it could not be read, which is no verdict.
+/// Reads one topic from the log start offset to its present end, and compares it with `history`. An
+/// error means that it could not be read completely; then there is no verdict.
 pub fn read_back(
     cluster: &Cluster,
     topics: &Topics,
@@ -32,7 +33,7 @@ pub fn read_back(
     let mut left = BTreeSet::new();
     let mut ends = Vec::with_capacity(topics.partitions);
     for partition in 0..i32::try_from(topics.partitions).context("too many partitions")? {
-        let (log_start, end) = watermarks(&consumer, &topics.topic, partition)?;
+        let (log_start, end) = watermarks(&consumer, &topics.topic, partition, METADATA_TIMEOUT)?;
         checker.open(partition, log_start, end);
         ends.push(end);
         if end > log_start {
@@ -55,19 +56,22 @@ pub fn read_back(
                 }
                 last_progress = Instant::now();
             }
-            // The broker says that there is no more, whatever it said the end was: the checker
-            // will find the difference.
+            // The partition ends earlier than the broker reported before. The checker reports the
+            // gap.
             Some(Err(KafkaError::PartitionEOF(partition))) => {
                 left.remove(&partition);
             }
-            // One of the brokers is gone: the client goes on with the others, or comes to nothing
-            // in time.
+            // A broker is gone. librdkafka continues with the others, otherwise `patience` ends
+            // this.
             Some(Err(KafkaError::MessageConsumption(
                 RDKafkaErrorCode::BrokerTransportFailure | RDKafkaErrorCode::AllBrokersDown,
             ))) => {}
-            Some(Err(error)) => return Err(error).context("reading back failed"),
+            Some(Err(error)) => return Err(error).context("the topic could not be read"),
             None if last_progress.elapsed() > patience => {
-                bail!("nothing came for {patience:?}, partitions {left:?} are not at their end");
+                bail!(
+                    "no record arrived for {patience:?}, and the partitions {left:?} are not read \
+                     to their end"
+                );
             }
             None => {}
         }
@@ -75,9 +79,14 @@ pub fn read_back(
     Ok(checker.finish())
 }
 
-fn watermarks(consumer: &BaseConsumer, topic: &str, partition: i32) -> Result<(i64, i64)> {
-    consumer
-        .fetch_watermarks(topic, partition, METADATA_TIMEOUT)
+/// The log start offset and the high watermark.
+pub(crate) fn watermarks(
+    consumer: &BaseConsumer<impl ConsumerContext>,
+    topic: &str,
+    partition: i32,
+    patience: Duration,
+) -> Result<(i64, i64)> {
+    retried(patience, |limit| consumer.fetch_watermarks(topic, partition, limit))
         .with_context(|| format!("offsets of {topic}-{partition}"))
 }
 

@@ -9,6 +9,6 @@ impl Truth {
     pub(super) fn check_commit(nodes: &[Node], record: &Record, commit: Offset) {
         let (epoch, w) = (record.open.epoch, record.open.write_quorum);
         let holders = Self::holders(nodes, record, commit);
-        assert!(holders >= w, "I3: {commit} is committed in {epoch}, {holders} of {w} hold it");
+        must!(holders >= w, "I3: {commit} is committed in {epoch}, {holders} of {w} hold it");
     }
 }

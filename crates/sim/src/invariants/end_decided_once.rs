@@ -9,7 +9,7 @@ impl Truth {
     pub(super) fn check_decided(&mut self, record: &Record, end: Offset) {
         let epoch = record.open.epoch;
         let before = self.ends.insert(epoch, end);
-        assert_eq!(before, None, "I5: the end of {epoch} was decided twice");
-        assert!(end >= record.open.base, "I5: {epoch} ends before it begins");
+        must!(before.is_none(), "I5: the end of {epoch} was decided twice");
+        must!(end >= record.open.base, "I5: {epoch} ends before it begins");
     }
 }

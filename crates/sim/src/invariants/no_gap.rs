@@ -1,4 +1,5 @@
-//! I6: the successor begins where the segment ends, and so where the visible ends.
+//! I6: the successor begins at the end of the sealed segment, which is the end of the committed
+//! batches.
 
 use walrus_types::Offset;
 
@@ -6,6 +7,9 @@ use super::Truth;
 
 impl Truth {
     pub(super) fn check_no_gap(&self, end: Offset) {
-        assert_eq!(self.visible_end(), end, "I6: the successor begins where the visible ends");
+        must!(
+            self.visible_end() == end,
+            "I6: the successor does not begin at the end of the committed batches"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! I1: one node, in one life, ever writes a segment. So each place of it is written once.
+//! I1: only one node, in one broker epoch, ever writes to a segment. So each offset of a segment is
+//! written once.
 
 use walrus_types::batch::BatchHeader;
 
@@ -7,6 +8,6 @@ use super::Truth;
 impl Truth {
     pub(crate) fn wrote(&mut self, batch: BatchHeader) {
         let before = self.written.insert((batch.epoch, batch.base_offset), batch);
-        assert_eq!(before, None, "I1: a place was written twice");
+        must!(before.is_none(), "I1: an offset was written twice");
     }
 }

@@ -1,8 +1,9 @@
-//! I7: what is sealed is on the disks of a write quorum first, or on all that can be reached, and
-//! the Roll says so. Somebody has it in any case: else readers would wait for ever.
+//! I7: before a segment is sealed, a write quorum has everything below its end on disk, or all
+//! replicas that can be reached, and then the Roll records this. At least one disk has it in any
+//! case, or consumers would wait for ever.
 
 use walrus_metadata::{Coverage, Roll};
-use walrus_replication::Member;
+use walrus_replication::ReplicaId;
 use walrus_types::Offset;
 
 use super::Truth;
@@ -14,19 +15,18 @@ impl Truth {
         let narrow = matches!(roll.coverage, Coverage::Narrow(_));
         let needed = if narrow { 1 } else { record.open.write_quorum };
         let holders = Self::holders(nodes, record, end);
-        assert!(holders >= needed, "I7: {holders} of {needed} hold [.., {end}) of {epoch}");
-        assert!(
+        must!(holders >= needed, "I7: {holders} of {needed} hold [.., {end}) of {epoch}");
+        must!(
             Self::is_kept(nodes, record, end),
-            "I7: nobody has what was sealed: [.., {end}) of {epoch}"
+            "I7: no disk has the sealed records [.., {end}) of {epoch}"
         );
     }
 
-    /// Whether somebody has all below `end` on a disk that was not lost.
+    /// Whether a disk that was not lost has everything below `end`.
     pub(crate) fn is_kept(nodes: &[Node], record: &Record, end: Offset) -> bool {
-        let kept = |member: &Member| {
-            Self::keeper(nodes, *member)
-                .is_some_and(|node| node.disk.durable(record.open.epoch) >= end)
+        let kept = |member: &ReplicaId| {
+            Self::keeper(nodes, *member).is_some_and(|node| node.disk.durable(record.seg()) >= end)
         };
-        end == record.open.base || record.open.members.iter().any(kept)
+        end == record.open.base || record.open.replicas.iter().any(kept)
     }
 }

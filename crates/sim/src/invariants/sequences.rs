@@ -1,16 +1,23 @@
-//! Each producer's batches are in the log in order, without a gap, once.
+//! The log has the batches of each producer in order, without gaps and exactly once.
 
-use walrus_types::{Sequence, batch::BatchHeader};
+use walrus_types::{ProducerId, Sequence, batch::BatchHeader};
 
 use super::Truth;
-use crate::message::key;
+use crate::message::{Key, number};
 
 impl Truth {
-    pub(super) fn check_sequence(&self, batch: &BatchHeader) {
-        let mut mine = self.visible.iter().filter(|old| old.producer_id == batch.producer_id);
-        let twice = mine.clone().any(|old| key(old) == key(batch));
-        assert!(!twice, "{batch:?} is in the log twice");
-        let follows = mine.next_back().map(|last| last.base_sequence.plus(last.record_count));
-        assert_eq!(batch.base_sequence, follows.unwrap_or(Sequence(0)), "a gap before {batch:?}");
+    pub(super) fn check_sequence(&mut self, batch: &BatchHeader) {
+        if batch.producer_id == ProducerId::NONE {
+            return;
+        }
+        let next = self.next.entry(batch.producer_id).or_insert(Sequence(0));
+        must!(number(batch) >= *next, "{batch:?} is in the log twice");
+        must!(number(batch) == *next, "a gap before {batch:?}");
+        *next = next.plus(batch.record_count);
+    }
+
+    /// Whether the batch is committed.
+    pub(crate) fn is_visible(&self, (producer, number): Key) -> bool {
+        self.next.get(&producer).is_some_and(|next| number < *next)
     }
 }

@@ -1,0 +1,49 @@
+//! What the clients of a workload share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+
+use super::clock::RunClock;
+use super::ending::Ending;
+use super::journal::Journal;
+use super::tally::Tally;
+use crate::client::Cluster;
+
+/// At the end, how long the workload waits for records and commits in flight.
+pub(super) const SETTLE_MAX: Duration = Duration::from_secs(20);
+/// Timeout of a Metadata request, which is repeated until the workload ends.
+pub(super) const METADATA_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const ASK_AGAIN: Duration = Duration::from_millis(200);
+
+/// The state that all clients of a workload share.
+#[derive(Debug)]
+pub(super) struct Work {
+    pub(super) name: String,
+    pub(super) cluster: Cluster,
+    pub(super) clock: RunClock,
+    pub(super) ending: Ending,
+    pub(super) tally: Tally,
+    pub(super) journal: Arc<Journal>,
+}
+
+impl Work {
+    /// The number of partitions of a topic. Waits until the topic exists; `None` if the workload
+    /// ends before.
+    pub(super) fn partitions(&self, topic: &str) -> Result<Option<i32>> {
+        let client: BaseConsumer = self.cluster.admin()?.create()?;
+        while !self.ending.has_begun() {
+            // This is an error or 0 while no broker responds or the topic does not exist.
+            let metadata = client.fetch_metadata(Some(topic), METADATA_TIMEOUT);
+            let found = metadata.as_ref().ok().and_then(|found| found.topics().first());
+            let partitions = found.map_or(0, |topic| topic.partitions().len());
+            if partitions > 0 {
+                return Ok(Some(i32::try_from(partitions)?));
+            }
+            self.ending.wait(ASK_AGAIN);
+        }
+        Ok(None)
+    }
+}

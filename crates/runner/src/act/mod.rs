@@ -1,0 +1,191 @@
+//! Actions: each is carried out, its effect is checked, and it is undone.
+
+mod hooks;
+mod membership;
+mod network;
+mod process;
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{
+    sync::MutexGuard,
+    time::{Instant, sleep_until, timeout_at},
+};
+use walrus_playbook::{
+    run::RunEntry,
+    spec::{Action, Fault, Who},
+    timeline::Scheduled,
+};
+use walrus_types::NodeId;
+
+use crate::{cluster::Member, error::Error, node_process::NodeProcess, shared::Run};
+
+/// How long the cluster may take to be healthy after an action; a budget may be stricter.
+const RECOVERS_MAX: Duration = Duration::from_secs(300);
+
+/// An action that is in progress.
+#[derive(Debug)]
+pub struct Act<'a> {
+    run: &'a Run,
+    id: u32,
+    /// Seed of the action's random choices.
+    seed: u64,
+    /// When it is undone. None: at once.
+    until: Option<Instant>,
+    phase_ends: Instant,
+    has_ended: bool,
+}
+
+/// Carries out an action, and waits until the cluster is healthy again.
+pub async fn carry_out(run: Arc<Run>, id: u32, one: Scheduled, phase_ends: Instant) {
+    let _turn = if one.is_random { Some(run.random.lock().await) } else { None };
+    if run.is_stopped() || Instant::now() >= phase_ends {
+        return run
+            .log
+            .note(format!("{}: skipped, no time was left in the phase", words(&one.action, &[])));
+    }
+    let Action { fault, on, .. } = &one.action;
+    let found = match on {
+        Some(who) => run.cluster.resolve(who, one.seed).await,
+        None => Ok(Vec::new()),
+    };
+    let nodes = found.as_deref().unwrap_or_default().to_vec();
+    run.log.write(&RunEntry::Began {
+        t: run.log.now(),
+        id,
+        kind: fault.name().to_owned(),
+        what: words(&one.action, &nodes),
+        nodes: nodes.clone(),
+    });
+    let until = one.lasts.map(|lasts| (Instant::now() + lasts).min(phase_ends));
+    let mut act = Act { run: &run, id, seed: one.seed, until, phase_ends, has_ended: false };
+    let result = match found.and_then(|nodes| run.cluster.find(&nodes)) {
+        Ok(members) => act.carry_out(fault, &members).await,
+        Err(why) => Err(why),
+    };
+    match result {
+        Ok(()) => act.ended(),
+        Err(why) => {
+            run.log.write(&RunEntry::Failed { t: run.log.now(), id, why: why.to_string() });
+        }
+    }
+    match run.cluster.healthy(RECOVERS_MAX).await {
+        Ok(()) => run.log.write(&RunEntry::Recovered { t: run.log.now(), id }),
+        Err(why) => run.log.note(why.to_string()),
+    }
+}
+
+impl Act<'_> {
+    async fn carry_out(&mut self, fault: &Fault, members: &[Arc<Member>]) -> Result<(), Error> {
+        match fault {
+            Fault::Kill => {
+                process::down(self, members, crate::node_process::ProcessAction::Kill).await
+            }
+            Fault::Restart => {
+                process::down(self, members, crate::node_process::ProcessAction::Stop).await
+            }
+            Fault::Pause => {
+                process::down(self, members, crate::node_process::ProcessAction::Pause).await
+            }
+            Fault::RollingRestart => process::rolling(self, members, None).await,
+            Fault::Upgrade { walrusd } => process::rolling(self, members, Some(walrusd)).await,
+            Fault::Isolate { .. }
+            | Fault::Cut
+            | Fault::Delay { .. }
+            | Fault::Reset { .. }
+            | Fault::Throttle { .. } => network::inject(self, members, fault).await,
+            Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
+                hooks::inject(self, members, fault).await
+            }
+            Fault::Join => membership::join(self).await.map(drop),
+            Fault::Drain => membership::drain(self, members).await,
+            Fault::Remove => membership::remove(self, members).await,
+            Fault::Replace => membership::replace(self, members).await,
+            Fault::Rollover { per_second } => membership::rollover(self, *per_second).await,
+            Fault::TransferController => membership::transfer_controller(self).await,
+            Fault::MoveLeaders { topic } => membership::move_leaders(self, topic).await,
+            Fault::Retention { topic, bytes } => membership::retention(self, topic, *bytes).await,
+        }
+    }
+
+    /// Logs that the action has taken effect, with the observed proof.
+    fn took_effect(&self, proof: impl Into<String>) {
+        let (t, proof) = (self.run.log.now(), proof.into());
+        self.run.log.write(&RunEntry::Took { t, id: self.id, proof });
+    }
+
+    /// Logs the end of the action, once.
+    fn ended(&mut self) {
+        if !self.has_ended {
+            self.has_ended = true;
+            self.run.log.write(&RunEntry::Ended { t: self.run.log.now(), id: self.id });
+        }
+    }
+
+    /// Waits until the action has to be undone.
+    async fn hold(&self) {
+        if let Some(until) = self.until {
+            tokio::select! {
+                () = sleep_until(until) => {}
+                () = self.run.stopped() => {}
+            }
+        }
+    }
+
+    /// Waits until the action has to be undone, and logs its effect. An action without a duration
+    /// lasts until its phase ends.
+    async fn hold_and_watch(&self, effect: impl Future<Output = String>) {
+        let until = self.until.unwrap_or(self.phase_ends);
+        let over = async {
+            tokio::select! {
+                () = sleep_until(until) => {}
+                () = self.run.stopped() => {}
+            }
+        };
+        tokio::pin!(over);
+        tokio::select! {
+            proof = effect => self.took_effect(proof),
+            () = &mut over => return,
+        }
+        over.await;
+    }
+
+    /// The result of `what`, or `None` if the run is stopped first.
+    async fn unless_stopped<T>(&self, what: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            done = what => Some(done),
+            () = self.run.stopped() => None,
+        }
+    }
+
+    /// Locks the processes of these nodes for this action.
+    async fn lock_processes<'m>(
+        &self,
+        members: &'m [Arc<Member>],
+    ) -> Result<Vec<MutexGuard<'m, NodeProcess>>, Error> {
+        let mut processes = Vec::new();
+        // Always in the order of node IDs, so that two actions cannot deadlock.
+        for member in members {
+            let process = timeout_at(self.phase_ends, member.process.lock()).await;
+            let process = process.map_err(|_elapsed| {
+                let why = "another action used the node until the phase ended";
+                Error::failed(member.id, why)
+            })?;
+            processes.push(process);
+        }
+        Ok(processes)
+    }
+}
+
+/// Describes an action with the nodes that were chosen for it.
+fn words(Action { fault, on, .. }: &Action, nodes: &[NodeId]) -> String {
+    let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    let nodes = nodes.join(", ");
+    let whom = match on {
+        None => nodes,
+        Some(who) if nodes.is_empty() => who.to_string(),
+        Some(Who::Nodes(_) | Who::Random(_) | Who::All) => nodes,
+        Some(who) => format!("{nodes}, {who}"),
+    };
+    fault.in_words(&whom)
+}

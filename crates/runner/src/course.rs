@@ -1,0 +1,165 @@
+//! Carries out a run: starts the clients, injects the faults at their times, and reads all records
+//! back.
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, sleep_until},
+};
+use walrus_playbook::{
+    run::{Begun, How, RunEntry},
+    spec::{Does, Playbook},
+    timeline::{Scheduled, Timeline},
+};
+
+use crate::{
+    act,
+    counts::Counting,
+    error::Error,
+    load::Clients,
+    local::how,
+    node_process::NodeProcess,
+    shared::Run,
+    view::{View, Watcher},
+};
+
+/// Time between two checks that clients and nodes still run.
+const POLL_EVERY: Duration = Duration::from_millis(200);
+/// How long to wait for a healthy cluster after the run.
+const HEALTHY_MAX: Duration = Duration::from_secs(180);
+
+/// Restarts of crashed nodes in a run.
+const CRASHES_MAX: u32 = 20;
+
+/// Runs load and faults, and reads all records back. Failures of actions are only logged.
+///
+/// # Errors
+/// The log cannot be written.
+pub async fn follow(
+    run: &Arc<Run>,
+    begun: &Begun,
+    (report, load): (&Path, PathBuf),
+    view: View,
+) -> Result<How, Error> {
+    let playbook = &begun.playbook;
+    let timeline = Timeline::new(playbook, begun.seed);
+    let watcher = Watcher::start(view, Arc::clone(&run.log), timeline.ends);
+    let admin = run.cluster.admin.clone();
+    let counting = admin.map(|admin| Counting::start(admin, Arc::clone(&run.log)));
+    let mut clients = Clients::new(load, &run.cluster, report, Arc::clone(&run.log))?;
+    let mut actions = JoinSet::new();
+    let mut result = drive(run, playbook, timeline, &mut clients, &mut actions).await;
+    let mut was_stopped = run.is_stopped();
+    // All faults are undone while the load still runs.
+    while !actions.is_empty() {
+        if result.is_err() {
+            run.stop.send_replace(true);
+        }
+        tokio::select! {
+            ended = actions.join_next() => if let Some(Err(why)) = ended {
+                result = result.and(Err(Error::failed("an action panicked", why)));
+            },
+            () = sleep(POLL_EVERY), if result.is_ok() => result = check_all(run, &mut clients).await,
+        }
+    }
+    was_stopped |= result.is_ok() && run.is_stopped();
+    let finished = finish(run, playbook, &mut clients).await;
+    drop(counting);
+    let how = match result.and(finished) {
+        Err(why) => How::Broken(why.to_string()),
+        Ok(()) if was_stopped => How::Stopped,
+        Ok(()) => How::Finished,
+    };
+    run.log.write(&RunEntry::Over { t: run.log.now(), how: how.clone() });
+    watcher.end().await;
+    match run.log.lost() {
+        None => Ok(how),
+        Some(why) => {
+            let what = format!("the run log {} is incomplete", report.join("run.jsonl").display());
+            Err(Error::failed(what, why))
+        }
+    }
+}
+
+/// Follows the timeline until its end, or until the run is stopped.
+async fn drive(
+    run: &Arc<Run>,
+    playbook: &Playbook,
+    timeline: Timeline,
+    clients: &mut Clients,
+    tasks: &mut JoinSet<()>,
+) -> Result<(), Error> {
+    let began = Instant::now();
+    let mut actions = timeline.actions.into_iter().zip(1..).peekable();
+    for (index, phase) in timeline.phases.iter().enumerate() {
+        if run.is_stopped() {
+            break;
+        }
+        run.log.write(&RunEntry::Phase { t: run.log.now(), name: phase.name.clone() });
+        clients.enter(&phase.name, &playbook.workloads).await?;
+        let ends = began + phase.ends;
+        while let Some((one, id)) =
+            actions.next_if(|(one, _): &(Scheduled, u32)| one.phase == index)
+        {
+            until(run, clients, began + one.at).await?;
+            if run.is_stopped() {
+                break;
+            }
+            tasks.spawn_local(act::carry_out(Arc::clone(run), id, one, ends));
+        }
+        until(run, clients, ends).await?;
+    }
+    Ok(())
+}
+
+/// Waits until this time, or until the run is stopped.
+async fn until(run: &Run, clients: &mut Clients, then: Instant) -> Result<(), Error> {
+    while Instant::now() < then && !run.is_stopped() {
+        check_all(run, clients).await?;
+        tokio::select! {
+            () = sleep_until(then.min(Instant::now() + POLL_EVERY)) => {}
+            () = run.stopped() => {}
+        }
+    }
+    Ok(())
+}
+
+/// Checks that clients and nodes still run, and restarts crashed nodes, as a service manager would.
+async fn check_all(run: &Run, clients: &mut Clients) -> Result<(), Error> {
+    clients.check()?;
+    for member in run.cluster.members() {
+        // A locked process belongs to an action, which checks it.
+        let Ok(mut process) = member.process.try_lock() else { continue };
+        let NodeProcess::Local(node) = &mut *process else { continue };
+        if let Some(status) = node.has_ended() {
+            let (t, how) = (run.log.now(), how(status));
+            run.log.write(&RunEntry::Crashed { t, node: member.id, how });
+            if run.crashes.fetch_add(1, Ordering::Relaxed) >= CRASHES_MAX {
+                let what = format!("{} crashes repeatedly", member.id);
+                return Err(Error::failed(what, node.last_log_lines()));
+            }
+            node.spawn()?;
+        }
+    }
+    Ok(())
+}
+
+/// Stops the clients, waits until the cluster is healthy, and reads all records back.
+async fn finish(run: &Run, playbook: &Playbook, clients: &mut Clients) -> Result<(), Error> {
+    let stopped = clients.stop().await;
+    if let Err(why) = run.cluster.healthy(HEALTHY_MAX).await {
+        run.log.note(why.to_string());
+    }
+    let topics = playbook.topics.iter().map(|topic| topic.name.clone());
+    let text = playbook.workloads.iter().filter_map(|workload| match &workload.does {
+        Does::Text(text) => Some(text.topic.clone()),
+        _ => None,
+    });
+    clients.read_back(&topics.chain(text).collect::<Vec<_>>()).await?;
+    stopped
+}

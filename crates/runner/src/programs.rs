@@ -1,0 +1,111 @@
+//! Finds the programs that a run starts.
+
+use std::path::{Path, PathBuf};
+
+use walrus_playbook::spec::{Fault, Playbook, Target};
+
+use crate::error::{Error, Kind};
+
+/// Finds `walrusd` or `walrus-load`: by the variable `WALRUSD` or `WALRUS_LOAD`, beside this
+/// program, or in PATH.
+///
+/// # Errors
+/// It is not found.
+pub fn find(name: &str) -> Result<PathBuf, Error> {
+    let variable = name.to_uppercase().replace('-', "_");
+    let own = std::env::current_exe().ok();
+    let places = Places {
+        given: std::env::var_os(&variable).filter(|path| !path.is_empty()).map(PathBuf::from),
+        beside: own.and_then(|own| own.parent().map(Path::to_path_buf)),
+        path: std::env::var_os("PATH")
+            .map(|path| std::env::split_paths(&path).collect())
+            .unwrap_or_default(),
+    };
+    places.find(name, &variable, Path::is_file)
+}
+
+/// Replaces program names in a playbook that have no folder, like `walrusd`, by their paths.
+///
+/// # Errors
+/// A program is not found.
+pub fn resolve(playbook: &mut Playbook) -> Result<(), Error> {
+    let actions = playbook.phases.iter_mut().flat_map(|phase| {
+        let random = phase.random.iter_mut().flat_map(|random| &mut random.any_of);
+        phase.steps.iter_mut().map(|step| &mut step.action).chain(random)
+    });
+    let upgrades = actions.filter_map(|action| match &mut action.fault {
+        Fault::Upgrade { walrusd } => Some(walrusd),
+        _ => None,
+    });
+    let own = match &mut playbook.cluster {
+        Target::Local(local) => local.walrusd.as_mut(),
+        Target::Existing(_) | Target::Kafka(_) => None,
+    };
+    for program in own.into_iter().chain(upgrades).filter(|program| !program.contains('/')) {
+        *program = find(program)?.display().to_string();
+    }
+    Ok(())
+}
+
+#[derive(Debug, Default)]
+struct Places {
+    given: Option<PathBuf>,
+    beside: Option<PathBuf>,
+    path: Vec<PathBuf>,
+}
+
+impl Places {
+    fn find(
+        self,
+        name: &str,
+        variable: &str,
+        is_there: impl Fn(&Path) -> bool,
+    ) -> Result<PathBuf, Error> {
+        let what = format!("cannot find {name}");
+        if let Some(given) = self.given {
+            if is_there(&given) {
+                return Ok(given);
+            }
+            let why = format!("{variable} is {}, which is not a file", given.display());
+            return Err(Error::new(Kind::Usage, what, why));
+        }
+        let beside = self.beside.as_deref().map_or_else(String::new, |at| at.display().to_string());
+        let mut places = self.beside.into_iter().chain(self.path).map(|at| at.join(name));
+        places.find(|path| is_there(path)).ok_or_else(|| {
+            let why = format!("it is neither beside walrusctl ({beside}) nor in PATH");
+            let next = format!("install it there, or set {variable} to its path");
+            Error::new(Kind::Usage, what, why).next(next)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_is_stronger_than_the_own_folder_and_that_than_path() {
+        let places = |given: Option<&str>| Places {
+            given: given.map(PathBuf::from),
+            beside: Some("/own".into()),
+            path: vec!["/a".into(), "/b".into()],
+        };
+        let all = ["/own/walrusd", "/a/walrusd", "/x/d"];
+        for (given, there, expected) in [
+            (Some("/x/d"), &all[..], Ok("/x/d")),
+            (None, &all, Ok("/own/walrusd")),
+            (None, &all[1..], Ok("/a/walrusd")),
+            (Some("/x/d"), &all[..2], Err("WALRUSD is /x/d, which is not a file")),
+            (None, &[], Err("it is neither beside walrusctl (/own) nor in PATH")),
+        ] {
+            let is_there = |path: &Path| there.iter().any(|there| Path::new(there) == path);
+            let found = places(given).find("walrusd", "WALRUSD", is_there);
+            match (found, expected) {
+                (Ok(found), expected) => {
+                    assert_eq!(Ok(found.display().to_string().as_str()), expected);
+                }
+                (Err(why), expected) => assert_eq!(Err(why.why.as_str()), expected),
+            }
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Simulated playbooks: the same file as for real nodes, and bugs that it must find.
+
+use std::{collections::BTreeSet, path::Path, time::Duration};
+
+use walrus_playbook::{parse, spec::Playbook};
+use walrus_sim::playbook::{Parameters, Plan, SimulationResult, play};
+
+/// Faults of most kinds, in three minutes.
+const MIXED: &str = "
+playbook: 1
+about: Most faults of the simulator
+cluster: {nodes: 4}
+topics:
+  orders: {partitions: 4, replication-factor: 3, config: {min.insync.replicas: 2}}
+  clicks: {partitions: 2, replication-factor: 3}
+workloads:
+  orders: {produce: orders, clients: 2}
+  clicks: {produce: clicks}
+  readers: {consume: orders, group: readers, clients: 2, churn: 20s}
+  watchers: {consume: clicks}
+phases:
+  faults:
+    lasts: 3m
+    random:
+      quiet: 1s to 4s
+      any-of:
+        - {kill: random, for: 3s}
+        - {kill: leader of orders/0, for: 3s}
+        - {restart: random}
+        - {pause: random, for: 6s}
+        - {isolate: controller, for: 5s}
+        - {isolate: leader of orders/1, for: 5s}
+        - {cut: random, for: 5s}
+        - {delay: random, by: 50ms, for: 5s}
+        - {reset: random, every: 500ms, for: 5s}
+        - {slow-disk: random, by: 50ms, for: 5s}
+        - {failing-disk: random, for: 3s}
+        - {drain: random, for: 8s}
+        - {rollover: 5/s}
+        - {transfer-controller: }
+        - {move-leaders: orders}
+";
+
+fn read(text: &str) -> Playbook {
+    let given = |_: &Path| Ok(text.to_owned());
+    parse::parse(Path::new("mixed.yaml"), &parse::Variables::new(), &given)
+        .unwrap_or_else(|mistakes| panic!("{mistakes}"))
+}
+
+fn mixed() -> Plan {
+    Plan::new(&read(MIXED), false).expect("the simulator plays all of it")
+}
+
+fn seed(seed: u64) -> Parameters {
+    Parameters { seed, ..Parameters::default() }
+}
+
+fn held(result: &SimulationResult, parameters: &Parameters) {
+    assert!(result.broken.is_none(), "{}\n{result}", parameters.flags());
+}
+
+#[test]
+fn every_invariant_holds_under_every_playbook() {
+    let (plan, mut kinds, mut seen) = (mixed(), BTreeSet::new(), (0, 0, 0));
+    for parameters in (1..=6).map(seed) {
+        let result = play(&plan, &parameters, false);
+        held(&result, &parameters);
+        let first = |what: &str| what.split(' ').next().unwrap().to_owned();
+        kinds.extend(result.happened.iter().map(|one| first(&one.what)));
+        let clients = result.seen;
+        seen = (seen.0 + clients.acked, seen.1 + clients.read, seen.2 + clients.commits);
+    }
+    println!("{kinds:?}, {seen:?}");
+    assert!(kinds.len() >= 8, "{kinds:?}");
+    assert!(seen.0 > 1_000 && seen.1 > 1_000 && seen.2 > 20, "{seen:?}");
+}
+
+#[test]
+fn a_recorded_run_replays_identically() {
+    let (plan, parameters) = (mixed(), seed(7));
+    let once = || {
+        let result = play(&plan, &parameters, false);
+        (result.happened, result.counts, result.seen)
+    };
+    assert_eq!(once(), once());
+}
+
+#[test]
+fn only_the_requested_faults_happen() {
+    let only = Some(BTreeSet::from([2, 5]));
+    let parameters = Parameters { only, from: Duration::from_secs(5), ..seed(3) };
+    let result = play(&mixed(), &parameters, false);
+    held(&result, &parameters);
+    let numbers: Vec<usize> = result.happened.iter().map(|one| one.number).collect();
+    assert_eq!(numbers, [2, 5]);
+}
+
+/// Lines of a playbook that the simulator does not support, and their messages.
+#[test]
+fn an_unsupported_playbook_step_is_refused_by_name() {
+    let cases = [
+        ("  jobs: {text: jobs}", "", "workload jobs: the text protocol is not simulated"),
+        (
+            "",
+            "{throttle: random, to: 1MiB/s, for: 5s}",
+            "fault throttle: bandwidth is not simulated",
+        ),
+        ("", "{clock: random, by: 1h, for: 5s}", "fault clock: wall clocks are not simulated"),
+    ];
+    for (load, fault, expected) in cases {
+        let mut text = MIXED.replace("phases:", &format!("{load}\nphases:"));
+        if !fault.is_empty() {
+            text += &format!("        - {fault}\n");
+        }
+        let playbook = read(&text);
+        let refused = Plan::new(&playbook, false).expect_err(expected);
+        assert_eq!(refused.what, [expected]);
+        assert_eq!(Plan::new(&playbook, true).unwrap().left_out(), [expected]);
+    }
+}
+
+/// Planted bugs, and the number of seeds within which a playbook must find each: with the invariants of
+/// the cluster, and then only by what clients see.
+#[cfg(feature = "planted")]
+const PLANTED: &[(&str, u64)] = &[
+    ("ack-before-flush", 40),
+    ("fence-one-too-few", 40),
+    ("table-forgotten", 40),
+    ("uncommitted-served", 40),
+    ("old-offset-committed", 40),
+];
+
+#[cfg(feature = "planted")]
+#[test]
+fn every_planted_bug_is_caught() {
+    walrus_types::planted::assert_each_is_caught(PLANTED, "one_planted_bug_is_caught");
+}
+
+#[cfg(feature = "planted")]
+#[test]
+#[ignore = "run by every_planted_bug_is_caught, with a bug"]
+fn one_planted_bug_is_caught() {
+    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
+    let plan = mixed();
+    let caught = |as_clients| {
+        let takes =
+            (1..=seeds_max).map(|seed| Parameters { seed, as_clients, ..Parameters::default() });
+        takes.into_iter().find_map(|parameters| {
+            let broken = play(&plan, &parameters, false).broken?;
+            Some((parameters.seed, broken))
+        })
+    };
+    let told = [false, true].map(|as_clients| match caught(as_clients) {
+        Some((seed, broken)) => format!("seed {seed}: {}", broken.to_string().trim()),
+        None => "no seed".to_owned(),
+    });
+    println!("{bug} caught by {}; by clients alone: {}", told[0], told[1]);
+    assert_ne!(told[0], "no seed");
+}
