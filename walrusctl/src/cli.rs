@@ -2,11 +2,23 @@
 
 mod client;
 mod cluster;
+mod completions;
+mod consume;
 mod event;
 mod gc;
+mod group;
+mod history;
+mod kafka;
 mod node;
 mod order;
+mod playbook;
+mod playbook_run;
+mod produce;
+mod security;
 mod segment;
+mod shell;
+mod tls;
+mod topic;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -16,117 +28,197 @@ use walrus_types::{NodeId, OperationId};
 
 pub use self::{
     client::Client,
-    cluster::Cluster,
+    cluster::{Cluster, Upgrade},
+    completions::{Complete, Shells},
+    consume::{Consume, Format, Start},
     event::{Event, EventFilter, EventWatch, Events},
     gc::Gc,
+    group::{Group, Position},
+    history::History,
+    kafka::Bootstrap,
     node::{Change, Node},
     order::{Consent, Follow, Order},
+    playbook::{Chosen, Playbook},
+    playbook_run::PlaybookRun,
+    produce::Produce,
+    security::{Acl, Role, RoleOrNone, Token, User, Who},
     segment::{Place, Rollover, Segment},
+    shell::Shell,
+    tls::{Invite, Issue, Tls},
+    topic::{ConfigChanges, Topic},
 };
 use crate::pace::duration;
 
+/// The heading of the flags that every command has.
+const GLOBAL: &str = "Global options";
 const EXAMPLES: &str = "\
 Examples:
+  echo hello | walrusctl produce greetings && walrusctl consume greetings
+      Write a record, and show all records of the topic
   walrusctl cluster health
-      One sentence and what is behind it, asked of every node; exit status 7 unless all is well
+      Check every node; exit status 7 if the cluster is not healthy
   walrusctl --endpoint node1:7071 --endpoint node2:7071 cluster status
-      Any node answers; the second is asked when the first is gone
+      Any node can answer; the second endpoint is used when the first does not
   walrusctl rollover --all --rate 20/s --yes --wait
-      Seal every partition's open segment and open the next, 20 a second
+      Seal the open segment of every partition and open new ones, 20 per second
   walrusctl node drain 2 --yes --wait && sudo systemctl restart walrusd
-      Empty a node before it is stopped
+      Move the partitions of a node to others before it stops
   walrusctl node remove 1 --confirm=1 --wait
-      Take a node out for good; ends when it is safe to switch off
+      Remove a node for good; ends when it can be switched off
   walrusctl node drain 2 --dry-run
-      Say what it would come to: leases, bytes, copies, quorum, clients; --plan carries that out
+      Show what a drain would do: leaders, bytes, replicas, quorum, clients
   walrusctl op list
-      What is under way, how far it is and what it waits for
+      Show running operations, their progress and what they wait for
   walrusctl group list
-      How far each consumer group is behind, and which is about to lose records to retention
+      Show the lag of each group, and which groups will lose records to retention
+  walrusctl group reset readers --to earliest --dry-run
+      Show what the group would read again; --yes carries it out
   walrusctl client list
-      Who is connected to which node, with which library, and what they do
+      Show client connections: node, library, address, traffic
   walrusctl gc status
-      What was unlinked, what retention takes next, and who holds what is pruned
+      Show deleted segments, what retention deletes next, and what delays it
   walrusctl event watch
-      What changes from now on: nodes, leases, topics, settings; goes on at another node
+      Follow changes of nodes, leaders, topics and settings
+  walrusctl shell
+      PUT and GET records by the text protocol, with completion and history
+  walrusctl tls init certs && walrusd --tls-dir certs --login scram
+      Make certificates, and run a node that encrypts and asks clients for a login
+  walrusctl --tls-dir certs acl allow alice read,write topic:orders
+      Let a user read and write a topic
   walrusctl segment chain orders/0 -o json
-      Who wrote which offsets of a partition, and why each segment was opened
+      Show the segments of a partition: offsets, leader, and why each was opened
 
 Environment:
-  WALRUS_ENDPOINTS  endpoints, separated by commas, where neither --endpoint nor --context is given
-  WALRUS_CONTEXT    the context where WALRUS_ENDPOINTS is not set either
-  XDG_CONFIG_HOME   walrus/config.toml in there has the contexts; else under ~/.config
+  WALRUS_ENDPOINTS  endpoints, separated by commas, if neither --endpoint nor --context is given
+  WALRUS_CONTEXT    the context, if WALRUS_ENDPOINTS is not set either
+  WALRUS_TLS_DIR    as --tls-dir
+  WALRUS_TOKEN      a token of walrusctl token create, to log in with
+  XDG_CONFIG_HOME   folder of walrus/config.toml, which has the contexts [default: ~/.config]
 
 Exit status:
-  0    done, or nothing was to be done
+  0    done, or nothing to do
   1    failed
-  2    wrong usage, or a question that nobody was there to answer: give --yes or --confirm
+  2    wrong usage, or no terminal to answer a question: give --yes or --confirm
   3    no such node, topic, partition or group
   4    not allowed
   5    no node answered in time
-  6    refused: something stands against it, which the error names
-  7    not healthy
-  8    still under way when the time was up; it goes on in the cluster
-  130  interrupted (SIGINT); what was begun goes on in the cluster
-  141  nobody reads standard output any more";
+  6    refused; the error names the reason
+  7    the cluster is not healthy
+  8    not finished in time; the operation goes on in the cluster
+  9    not proven: a playbook did not show what it was to show
+  130  interrupted (SIGINT); operations go on in the cluster
+  141  standard output was closed";
 
-/// Drive a Walrus cluster
+/// Operate a Walrus cluster
 ///
-/// Answers go to standard output, everything else to standard error. A change says what it will
-/// do and asks, unless --yes answers.
+/// Results go to standard output, everything else to standard error. A command that changes
+/// something shows its plan and asks, unless --yes is given.
 #[derive(Debug, Parser)]
 #[command(name = "walrusctl", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Args {
-    /// Admin port of a node, as host:port; may be given several times [default: 127.0.0.1:7071]
-    #[arg(long = "endpoint", global = true, value_name = "HOST:ADMINPORT")]
+    /// Admin port of a node, as host:port; may be repeated [default: 127.0.0.1:7071]
+    #[arg(long = "endpoint", global = true, value_name = "HOST:ADMINPORT", help_heading = GLOBAL)]
     pub endpoints: Vec<Endpoint>,
-    /// The cluster of this context; walrusctl context list has them
-    #[arg(long, global = true, value_name = "NAME", conflicts_with = "endpoints")]
+    /// Use the cluster of this context; walrusctl context list shows them
+    #[arg(
+        long,
+        global = true,
+        value_name = "NAME",
+        conflicts_with = "endpoints",
+        help_heading = GLOBAL
+    )]
     pub context: Option<String>,
-    /// The file of contexts [default: walrus/config.toml in $XDG_CONFIG_HOME or ~/.config]
-    #[arg(long, global = true, value_name = "FILE")]
+    /// File with the contexts [default: walrus/config.toml in $XDG_CONFIG_HOME or ~/.config]
+    #[arg(long, global = true, value_name = "FILE", help_heading = GLOBAL)]
     pub config: Option<PathBuf>,
-    /// Form of answers; json is the interface for scripts
-    #[arg(short, long, global = true, value_name = "FORM", default_value = "table")]
+    /// Folder of walrusctl tls init: connect with TLS, as its administrator [env: WALRUS_TLS_DIR]
+    #[arg(long, global = true, value_name = "DIR", help_heading = GLOBAL)]
+    pub tls_dir: Option<PathBuf>,
+    /// Output format; json is the interface for scripts
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_name = "FORM",
+        default_value = "table",
+        ignore_case = true,
+        help_heading = GLOBAL
+    )]
     pub output: Output,
-    /// Say nothing on standard error but errors and questions
-    #[arg(short, long, global = true)]
+    /// Write only errors and questions to standard error
+    #[arg(short, long, global = true, help_heading = GLOBAL)]
     pub quiet: bool,
-    /// How long to wait for one answer of a node
-    #[arg(long, global = true, value_name = "DURATION", default_value = "15s", value_parser = duration)]
+    /// How long to wait for a response of a node
+    #[arg(
+        long,
+        global = true,
+        value_name = "DURATION",
+        default_value = "15s",
+        value_parser = duration,
+        help_heading = GLOBAL
+    )]
     pub answer_timeout: Duration,
-    /// What to do.
+    /// The noun.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// How answers look.
+/// Format of standard output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people
+    /// Text for people
     Table,
-    /// The API's documents
+    /// The documents of the admin API
     Json,
 }
 
-/// The nouns.
+/// The commands, most of them nouns with verbs.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// The cluster as a whole
+    /// Create, describe, alter and delete topics
+    Topic {
+        /// The verb.
+        #[command(subcommand)]
+        verb: Topic,
+    },
+    /// Write records to a topic, one for each line
+    ///
+    /// Lines are written byte for byte, without their ends (LF or CRLF). Each record is written on
+    /// all in-sync replicas when the command ends with status 0.
+    #[command(after_help = "\
+Examples:
+  echo hello | walrusctl produce greetings
+  walrusctl produce orders --file orders.csv --compression lz4
+  printf 'k1:v1\\nk2:v2\\n' | walrusctl produce orders --key-separator :
+  tail -F app.log | walrusctl produce logs --header host=web1")]
+    Produce(Produce),
+    /// Show the records of a topic
+    ///
+    /// Ends at the records that the topic has when the command starts, unless --follow is given.
+    #[command(after_help = "\
+Examples:
+  walrusctl consume greetings
+  walrusctl consume orders --from -10 --follow
+  walrusctl consume orders --from 2026-01-31T08:00:00Z --count 100
+  walrusctl consume orders --format json | jq -r '[.partition, .offset, .key] | @tsv'
+  walrusctl consume orders --group import --format json >> orders.json
+      What this group has not read yet; the next run continues from there")]
+    Consume(Consume),
+    /// Check the health and status of the cluster, and upgrade it
     Cluster {
-        /// What of it.
+        /// The verb.
         #[command(subcommand)]
         verb: Cluster,
     },
-    /// The nodes
+    /// List, drain and remove nodes
     Node {
-        /// What of them.
+        /// The verb.
         #[command(subcommand)]
         verb: Node,
     },
-    /// Seal open segments and open their successors
+    /// Seal the open segments of partitions and open new ones
     ///
-    /// Producers see nothing of it but a moment's wait. Nothing that was written moves.
+    /// Producers wait for a moment at most. No written data moves.
     #[command(after_help = "\
 Examples:
   walrusctl rollover orders/3 orders/4 --wait
@@ -134,46 +226,76 @@ Examples:
   walrusctl rollover --node 2 --rate 5/s --yes --wait
   walrusctl rollover --all --rate 20/s --yes --wait")]
     Rollover(Rollover),
-    /// The segments of partitions
+    /// Show the segments of a partition, and recover a partition that lost its replicas
     Segment {
-        /// What of them.
+        /// The verb.
         #[command(subcommand)]
         verb: Segment,
     },
-    /// Consumer groups, and what they have still to read
+    /// Show the lag of consumer groups, reset and delete groups
     Group {
-        /// What of them.
+        /// The verb.
         #[command(subcommand)]
         verb: Group,
     },
-    /// Who is connected
+    /// Check recorded client histories for lost, duplicate or reordered records
+    History {
+        /// The verb.
+        #[command(subcommand)]
+        verb: History,
+    },
+    /// Create users, and set what they may do through the admin API
+    User {
+        /// The verb.
+        #[command(subcommand)]
+        verb: User,
+    },
+    /// Allow and deny users the use of topics, groups and the cluster
+    Acl {
+        /// The verb.
+        #[command(subcommand)]
+        verb: Acl,
+    },
+    /// Create tokens for programs that use the admin API
+    Token {
+        /// The verb.
+        #[command(subcommand)]
+        verb: Token,
+    },
+    /// Make certificates for nodes, clients and administrators
+    Tls {
+        /// The verb.
+        #[command(subcommand)]
+        verb: Tls,
+    },
+    /// Show client connections
     Client {
-        /// What of them.
+        /// The verb.
         #[command(subcommand)]
         verb: Client,
     },
-    /// What is unlinked, and what stands in its way
+    /// Show segment deletion: done, pending, blocked
     Gc {
-        /// What of it.
+        /// The verb.
         #[command(subcommand)]
         verb: Gc,
     },
-    /// What changed in the cluster
+    /// Show and follow changes of the cluster
     Event {
-        /// What of it.
+        /// The verb.
         #[command(subcommand)]
         verb: Event,
     },
-    /// The group of nodes that agrees on the metadata
+    /// Show the metadata quorum (Raft), and move its leader
     Raft {
-        /// What of it.
+        /// The verb.
         #[command(subcommand)]
         verb: Raft,
     },
-    /// What the cluster is doing because somebody asked for it
+    /// Manage long-running operations
     ///
-    /// Drains, removals, rollovers and the like go on in the cluster, whoever is the controller and
-    /// whether or not anybody follows them.
+    /// Drains, removals and rollovers run in the cluster. They go on when the controller changes
+    /// and when the command that started them ends.
     #[command(after_help = "\
 Examples:
   walrusctl op list
@@ -181,17 +303,63 @@ Examples:
   walrusctl op wait 4711 --timeout 30m
   walrusctl op cancel 4711 --yes")]
     Op {
-        /// What of it.
+        /// The verb.
         #[command(subcommand)]
         verb: Op,
     },
-    /// The clusters that have names, and which is meant where nobody says
+    /// Test a cluster with load and faults that a file describes, and check that no record is lost
+    #[command(after_help = "\
+Examples:
+  walrusctl playbook new storm.yaml
+  walrusctl playbook validate playbooks/*.yaml
+  walrusctl playbook explain playbooks/smoke.yaml --seed 7
+  walrusctl playbook run playbooks/smoke.yaml")]
+    Playbook {
+        /// The verb.
+        #[command(subcommand)]
+        verb: Playbook,
+    },
+    /// Choose between named clusters
     Context {
-        /// What of them.
+        /// The verb.
         #[command(subcommand)]
         verb: Context,
     },
-    /// Write the man page to standard output, or all pages to a folder
+    /// Enter commands of the text protocol: REGISTER, PUT, GET, STATE, METRICS
+    ///
+    /// At a terminal this is a prompt with history and completion. From a pipe each line is a
+    /// command with one answer: OK, OK and a payload, EMPTY, or ERR and the reason. The payload of
+    /// a PUT is the rest of its line, byte for byte. The exit status is 1 if a command failed.
+    #[command(after_help = "\
+Examples:
+  walrusctl shell
+  walrusctl shell --addr node2:9092
+  echo 'GET jobs' | walrusctl shell
+  printf 'REGISTER jobs\\nPUT jobs first\\n' | walrusctl shell
+  echo 'STATE jobs' | walrusctl shell -o json | jq .payload")]
+    Shell(Shell),
+    /// Write a script that makes a shell complete commands, flags and the names of the cluster
+    ///
+    /// Names of topics, partitions, nodes, groups and operations come from the cluster that the
+    /// command line selects. If it does not respond within half a second, they are left out.
+    #[command(after_help = "\
+Examples:
+  source <(walrusctl completions bash)        # in ~/.bashrc
+  source <(walrusctl completions zsh)         # in ~/.zshrc, after compinit
+  walrusctl completions fish | source         # in ~/.config/fish/config.fish")]
+    Completions {
+        /// Which shell
+        #[arg(value_name = "SHELL")]
+        shell: Shells,
+    },
+    /// The scripts of `completions` call this at each Tab.
+    #[command(name = "__complete", hide = true)]
+    Complete(Complete),
+    /// Write the man page to standard output, or the pages of all commands to a folder
+    #[command(after_help = "\
+Examples:
+  walrusctl man | man -l -
+  walrusctl man --dir /usr/local/share/man/man1")]
     Man {
         /// Folder for one page of each command
         #[arg(long, value_name = "DIR")]
@@ -199,67 +367,56 @@ Examples:
     },
 }
 
-/// `walrusctl group`.
-#[derive(Debug, Subcommand)]
-pub enum Group {
-    /// List the groups: how they stand, how far each is behind, what it is about to lose
-    ///
-    /// BEHIND is the age of the oldest record that is to be read next. RISK says what retention will
-    /// take before the group has read it, if all goes on as in the last five minutes. A plus says
-    /// that something is not known: group get says what, and why.
-    #[command(after_help = "\
-Examples:
-  walrusctl group list
-  walrusctl group list -o json | jq -r '.items[] | select(.risk != null) | .group'")]
-    List,
-    /// Show a group: its members, and its lag in each partition
-    ///
-    /// What is not known is a dash, and below the table stands why.
-    #[command(after_help = "\
-Examples:
-  walrusctl group get readers
-  walrusctl group get readers -o json | jq '.items[] | {topic, partition, lag_records, lag_ms}'
-  walrusctl group get walrus.get.greetings
-      What GET of the text protocol has still to hand out of a topic")]
-    Get {
-        /// Which group
-        #[arg(value_name = "GROUP")]
-        group: String,
-    },
-}
-
 /// `walrusctl context`.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum Context {
-    /// List the contexts of the file; a star stands at the one that is meant now
+    /// List the contexts; a star marks the current one
+    #[command(after_help = "\
+Example:
+  walrusctl context list")]
     List,
-    /// Have another context meant where nobody says; writes that into the file
+    /// Make a context the current one, in the file of contexts
+    #[command(after_help = "\
+Example:
+  walrusctl context use staging")]
     Use {
-        /// Which one
+        /// Name of the context
         #[arg(value_name = "NAME")]
         name: String,
     },
-    /// Show which cluster is meant: with these flags, this environment and this file
+    /// Show which cluster commands use
+    ///
+    /// Flags come first, then WALRUS_ENDPOINTS, WALRUS_CONTEXT and the current context.
+    #[command(after_help = "\
+Example:
+  WALRUS_CONTEXT=staging walrusctl context show")]
     Show,
 }
 
 /// `walrusctl raft`.
 #[derive(Debug, Subcommand)]
 pub enum Raft {
-    /// Show the group: who leads, who votes, who lacks how much
+    /// Show leader, voters and how far each node is behind
+    #[command(after_help = "\
+Examples:
+  walrusctl raft status
+  walrusctl raft status -o json | jq .leader")]
     Status,
-    /// Have another voter lead; the leader is the controller
+    /// Make another voter the leader; the leader is the controller
+    #[command(after_help = "\
+Example:
+  walrusctl raft transfer 3 --yes --wait")]
     Transfer {
-        /// Which node, like 1 or n1
+        /// Node ID, like 1 or n1
         #[arg(value_name = "NODE")]
         node: NodeId,
-        /// Answer the question with yes
+        /// Skip the confirmation prompt
         #[arg(short, long)]
         yes: bool,
-        /// What is ordered.
+        /// Dry run, plan and reason.
         #[command(flatten)]
         order: Order,
-        /// How long it is followed.
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
     },
@@ -268,37 +425,50 @@ pub enum Raft {
 /// `walrusctl op`.
 #[derive(Debug, Subcommand)]
 pub enum Op {
-    /// List what is under way: how far it is, what it waits for
+    /// List running operations: progress, and what they wait for
+    #[command(after_help = "\
+Examples:
+  walrusctl op list
+  walrusctl op list --all")]
     List {
-        /// What has ended too, as far as the cluster remembers it
+        /// Include finished operations that the cluster still remembers
         #[arg(long)]
         all: bool,
     },
-    /// Show an operation: who asked for it and why, how far it is, what it waits for
+    /// Show an operation: progress, what it waits for, who started it and why
+    #[command(after_help = "\
+Example:
+  walrusctl op get 4711")]
     Get {
-        /// Its number
+        /// ID of the operation
         #[arg(value_name = "ID")]
         id: OperationId,
     },
-    /// Follow an operation to its end
+    /// Wait until an operation ends
     ///
-    /// Exit status 0 when it is done, 1 when it failed or was cancelled, 8 when the time is up.
+    /// Exit status 0 if it succeeded, 1 if it failed or was cancelled, 8 after the timeout.
+    #[command(after_help = "\
+Example:
+  walrusctl op wait 4711 --timeout 30m")]
     Wait {
-        /// Its number
+        /// ID of the operation
         #[arg(value_name = "ID")]
         id: OperationId,
-        /// Follow it no longer than this; exit status 8 then
+        /// Wait no longer than this; then the exit status is 8
         #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
         timeout: Duration,
     },
-    /// Take an operation back
+    /// Cancel an operation
     ///
-    /// What it did stays. A node that it was to empty takes part again.
+    /// What it has done stays. A node that it was draining becomes active again.
+    #[command(after_help = "\
+Example:
+  walrusctl op cancel 4711 --yes")]
     Cancel {
-        /// Its number
+        /// ID of the operation
         #[arg(value_name = "ID")]
         id: OperationId,
-        /// Answer the question with yes
+        /// Skip the confirmation prompt
         #[arg(short, long)]
         yes: bool,
     },

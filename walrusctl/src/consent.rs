@@ -1,4 +1,4 @@
-//! The question before a change.
+//! The confirmation prompt before a change.
 
 use std::{fmt::Display, io};
 
@@ -7,11 +7,11 @@ use crate::{
     out::Console,
 };
 
-/// Goes on if `yes` was given or somebody says so. The default is no.
+/// Asks for confirmation, unless `yes` is set. The default answer is no.
 ///
 /// # Errors
-/// Nobody said yes, or nobody is there to ask; nothing was changed.
-pub fn agreed(console: &Console, yes: bool, question: impl Display) -> Result<(), Failure> {
+/// The user declined, or there is no terminal to ask on.
+pub fn confirm(console: &Console, yes: bool, question: impl Display) -> Result<(), Failure> {
     if yes {
         return Ok(());
     }
@@ -25,11 +25,11 @@ pub fn agreed(console: &Console, yes: bool, question: impl Display) -> Result<()
     }
 }
 
-/// Goes on if the name was given, or somebody types it.
+/// Asks the user to type `name`, unless `given` has it.
 ///
 /// # Errors
-/// Another name, or nobody is there to ask; nothing was changed.
-pub fn confirmed(
+/// The name is a different one, or there is no terminal to ask on.
+pub fn confirm_name(
     console: &Console,
     given: Option<&str>,
     name: &str,
@@ -39,21 +39,21 @@ pub fn confirmed(
         Some(given) => given.to_owned(),
         None if !console.can_ask() => return Err(nobody(&format!("--confirm={name}"))),
         None => {
-            console.ask(format_args!("{question}\nType {name} to go on: "));
+            console.ask(format_args!("{question}\nType {name} to continue: "));
             answer()?
         }
     };
     if typed == name {
         return Ok(());
     }
-    let why = format!("{typed:?} was confirmed, and it is {name}");
+    let why = format!("confirmed was {typed:?}, expected {name}");
     Err(Failure::new(Exit::Usage, "nothing was changed", why))
 }
 
 fn nobody(flag: &str) -> Failure {
-    let why = "this has to be agreed to, and no terminal is there to ask at";
+    let why = "the change needs confirmation, and there is no terminal to ask on";
     Failure::new(Exit::Usage, "nothing was changed", why)
-        .next(format!("look at it with --dry-run, and give {flag}"))
+        .next(format!("check the plan with --dry-run, then add {flag}"))
 }
 
 fn declined() -> Failure {

@@ -1,33 +1,36 @@
-//! How a command fails: what, why and what next, and the exit status that says the same.
+//! Errors of commands: what failed, why, what to do next, and the exit status.
 
 use std::{fmt, process::ExitCode};
 
 use serde_json::json;
-use walrus_admin::{API_VERSION, ApiError, Code, client::ClientError};
+use walrus_admin::{API_VERSION, ApiError, Code, printable};
+use walrus_client::ClientError;
 
-/// The exit statuses; `--help` explains them.
+/// The exit statuses; `walrusctl --help` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
-    /// It failed.
+    /// None of the others.
     Failed = 1,
-    /// Wrong usage, or nobody to answer a question.
+    /// Wrong usage, or no terminal for the confirmation prompt.
     Usage = 2,
-    /// No such thing.
+    /// The node, topic, partition or group does not exist.
     NotFound = 3,
     /// Not allowed.
     Forbidden = 4,
     /// No node answered in time.
     Unreachable = 5,
-    /// Something stands against it.
+    /// The cluster refused the change; the error names the reason.
     Refused = 6,
-    /// The cluster is not well.
+    /// The cluster is degraded or failed.
     Unhealthy = 7,
-    /// Still under way.
+    /// Not finished within the timeout; the operation continues.
     Running = 8,
+    /// A playbook run could not test what the playbook requires.
+    NotProven = 9,
     /// SIGINT.
     Interrupted = 130,
-    /// Nobody reads.
+    /// Standard output was closed.
     Pipe = 141,
 }
 
@@ -37,16 +40,15 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Why a command did not do what it was told.
+/// Why a command failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The exit status.
     pub exit: Exit,
-    /// For programs.
+    /// For scripts, like `not_found`.
     pub code: String,
     /// What and why, in a sentence.
     pub message: String,
-    /// What to do next.
     pub next: Option<String>,
 }
 
@@ -62,6 +64,7 @@ impl Failure {
             Exit::Refused => "refused",
             Exit::Unhealthy => "unhealthy",
             Exit::Running => "under_way",
+            Exit::NotProven => "not_proven",
             Exit::Interrupted => "interrupted",
             Exit::Pipe => "pipe",
         };
@@ -75,13 +78,13 @@ impl Failure {
         self
     }
 
-    /// The user does not want to wait any more.
+    /// SIGINT. `under_way` names the operation that continues in the cluster.
     pub fn interrupted(under_way: Option<String>) -> Self {
-        let what = under_way.unwrap_or_else(|| "nothing was under way".into());
+        let what = under_way.unwrap_or_else(|| "no operation was running".into());
         Self::new(Exit::Interrupted, "interrupted", what)
     }
 
-    /// What stands on standard error with `-o json`.
+    /// The document on standard error with `-o json`.
     pub fn to_json(&self) -> serde_json::Value {
         let Self { exit, code, message, next } = self;
         let mut error = json!({ "code": code, "message": message, "exit_status": *exit as u8 });
@@ -94,9 +97,9 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)?;
+        f.write_str(&printable(&self.message))?;
         match &self.next {
-            Some(next) => write!(f, "\n  next: {next}"),
+            Some(next) => write!(f, "\n  next: {}", printable(next)),
             None => Ok(()),
         }
     }
@@ -106,7 +109,7 @@ impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
         let exit = match error.code {
             Code::NotFound => Exit::NotFound,
-            Code::Forbidden => Exit::Forbidden,
+            Code::Forbidden | Code::NotLoggedIn | Code::NoRight => Exit::Forbidden,
             Code::Starting
             | Code::Stopping
             | Code::Unavailable
@@ -124,9 +127,11 @@ impl From<ApiError> for Failure {
             | Code::Lags
             | Code::Changed
             | Code::NotBlocked
+            | Code::OlderNodes
             | Code::Expired
             | Code::NotConfirmed
             | Code::Busy
+            | Code::Refused
             | Code::Ended => Exit::Refused,
             Code::BadRequest
             | Code::TooLarge
@@ -143,24 +148,21 @@ impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         match error {
             ClientError::Refused { error, .. } => error.into(),
-            ClientError::Unreachable { .. } => Self::new(
-                Exit::Unreachable,
-                "no node answers",
-                error,
-            )
-            .next(
-                "look whether walrusd runs there, or name another node: --endpoint HOST:ADMINPORT",
-            ),
+            ClientError::Unreachable { .. } => {
+                Self::new(Exit::Unreachable, "no node responds", error).next(
+                    "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT",
+                )
+            }
             ClientError::NoAnswer { .. } => Self {
                 code: "no_answer".into(),
-                ..Self::new(Exit::Unreachable, "no node answers", error)
+                ..Self::new(Exit::Unreachable, "no node responds", error)
             }
-            .next("look how it stands (walrusctl cluster health), and ask again"),
+            .next("check the cluster (walrusctl cluster health), then try again"),
             ClientError::NotUnderstood { .. } => Self {
                 code: "not_understood".into(),
-                ..Self::new(Exit::Failed, "no answer that can be read", error)
+                ..Self::new(Exit::Failed, "cannot read the response", error)
             }
-            .next("look whether this is the admin port of a walrusd of this version"),
+            .next("check that this is the admin port of a walrusd of the same version"),
         }
     }
 }

@@ -1,45 +1,45 @@
-//! Following something to its end: asking again and again, over nodes that come and go.
+//! Polls an operation until it ends, while nodes stop and start.
 
 use std::time::{Duration, Instant};
 
-use walrus_admin::client::ClientError;
+use walrus_client::ClientError;
 
 use crate::failure::{Exit, Failure};
 
-/// Between two questions.
-pub const ASK_AGAIN: Duration = Duration::from_millis(200);
+/// Time between two requests.
+pub const POLL_EVERY: Duration = Duration::from_millis(200);
 
-/// When it is given up.
+/// A deadline.
 #[derive(Debug, Clone, Copy)]
-pub struct Until {
+pub struct Deadline {
     begun: Instant,
     timeout: Duration,
 }
 
-impl Until {
-    /// So long from now on.
+impl Deadline {
+    /// Starts now and ends after `timeout`.
     pub fn after(timeout: Duration) -> Self {
         Self { begun: Instant::now(), timeout }
     }
 
-    /// Whether the time is up.
+    /// Whether the timeout has passed.
     pub fn is_past(self) -> bool {
         self.begun.elapsed() >= self.timeout
     }
 
-    /// How long it was given.
+    /// The whole timeout, for messages.
     pub const fn timeout(self) -> Duration {
         self.timeout
     }
 }
 
-/// Asks until `ends` finds the end in an answer. What will pass is waited out.
+/// Repeats `ask` until `ends` returns a result. Temporary errors are retried.
 ///
 /// # Errors
-/// What will not pass; or, when the time is up, that it goes on, with what `left` makes of the last
-/// answer.
+/// A permanent error; or, after the timeout, [`Exit::Running`] with the text that `left` makes of
+/// the last response.
 pub async fn follow<T, E, F: Future<Output = Result<T, ClientError>>>(
-    until: Until,
+    until: Deadline,
     mut ask: impl FnMut() -> F,
     mut ends: impl FnMut(&T) -> Option<E>,
     left: impl Fn(Option<&T>) -> String,
@@ -60,11 +60,11 @@ pub async fn follow<T, E, F: Future<Output = Result<T, ClientError>>>(
         if until.is_past() {
             let mut what = left(last.as_ref());
             if let Some(why) = trouble {
-                what += &format!(" (nobody answers now: {why})");
+                what += &format!(" (no node responds now: {why})");
             }
-            let after = format!("not done after {:?}", until.timeout());
+            let after = format!("not finished after {:?}", until.timeout());
             return Err(Failure::new(Exit::Running, after, what));
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }

@@ -1,7 +1,7 @@
 //! `walrusctl`: drives a Walrus cluster from a shell or a script, over the nodes' admin ports.
 //!
-//! Read next: `cli.rs` for what it understands, `cmd/` for one file for each noun, `failure.rs`
-//! for how it fails.
+//! Read next: `cli.rs` for the command line, `cmd/` for one file per noun, `failure.rs` for errors
+//! and exit statuses.
 
 pub mod cli;
 pub mod cmd;
@@ -12,49 +12,127 @@ pub mod man;
 pub mod out;
 pub mod pace;
 pub mod progress;
+pub mod tally;
 
-use walrus_admin::{client::Client, context::Asked};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use walrus_admin::Endpoint;
+use walrus_client::{
+    Client, Credentials,
+    context::{Asked, Chosen},
+};
 
 use crate::{
-    cli::{Args, Command},
-    cmd::context,
+    cli::{Args, Command, Playbook},
+    cmd::{completions, context, history, playbook, playbook_run, shell, tls},
     failure::{Exit, Failure},
     out::Console,
 };
 
-/// Where endpoints are named when no flag names any.
+/// Endpoints, separated by commas; used when no flag names any.
 const ENDPOINTS: &str = "WALRUS_ENDPOINTS";
-/// Where a context is, when neither that nor a flag names one.
+/// Name of a context; used when neither a flag nor [`ENDPOINTS`] names the cluster.
 const CONTEXT: &str = "WALRUS_CONTEXT";
+/// A folder of `walrusctl tls init`; used when no flag names any.
+const TLS_DIR: &str = "WALRUS_TLS_DIR";
+/// A token of the admin API.
+const TOKEN: &str = "WALRUS_TOKEN";
 
-/// Does what the command line says.
+/// The variables that choose the cluster.
+#[derive(Debug)]
+struct Environment {
+    endpoints: Option<String>,
+    context: Option<String>,
+    tls_dir: Option<String>,
+    token: Option<String>,
+}
+
+impl Environment {
+    fn read() -> Self {
+        let set = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
+        Self {
+            endpoints: std::env::var(ENDPOINTS).ok(),
+            context: std::env::var(CONTEXT).ok(),
+            tls_dir: set(TLS_DIR),
+            token: set(TOKEN),
+        }
+    }
+
+    /// A client of the chosen cluster, with its login.
+    fn client(
+        &self,
+        chosen: Chosen,
+        tls_dir: Option<&Path>,
+        answer_max: Duration,
+    ) -> Result<Client, Failure> {
+        let tls_dir = tls_dir.map(|dir| dir.display().to_string()).or_else(|| self.tls_dir.clone());
+        let login = chosen.context.login.with_own(tls_dir, self.token.clone());
+        let credentials = Credentials::load(&login);
+        let credentials = credentials
+            .map_err(|why| Failure::new(Exit::Usage, "the login cannot be used", why))?;
+        Ok(Client::new(chosen.context.endpoints, answer_max).with_credentials(credentials))
+    }
+
+    /// Combines them with the flags, which come first.
+    fn asked<'a>(&'a self, endpoints: &'a [Endpoint], context: Option<&'a str>) -> Asked<'a> {
+        let (env_endpoints, env_context) = (self.endpoints.as_deref(), self.context.as_deref());
+        Asked { endpoints, context, env_endpoints, env_context }
+    }
+}
+
+/// Runs the command of the command line.
 ///
 /// # Errors
-/// It could not be done.
+/// The command failed; the exit status follows from the failure.
 pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
-    if let Command::Man { dir } = &args.command {
-        return man::write(dir.as_deref(), console);
+    match &args.command {
+        Command::Man { dir } => return man::write(dir.as_deref(), console),
+        Command::Completions { shell } => return completions::script(*shell, console),
+        Command::Complete(asked) => return completions::complete(asked, console),
+        Command::Playbook { verb: Playbook::Run(_) | Playbook::List | Playbook::Stop { .. } } => {}
+        Command::History { verb } => return history::run(verb, console),
+        Command::Playbook { verb } => return playbook::run(verb, console),
+        _ => {}
     }
-    let (endpoints, named) = (std::env::var(ENDPOINTS).ok(), std::env::var(CONTEXT).ok());
-    let asked = Asked {
-        endpoints: &args.endpoints,
-        context: args.context.as_deref(),
-        env_endpoints: endpoints.as_deref(),
-        env_context: named.as_deref(),
-    };
+    let environment = Environment::read();
+    let asked = environment.asked(&args.endpoints, args.context.as_deref());
+    if let Command::Tls { verb } = &args.command {
+        let dir = args.tls_dir.clone().or_else(|| environment.tls_dir.clone().map(PathBuf::from));
+        return tls::run(verb, dir.as_deref(), console);
+    }
     if let Command::Context { verb } = &args.command {
         return context::run(verb, args.config.as_deref(), asked, console);
     }
+    if let Command::Playbook { verb: Playbook::Run(run) } = &args.command {
+        let choose = |named: Option<&str>| {
+            let config = context::config(args.config.as_deref())?.1;
+            let chosen = named.map_or_else(|| config.choose(asked), |name| config.named(name));
+            let chosen = chosen.map_err(context::not_chosen)?;
+            environment.client(chosen, args.tls_dir.as_deref(), args.answer_timeout)
+        };
+        return playbook_run::run(run, choose, console);
+    }
     let config = context::config(args.config.as_deref())?.1;
     let chosen = config.choose(asked).map_err(context::not_chosen)?;
-    let client = Client::new(chosen.context.endpoints, args.answer_timeout);
-    // One thread does: it asks a few nodes and waits.
+    let client = environment.client(chosen, args.tls_dir.as_deref(), args.answer_timeout)?;
+    // One thread is enough: it sends a few requests and waits.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|why| Failure::new(Exit::Failed, "cannot start", why))?;
-    runtime.block_on(async {
+    if let Command::Shell(shell) = &args.command {
+        return shell::run(shell, &client, console, &runtime);
+    }
+    let ended = runtime.block_on(async {
+        // These handle SIGINT themselves: they write what they have read before they end.
+        let ends_itself = matches!(args.command, Command::Produce(_) | Command::Consume(_));
         tokio::select! {
             ran = cmd::run(args.command, &client, console) => ran,
-            _ = tokio::signal::ctrl_c() => Err(Failure::interrupted(console.under_way())),
+            _ = tokio::signal::ctrl_c(), if !ends_itself => Err(Failure::interrupted(console.under_way())),
         }
-    })
+    });
+    // Does not wait for a DNS lookup that hangs.
+    runtime.shutdown_background();
+    ended
 }

@@ -1,5 +1,5 @@
-//! `walrusctl`: reads the command line, does what it says, ends with the status that says how it
-//! went. Read next: `lib.rs`.
+//! `walrusctl`: parses the command line, runs the command and returns its exit status. Read next:
+//! `lib.rs`.
 
 use std::process::ExitCode;
 

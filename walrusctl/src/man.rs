@@ -1,4 +1,4 @@
-//! The man pages: clap's view of the command line.
+//! Man pages, generated from the command line's definition.
 
 use std::path::Path;
 
@@ -14,10 +14,10 @@ use crate::{
 /// Writes `walrusctl.1` to standard output, or one page for each command to a folder.
 ///
 /// # Errors
-/// What writing said.
+/// The output cannot be written.
 pub fn write(dir: Option<&Path>, console: &Console) -> Result<(), Failure> {
     let command = Args::command();
-    let failed = |why: std::io::Error| Failure::new(Exit::Failed, "no man page", why);
+    let failed = |why: std::io::Error| Failure::new(Exit::Failed, "cannot write the man page", why);
     if let Some(dir) = dir {
         std::fs::create_dir_all(dir).map_err(failed)?;
         return clap_mangen::generate_to(command, dir).map_err(failed);

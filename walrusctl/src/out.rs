@@ -1,4 +1,4 @@
-//! What is shown: answers on standard output, everything else on standard error.
+//! Output: results go to standard output, everything else to standard error.
 
 use std::{
     fmt::Display,
@@ -7,58 +7,57 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::{Document, Kind};
-use walrus_types::TimestampMs;
+use walrus_admin::{Document, Kind, printable, printable_lines};
+use walrus_types::{TimestampMs, time::Utc};
 
 use crate::{
     cli::Output,
     failure::{Exit, Failure},
 };
 
-/// Where a command shows what it found and says what it does.
+/// Writes results, notes and errors in the format of the command line.
 #[derive(Debug)]
 pub struct Console {
     output: Output,
     quiet: bool,
-    /// What goes on in the cluster if this program is broken off now.
+    /// The operation that continues in the cluster if this program is interrupted now.
     under_way: Mutex<Option<String>>,
 }
 
 impl Console {
-    /// In that form.
     pub const fn new(output: Output, quiet: bool) -> Self {
         Self { output, quiet, under_way: Mutex::new(None) }
     }
 
-    /// Whether notes are not wanted.
+    /// Whether `--quiet` suppresses notes.
     pub const fn is_quiet(&self) -> bool {
         self.quiet
     }
 
-    /// Whether answers are for scripts.
+    /// Whether results are JSON documents.
     pub const fn is_json(&self) -> bool {
         matches!(self.output, Output::Json)
     }
 
-    /// Whether somebody can be asked.
+    /// Whether a confirmation prompt can be shown and answered.
     pub fn can_ask(&self) -> bool {
         io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
-    /// Shows an answer: the document itself, or what `text` makes of it.
+    /// Writes a result: as a JSON document, or as the text that `text` makes of it.
     ///
     /// # Errors
-    /// Nobody reads.
+    /// Standard output is closed or fails.
     pub fn show<T: Kind + Serialize>(
         &self,
         answer: &T,
         text: impl FnOnce(&T) -> String,
     ) -> Result<(), Failure> {
         let shown = match self.output {
-            Output::Table => text(answer),
+            Output::Table => printable_lines(&text(answer)).into_owned(),
             Output::Json => {
                 let document = serde_json::to_string_pretty(&Document::of(answer));
-                document.expect("an answer has only plain data") + "\n"
+                document.expect("results are plain data") + "\n"
             }
         };
         self.write(shown.as_bytes())
@@ -67,7 +66,7 @@ impl Console {
     /// Writes to standard output.
     ///
     /// # Errors
-    /// Nobody reads.
+    /// Standard output is closed or fails.
     pub fn write(&self, bytes: &[u8]) -> Result<(), Failure> {
         let mut out = io::stdout().lock();
         out.write_all(bytes).and_then(|()| out.flush()).map_err(|why| {
@@ -77,32 +76,38 @@ impl Console {
         })
     }
 
-    /// A note for whoever watches.
+    /// Writes a note to standard error, unless `--quiet` is given.
     pub fn note(&self, what: impl Display) {
         if !self.quiet {
-            complain(&format!("{what}\n"));
+            complain(&format!("{}\n", printable_lines(&what.to_string())));
         }
     }
 
-    /// A question, without the end of the line.
-    pub fn ask(&self, what: impl Display) {
-        complain(&what.to_string());
+    /// Writes one line of an error that has several. [`Self::failed`] writes the last one.
+    pub fn error(&self, what: impl Display) {
+        complain(&format!("{}\n", printable_lines(&what.to_string())));
     }
 
-    /// What goes on in the cluster from now on, whether this program lives or not.
+    /// Writes a question, without a line end.
+    pub fn ask(&self, what: impl Display) {
+        complain(&printable_lines(&what.to_string()));
+    }
+
+    /// Sets the operation that continues in the cluster if this program is interrupted.
     pub fn goes_on(&self, what: impl Into<String>) {
         *self.under_way.lock().unwrap_or_else(PoisonError::into_inner) = Some(what.into());
     }
 
-    /// What goes on in the cluster.
+    /// The operation that continues in the cluster.
     pub fn under_way(&self) -> Option<String> {
         self.under_way.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The end of a command that failed.
+    /// Writes the error of a command.
     pub fn failed(&self, failure: &Failure) {
         match (failure.exit, self.output) {
-            // Who closed the pipe has seen enough; an unhealthy cluster was shown already.
+            // A closed pipe is no error to report, and the health check has shown its findings
+            // already.
             (Exit::Pipe | Exit::Unhealthy, _) => {}
             (_, Output::Table) => complain(&format!("walrusctl: {failure}\n")),
             (_, Output::Json) => complain(&format!("{}\n", failure.to_json())),
@@ -111,24 +116,25 @@ impl Console {
 }
 
 fn complain(what: &str) {
-    // There is nowhere left to complain to when standard error is closed.
+    // If standard error is closed, nothing can report that.
     drop(io::stderr().write_all(what.as_bytes()));
 }
 
-/// On which side a column is flush.
+/// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flush {
-    /// Words.
+    /// For text.
     Left,
-    /// Numbers.
+    /// For numbers.
     Right,
 }
 
-/// Rows under a head, columns as wide as they must be. Empty cells are a dash.
+/// Formats a table. An empty cell becomes a dash. Control characters are escaped, so that each row
+/// is one line.
 pub fn table(head: &[(&str, Flush)], rows: &[Vec<String>]) -> String {
     let cell = |row: &[String], column: usize| match row.get(column).map(String::as_str) {
         None | Some("") => "-".to_owned(),
-        Some(text) => text.to_owned(),
+        Some(text) => printable(text).into_owned(),
     };
     let width = |column: usize| {
         let cells = rows.iter().map(|row| cell(row, column).chars().count());
@@ -153,7 +159,7 @@ pub fn table(head: &[(&str, Flush)], rows: &[Vec<String>]) -> String {
     text
 }
 
-/// Bytes for people.
+/// Formats a number of bytes, like `1.4 MiB`.
 pub fn bytes(number: u64) -> String {
     const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
     let (mut whole, mut rest, mut unit) = (number, 0, 0);
@@ -167,7 +173,7 @@ pub fn bytes(number: u64) -> String {
     }
 }
 
-/// A time for people, by its two greatest units.
+/// Formats a duration with its two largest units, like `3 h 12 m`.
 pub fn age(ms: u64) -> String {
     const UNITS: [(&str, u64); 4] =
         [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000)];
@@ -182,24 +188,13 @@ pub fn age(ms: u64) -> String {
     }
 }
 
-/// A moment, as RFC 3339 writes it in UTC.
+/// Formats a time by RFC 3339, in UTC.
 pub fn clock(at: TimestampMs) -> String {
-    let seconds = at.0.div_euclid(1_000);
-    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    // Years that begin with March end with the day that is not always there. An era is 400 years.
-    let days = days + 719_468;
-    let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    let day = day - (153 * month + 2) / 5 + 1;
-    let (month, later) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    let year = year + era * 400 + later;
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
+    let Utc { year, month, day, hour, minute, second } = at.into();
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
 }
 
-/// Names with commas between them.
+/// Joins items with commas.
 pub fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(",")
 }
@@ -228,6 +223,9 @@ mod tests {
         let rows =
             [vec!["n1".into(), "7".into(), "x".into()], vec!["node".into(), "1000000".into()]];
         let expected = "ID      COUNT  LAST\nn1          7  x\nnode  1000000  -\n";
+        assert_eq!(table(&head, &rows), expected);
+        let rows = [vec!["a\nb".into(), "1".into(), "\u{1b}[2J\u{202e}".into()]];
+        let expected = "ID    COUNT  LAST\na\\nb      1  \\u{1b}[2J\\u{202e}\n";
         assert_eq!(table(&head, &rows), expected);
     }
 

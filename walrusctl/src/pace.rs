@@ -1,16 +1,16 @@
-//! How long and how fast: durations and rates as people write them.
+//! Parses durations like `5m` and rates like `20/s`.
 
 use std::{str::FromStr, time::Duration};
 
-/// The longest that is taken: a year.
+/// The longest duration: a year.
 const SECONDS_MAX: u64 = 366 * 24 * 3600;
 
-/// Reads `500ms`, `30s`, `5m`, `1h`.
+/// Parses `500ms`, `30s`, `5m`, `1h`.
 ///
 /// # Errors
-/// It is none of these.
+/// The text has another form, or is zero or longer than a year.
 pub fn duration(given: &str) -> Result<Duration, String> {
-    let refuse = || format!("{given:?} is no duration: give it like 500ms, 30s, 5m or 1h");
+    let refuse = || format!("{given:?} is not a duration: use a form like 500ms, 30s, 5m or 1h");
     let digits = given.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = given.split_at(digits);
     let number: u64 = number.parse().map_err(|_error| refuse())?;
@@ -25,17 +25,16 @@ pub fn duration(given: &str) -> Result<Duration, String> {
     Ok(Duration::from_millis(ms))
 }
 
-/// Not more than so many in a minute.
+/// A maximum rate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
     per_minute: u32,
 }
 
-/// The highest rate that is taken, of a second or a minute.
+/// The highest number before `/s` or `/m`.
 const RATE_MAX: u32 = 100_000;
 
 impl Rate {
-    /// How many in a minute.
     pub const fn per_minute(self) -> u32 {
         self.per_minute
     }
@@ -45,7 +44,7 @@ impl FromStr for Rate {
     type Err = String;
 
     fn from_str(given: &str) -> Result<Self, String> {
-        let refuse = || format!("{given:?} is no rate: give it like 20/s or 30/m");
+        let refuse = || format!("{given:?} is not a rate: use a form like 20/s or 30/m");
         let (count, unit) = given.split_once('/').ok_or_else(refuse)?;
         let digits = !count.is_empty() && count.bytes().all(|byte| byte.is_ascii_digit());
         let count = count.parse().ok().filter(|count| digits && (1..=RATE_MAX).contains(count));

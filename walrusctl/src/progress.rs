@@ -1,5 +1,4 @@
-//! One line that says how far something is: redrawn on a terminal, repeated now and then where
-//! standard error goes elsewhere.
+//! A progress line: redrawn on a terminal, otherwise repeated every few seconds.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -8,16 +7,18 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
+use walrus_admin::printable;
+
 use crate::out::Console;
 
-/// How often the line is repeated where it cannot be redrawn.
+/// Shortest time between two lines where standard error is not a terminal.
 const REPEAT: Duration = Duration::from_secs(5);
 
-/// The line.
+/// The progress line; dropping it clears it.
 #[derive(Debug)]
 pub struct Progress<'a> {
     console: &'a Console,
-    /// On a terminal.
+    /// `None` where standard error is not a terminal.
     bar: Option<ProgressBar>,
     what: String,
     total: u64,
@@ -25,7 +26,7 @@ pub struct Progress<'a> {
 }
 
 impl<'a> Progress<'a> {
-    /// At the beginning of `total`.
+    /// Shows 0 of `total`.
     pub fn new(console: &'a Console, what: impl Into<String>, total: u64) -> Self {
         let bar = (!console.is_quiet() && io::stderr().is_terminal()).then(|| {
             let bar = ProgressBar::with_draw_target(Some(total), ProgressDrawTarget::stderr());
@@ -36,21 +37,22 @@ impl<'a> Progress<'a> {
             bar.enable_steady_tick(Duration::from_millis(100));
             bar
         });
-        let what = what.into();
+        let what: String = what.into();
+        let what = printable(&what).into_owned();
         if let Some(bar) = &bar {
             bar.set_prefix(what.clone());
         }
         Self { console, bar, what, total, said: None }
     }
 
-    /// So much is done. More may have to be done than was thought.
+    /// Updates the line. `total` grows if `done` exceeds it.
     pub fn at(&mut self, done: u64, detail: &str) {
         self.total = self.total.max(done);
-        let total = self.total;
+        let (total, detail) = (self.total, printable(detail));
         if let Some(bar) = &self.bar {
             bar.set_length(total);
             bar.set_position(done);
-            bar.set_message(detail.to_owned());
+            bar.set_message(detail.into_owned());
             return;
         }
         let gap = if detail.is_empty() { "" } else { ": " };

@@ -15,7 +15,7 @@ fn ask(node: &Node, head: &str, body: &str) -> Result<(u16, Value)> {
     let mut stream = TcpStream::connect(node.admin_address())?;
     stream.set_read_timeout(Some(Duration::from_secs(20)))?;
     // A node that refuses by the head alone may close before it has read the body.
-    drop(write!(stream, "{head}\r\nhost: x\r\nconnection: close\r\n\r\n{body}"));
+    drop(write!(stream, "{head}\r\nhost: localhost\r\nconnection: close\r\n\r\n{body}"));
     let mut text = String::new();
     stream.read_to_string(&mut text)?;
     let (answer, body) = text.split_once("\r\n\r\n").context("no answer")?;

@@ -63,13 +63,33 @@ fn the_context_that_is_meant_is_that_of_a_flag_the_environment_or_the_file() -> 
 }
 
 #[test]
+fn a_file_that_windows_saved_is_read_and_goes_on_in_utf_8() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("config.toml");
+    let lines = FILE.replace('\n', "\r\n").replace("= true", "=\u{a0}true");
+    let utf16 = ["\u{feff}", &lines].concat().encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [["\u{feff}", &lines].concat().into_bytes(), utf16] {
+        std::fs::write(&file, saved)?;
+        let (status, _, err) = ctl(&file, &[], &["context", "use", "prod-eu"])?;
+        assert_eq!(status, 0, "{err}");
+        let expected = format!("current = \"prod-eu\"\n{}", lines.replace('\u{a0}', " "));
+        assert_eq!(std::fs::read_to_string(&file)?, expected);
+    }
+    std::fs::write(&file, b"# mine\n# f\xfcr uns\n")?;
+    let (status, _, err) = ctl(&file, &[], &["context", "list"])?;
+    assert_eq!(status, 2, "{err}");
+    assert!(err.contains("config.toml: line 2 is not UTF-8: save the file as UTF-8"), "{err}");
+    Ok(())
+}
+
+#[test]
 fn what_is_wrong_is_said_with_its_place_and_changes_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("config.toml");
     std::fs::write(&file, FILE)?;
     let (status, _, err) = ctl(&file, &[], &["context", "use", "nonsense"])?;
     assert_eq!(status, 3, "{err}");
-    assert!(err.contains("there are prod-eu, staging"), "{err}");
+    assert!(err.contains("known contexts: prod-eu, staging"), "{err}");
     assert_eq!(std::fs::read_to_string(&file)?, FILE);
 
     let (status, _, err) = ctl(&file, &[], &["--context", "nonsense", "node", "list"])?;
@@ -81,7 +101,8 @@ fn what_is_wrong_is_said_with_its_place_and_changes_nothing() -> Result<()> {
     for args in [&["context", "list"][..], &["context", "use", "staging"], &["cluster", "status"]] {
         let (status, _, err) = ctl(&file, &[], args)?;
         assert_eq!(status, 2, "{args:?}: {err}");
-        let place = format!("{}:8: contexts.prod-eu.colour: \"mud\" is no colour", file.display());
+        let place =
+            format!("{}:8: contexts.prod-eu.colour: \"mud\" is not a colour", file.display());
         assert!(err.contains(&place), "{args:?}: {err}");
     }
     Ok(())

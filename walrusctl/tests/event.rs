@@ -119,7 +119,7 @@ fn events_are_listed_by_version_kind_and_node() -> Result<()> {
 
     let table = ctl(&[node.admin_address()], &["event", "list"]).output()?;
     let table = String::from_utf8(table.stdout)?;
-    ensure!(table.starts_with("TIME") && table.contains("made, with 1 partition\n"), "{table}");
+    ensure!(table.starts_with("TIME") && table.contains("created with 1 partition\n"), "{table}");
     for wrong in [&["--kind", "weather"][..], &["--limit", "0"], &["--after", "x"]] {
         let args = [&["event", "list"], wrong].concat();
         assert_eq!(ctl(&[node.admin_address()], &args).output()?.status.code(), Some(2));
@@ -141,7 +141,7 @@ fn a_watch_ends_by_who_interrupts_it_and_by_who_reads_no_more() -> Result<()> {
     assert_eq!(watch.ended()?, Some(130));
 
     let mut watch = Watch::start(&at, &["-q", "--after", "0"])?;
-    while !watch.line()?.contains("made, with 1 partition") {}
+    while !watch.line()?.contains("created with 1 partition") {}
     // Nobody reads, and it notices when it has something to say.
     watch.lines = BufReader::new(closed()?);
     register(&node, "b")?;

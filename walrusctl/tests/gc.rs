@@ -42,7 +42,7 @@ fn until(node: &Node, what: &str, is_right: impl Fn(&Value) -> bool) -> Result<V
 fn post(node: &Node, path: &str) -> Result<String> {
     let mut stream = TcpStream::connect(node.admin_address())?;
     stream.set_read_timeout(Some(Duration::from_secs(20)))?;
-    write!(stream, "POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n")?;
+    write!(stream, "POST {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")?;
     let mut text = String::new();
     stream.read_to_string(&mut text)?;
     Ok(text)
@@ -67,6 +67,7 @@ fn node() -> Result<(Node, tempfile::TempDir)> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default()
         .env("WALRUS_MONITOR_CHECK_MS", 50)
+        .env("WALRUS_PRUNED_KEEP_MS", 0)
         .env("WALRUS_RETENTION_GENERATIONS", 1);
     let settings = NodeSettings { flags: vec!["--enable-test-hooks".into()], ..settings };
     Ok((Node::start(&folder.path().join("data"), settings)?, folder))
@@ -141,7 +142,7 @@ fn what_could_not_be_removed_is_told_and_removed_once_it_can_be() -> Result<()> 
     let leftover = &told["leftovers"][0];
     assert_eq!(leftover["what"], "t/0 epoch 1", "{told:#}");
     assert!(leftover["why"].as_str().is_some_and(|why| !why.is_empty()), "{told:#}");
-    assert!(ctl(&node, &["gc", "status"])?.contains("not removed for"));
+    assert!(ctl(&node, &["gc", "status"])?.contains("removal failing for"));
     std::fs::remove_dir(&log)?;
     until(&node, "the end of it", |gc| gc.get("leftovers").is_none())?;
     Ok(())

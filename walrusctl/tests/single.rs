@@ -91,6 +91,20 @@ impl World {
 }
 
 #[test]
+fn a_new_cluster_uses_the_newest_feature_level_and_has_no_upgrade_to_finish() -> Result<()> {
+    let world = World::with_topics(&[])?;
+    let features = world.json(&["cluster", "features"], 0);
+    assert_eq!((&features["finalized"], &features["newest"]), (&2.into(), &2.into()));
+    let node = &features["nodes"][0];
+    assert_eq!((&node["version"], &node["level"]), (&env!("CARGO_PKG_VERSION").into(), &2.into()));
+    for args in [&["--dry-run"][..], &[]] {
+        let ran = world.check(&[&["cluster", "upgrade", "finish"], args].concat(), 0);
+        assert!(ran.out.contains("nothing to do"), "{ran:?}");
+    }
+    Ok(())
+}
+
+#[test]
 fn the_cluster_is_told_as_it_is() -> Result<()> {
     let world = World::with_topics(&["a", "b"])?;
     let status = world.json(&["cluster", "status"], 0);
@@ -131,7 +145,7 @@ fn the_cluster_is_told_as_it_is() -> Result<()> {
     assert_eq!(raft["members"][0]["votes"], true);
     assert!(raft["committed"].as_u64().context("a number")? > 0, "{raft}");
     let text = world.check(&["raft", "status"], 0).out;
-    assert!(text.contains("leader     n1 in term") && text.contains("\nn1    leader"), "{text}");
+    assert!(text.contains("leader       n1 in term") && text.contains("\nn1    leader"), "{text}");
     Ok(())
 }
 
@@ -146,7 +160,7 @@ fn partitions_are_rolled_over_once_for_each_time_it_is_asked() -> Result<()> {
     };
     assert_eq!(epochs(), [(1, 1); 3]);
     let dry = world.check(&["rollover", "--all", "--dry-run"], 0);
-    assert!(dry.err.contains("rolls over 3 partitions (n1 leads 3)"), "{dry:?}");
+    assert!(dry.err.contains("rolls 3 partitions (n1 leads 3)"), "{dry:?}");
     assert_eq!(epochs(), [(1, 1); 3]);
 
     let done = world.json(&["rollover", "--all", "--rate", "20/s", "--yes", "--wait"], 0);
@@ -197,7 +211,12 @@ fn what_the_only_node_cannot_do_is_refused_with_what_to_do() -> Result<()> {
     let drain = world.error(&["node", "drain", "1", "--yes", "--wait"], 6);
     assert_eq!(drain["code"], "last_node");
     let message = drain["message"].as_str().context("a text")?;
-    assert!(message.starts_with("n1 is the only active node: its 1 open segment"), "{message}");
+    assert!(
+        message.starts_with(
+            "n1 is the only active node: there is no other one for its 1 open segment"
+        ),
+        "{message}"
+    );
     assert!(drain["hint"].as_str().context("a text")?.contains("walrusd --join"), "{drain}");
     assert_eq!(
         world.error(&["node", "remove", "n1", "--confirm=1", "--wait"], 6)["code"],
@@ -205,7 +224,7 @@ fn what_the_only_node_cannot_do_is_refused_with_what_to_do() -> Result<()> {
     );
     let told = world.check(&["node", "remove", "1", "--confirm=1"], 6).err;
     assert!(
-        told.contains("walrusctl: n1 is the only node that serves") && told.contains("\n  next: "),
+        told.contains("walrusctl: n1 is the only live node") && told.contains("\n  next: "),
         "{told}"
     );
 

@@ -92,7 +92,10 @@ fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_
         let error = String::from_utf8_lossy(&planned.stderr);
         ensure!(began.elapsed() < SOON, "it does not wait for votes: {error}");
     };
-    assert_eq!(plan["effects"][1], "it is sealed with 1 of 2 votes", "{plan}");
+    assert_eq!(
+        plan["effects"][1], "it is sealed with 1 of 2 replicas that a normal seal needs",
+        "{plan}"
+    );
     let warnings = plan["warnings"].as_array().context("a list")?;
     assert_eq!(warnings.len(), 3, "what is lost, and who is missing: {plan}");
     let told = plan["effects"][0].as_str().and_then(|told| told.rsplit(' ').next());

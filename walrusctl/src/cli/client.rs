@@ -6,19 +6,20 @@ use walrus_types::NodeId;
 /// `walrusctl client`.
 #[derive(Debug, Subcommand)]
 pub enum Client {
-    /// List who is connected, what they are and what they do
+    /// List client connections: library, address, user and traffic
     ///
-    /// One line for each connection; a client has several. What it calls itself is its own choice.
+    /// One line per connection; most clients have several. Clients choose their names themselves.
     #[command(after_help = "\
 Examples:
   walrusctl client list
   walrusctl client list --node 2
+  walrusctl client list -o json | jq '.items[] | select(.tls == false)'   # not secured yet
   walrusctl client list -o json | jq -r '.items[] | [.client_id, .software, .software_version] | @tsv' | sort | uniq -c")]
     List {
-        /// Those of one node only
+        /// Only connections to this node
         #[arg(long, value_name = "NODE")]
         node: Option<NodeId>,
-        /// So many at most
+        /// Maximum number of connections
         #[arg(long, value_name = "N", default_value_t = 10_000)]
         limit: usize,
     },

@@ -3,55 +3,97 @@
 use clap::Subcommand;
 use walrus_admin::Endpoint;
 
-use super::{Consent, Follow};
+use super::order::{Consent, Follow};
 
 /// `walrusctl cluster`.
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// Have a node that waits (walrusd --await-bootstrap) found a cluster
+    /// Start a new cluster on a node that waits (walrusd --await-bootstrap)
     ///
-    /// Asks the first endpoint. A node that is in a cluster already is left alone.
+    /// The node is the one at the first endpoint. A node that is already in a cluster is not
+    /// changed.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node1:7071 cluster bootstrap --yes --wait")]
     Bootstrap {
-        /// Whether it may be done.
+        /// Confirmation and dry run.
         #[command(flatten)]
         consent: Consent,
-        /// How long it is followed.
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
     },
-    /// Have a node that waits (walrusd --await-bootstrap) join the cluster of another
+    /// Join a node that waits (walrusd --await-bootstrap) to a cluster
     ///
-    /// Asks the first endpoint, which is the node that is to join.
+    /// The node that joins is the one at the first endpoint.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node2:7071 cluster join node1:6001 --yes --wait")]
     Join {
-        /// Peer port of a node of the cluster
+        /// Peer port of any node of the cluster
         #[arg(value_name = "HOST:PEERPORT")]
         peer: Endpoint,
-        /// Whether it may be done.
+        /// Confirmation and dry run.
         #[command(flatten)]
         consent: Consent,
-        /// How long it is followed.
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
     },
-    /// Show the cluster: nodes, partitions, copies, the metadata group
+    /// Show nodes, partitions, replicas and the metadata quorum
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster status
+  walrusctl cluster status -o json | jq .segments")]
     Status,
-    /// Judge the cluster, and ask every node how it stands
+    /// Show which feature level the cluster uses and which levels its nodes know
     ///
-    /// Exit status 0 when all is well, 7 when it is degraded or failed.
+    /// A new version of walrusd may bring a new feature level. The cluster uses it after
+    /// walrusctl cluster upgrade finish; until then each node can return to its old version.
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster features
+  walrusctl cluster features -o json | jq -r '.missing[]'")]
+    Features,
+    /// Upgrade the cluster to a newer version of walrusd
+    Upgrade {
+        /// The step of the upgrade.
+        #[command(subcommand)]
+        verb: Upgrade,
+    },
+    /// Check cluster health (queries every node)
+    ///
+    /// Exit status 0 if the cluster is healthy, 7 if it is degraded or failed.
     #[command(after_help = "\
 Examples:
   walrusctl cluster health
   walrusctl cluster health --wait --timeout 2m
+  walrusctl cluster health --wait --nodes 3      # right after starting a cluster of three
   walrusctl cluster health -o json | jq -r .verdict")]
     Health {
-        /// How long it is followed.
+        /// Smallest number of nodes; with fewer the cluster counts as degraded
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        nodes: usize,
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
+    },
+}
+
+/// `walrusctl cluster upgrade`.
+#[derive(Debug, Subcommand)]
+pub enum Upgrade {
+    /// Use the newest feature level; after that no node can return to its old version
+    ///
+    /// Refused while a node does not know that level, with the names of these nodes. Nothing is
+    /// restarted.
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster upgrade finish --dry-run
+  walrusctl cluster upgrade finish --yes")]
+    Finish {
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
     },
 }

@@ -10,20 +10,20 @@ use walrus_types::NodeId;
 /// `walrusctl event`.
 #[derive(Debug, Subcommand)]
 pub enum Event {
-    /// Show what changed, oldest first
+    /// List past changes, oldest first
     ///
-    /// Nodes keep the newest ten thousand in memory. VERSION is the metadata's index at which the
-    /// node that answers saw it; another may have seen the same a little later.
+    /// Each node keeps the newest 10,000 events in memory. VERSION is the metadata version at which
+    /// the responding node saw the change; other nodes may have seen it a little later.
     #[command(after_help = "\
 Examples:
   walrusctl event list
   walrusctl event list --kind lease --limit 20
   walrusctl event list -o json | jq -r '.items[] | select(.severity != \"info\") | .message'")]
     List(Events),
-    /// Follow what changes until interrupted
+    /// Follow changes until interrupted
     ///
-    /// When the node that tells it is gone the next endpoint is asked for what came after. With
-    /// -o json each event is a document on a line of its own.
+    /// If the node goes away, the next endpoint continues without a gap. With -o json each event is
+    /// a document on its own line.
     #[command(after_help = "\
 Examples:
   walrusctl event watch
@@ -32,49 +32,49 @@ Examples:
     Watch(EventWatch),
 }
 
-/// Which events are listed.
+/// Flags of `walrusctl event list`.
 #[derive(Debug, clap::Args)]
 pub struct Events {
-    /// Those after a version of the metadata, the oldest first [default: the newest]
+    /// Only events after this metadata version, oldest first [default: the newest events]
     #[arg(long, value_name = "VERSION")]
     pub after: Option<u64>,
-    /// So many at most, and the rest of the last one's version
+    /// Maximum number of events; events of one version stay together
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub limit: u16,
-    /// Of what they are.
+    /// Kinds and node.
     #[command(flatten)]
     pub filter: EventFilter,
 }
 
-/// Which events are followed.
+/// Flags of `walrusctl event watch`.
 #[derive(Debug, clap::Args)]
 pub struct EventWatch {
-    /// Begin after a version of the metadata [default: now]
+    /// Start after this metadata version [default: now]
     #[arg(long, value_name = "VERSION")]
     pub after: Option<u64>,
-    /// Of what they are.
+    /// Kinds and node.
     #[command(flatten)]
     pub filter: EventFilter,
 }
 
-/// Of what events are.
+/// The filter that both verbs have.
 #[derive(Debug, clap::Args)]
 pub struct EventFilter {
-    /// Of that kind; may be given several times
+    /// Only events of this kind; may be repeated
     #[arg(long = "kind", value_name = "KIND", value_parser = event_kind())]
     pub kinds: Vec<EventKind>,
-    /// About that node, like 1 or n1
+    /// Only events about this node, like 1 or n1
     #[arg(long, value_name = "NODE")]
     pub node: Option<NodeId>,
 }
 
 impl EventFilter {
-    /// Whether it lets everything pass.
+    /// Whether every event passes.
     pub const fn is_all(&self) -> bool {
         self.kinds.is_empty() && self.node.is_none()
     }
 
-    /// Whether it lets that pass.
+    /// Whether this event passes.
     pub fn wants(&self, event: &walrus_admin::event::Event) -> bool {
         let is_kind = self.kinds.is_empty() || self.kinds.contains(&event.kind);
         is_kind && self.node.is_none_or(|node| event.node == Some(node))

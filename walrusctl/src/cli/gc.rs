@@ -1,17 +1,38 @@
 //! The command line of `walrusctl gc`.
 
 use clap::Subcommand;
+use walrus_types::NodeId;
+
+use super::order::Consent;
 
 /// `walrusctl gc`.
 #[derive(Debug, Subcommand)]
 pub enum Gc {
-    /// Show what was unlinked, what waits for it, and who holds what is pruned
+    /// Show deleted segments, pending deletions and what blocks them
     ///
-    /// Each node tells of its own files, and of the partitions that it leads. A segment that left
-    /// its chain is unlinked at once; its bytes come back when nobody has it open any more.
+    /// Each node reports its own files and the partitions that it leads. After retention deletes a
+    /// segment, its files are kept for a grace time while the disk has room (KEPT). Then they are
+    /// removed; the disk space is free when no reader has them open.
     #[command(after_help = "\
 Examples:
   walrusctl gc status
   walrusctl gc status -o json | jq -r '.items[] | .node as $node | .gc.held[]? | \"\\($node) \\(.topic)/\\(.partition)\"'")]
     Status,
+    /// Resume deletion by age after a clock jumped ahead, if its new time is correct
+    ///
+    /// A node whose clock jumps ahead by more than a day pauses deletion by age (retention.ms),
+    /// because with a wrong clock every record looks too old. It resumes by itself when the clock
+    /// is set back. If the new time is correct, use this command. It shows the clocks first.
+    #[command(after_help = "\
+Examples:
+  walrusctl gc resume --dry-run
+  walrusctl gc resume --node 2 --yes")]
+    Resume {
+        /// Only on this node
+        #[arg(long, value_name = "NODE")]
+        node: Option<NodeId>,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
 }

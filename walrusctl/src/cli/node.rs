@@ -3,69 +3,80 @@
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::{Follow, Order};
+use super::order::{Follow, Order};
 
 /// `walrusctl node`.
 #[derive(Debug, Subcommand)]
 pub enum Node {
-    /// List the nodes and what each is needed for
+    /// List nodes with their partitions, data and state
+    #[command(after_help = "\
+Examples:
+  walrusctl node list
+  walrusctl node list -o json | jq -r '.items[] | [.node, .state] | @tsv'")]
     List {
-        /// Removed ones too
+        /// Include removed nodes
         #[arg(long)]
         all: bool,
     },
-    /// Ask the node at the first endpoint whether it serves
+    /// Check whether the node at the first endpoint serves clients
     ///
-    /// Exit status 0 when it does, 7 when it does not, 5 when it does not answer. It says nothing
-    /// of the others: what restarts a node, or sends clients to it, asks this.
+    /// Exit status 0 if it does, 7 if it does not, 5 if it does not respond. Use this for health
+    /// checks of a container or a load balancer: the state of other nodes does not matter.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node1:7071 --answer-timeout 3s node ready")]
     Ready,
-    /// Empty a node: it is given nothing new, and what it has goes to others
+    /// Drain a node: move its partitions away and place nothing new on it
     ///
-    /// It goes on serving. A drain holds until it is taken back, over restarts too.
+    /// The node keeps serving clients. It stays drained, also after a restart, until node undrain.
+    #[command(after_help = "\
+Examples:
+  walrusctl node drain 2 --dry-run
+  walrusctl node drain 2 --yes --wait --reason 'replace a disk'")]
     Drain(Change),
-    /// Let a node take part again
+    /// Make a drained node active again
+    #[command(after_help = "\
+Example:
+  walrusctl node undrain 2 --yes")]
     Undrain(Change),
-    /// Take a node out for good
+    /// Remove a node from the cluster for good
     ///
-    /// Drains it first, waits until no segment needs it, has another lead the metadata group where
-    /// it did, and ends its vote. Refused when it would lose a last copy or the quorum. With
-    /// --wait it ends when the node is safe to switch off.
+    /// Drains the node, waits until every segment has enough replicas elsewhere, and removes it
+    /// from the metadata quorum. Refused if that would lose the last replica of a segment or the
+    /// quorum. With --wait the command ends when the node can be switched off.
     #[command(after_help = "\
 Examples:
   walrusctl node remove 1 --dry-run
   walrusctl node remove 1 --confirm=1 --wait")]
     Remove {
-        /// Which node, like 1 or n1
+        /// Node ID, like 1 or n1
         #[arg(value_name = "NODE")]
         node: NodeId,
-        /// The node again, in the place of an answer to the question
+        /// Repeat the node ID to skip the confirmation prompt
         #[arg(long, value_name = "NODE")]
         confirm: Option<NodeId>,
-        /// What is ordered.
+        /// Dry run, plan and reason.
         #[command(flatten)]
         order: Order,
-        /// How long it is followed.
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
     },
 }
 
-/// A change of a node.
+/// Arguments of drain and undrain.
 #[derive(Debug, clap::Args)]
 pub struct Change {
-    /// Which node, like 1 or n1
+    /// Node ID, like 1 or n1
     #[arg(value_name = "NODE")]
     pub node: NodeId,
-    /// Answer the question with yes
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
-    /// What is ordered.
+    /// Dry run, plan and reason.
     #[command(flatten)]
     pub order: Order,
-    /// How long it is followed.
+    /// Whether to wait for the end.
     #[command(flatten)]
     pub follow: Follow,
 }

@@ -1,4 +1,4 @@
-//! What every command that changes something takes.
+//! Flags that commands share which change something.
 
 use std::time::Duration;
 
@@ -6,38 +6,38 @@ use walrus_types::PlanId;
 
 use crate::pace::duration;
 
-/// What is ordered with a change: the plan alone, or one that was looked at; and why.
+/// Flags of changes that have a plan.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Order {
-    /// Say what would happen, and change nothing; the plan that is told may be carried out
+    /// Show the plan without changing anything; --plan can carry it out later
     #[arg(short = 'n', long)]
     pub dry_run: bool,
-    /// Carry out a plan that --dry-run told, if it would still come to that
+    /// Carry out a plan of --dry-run; refused if its result would be different now
     #[arg(long, value_name = "PLAN", conflicts_with = "dry_run")]
     pub plan: Option<PlanId>,
-    /// Why, for the record
+    /// Reason, kept with the operation
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
 }
 
-/// Whether a change may be made.
+/// Flags of changes that have no plan.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Consent {
-    /// Answer the question with yes
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
-    /// Say what would happen, and change nothing
+    /// Show what would happen, without changing anything
     #[arg(short = 'n', long)]
     pub dry_run: bool,
 }
 
-/// Whether and how long something is followed.
+/// Flags of commands that can wait.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Follow {
-    /// Follow it to its end
+    /// Wait until it is finished
     #[arg(short, long)]
     pub wait: bool,
-    /// Follow it no longer than this; exit status 8 then
+    /// Wait no longer than this; then the exit status is 8
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub timeout: Duration,
 }

@@ -5,32 +5,32 @@ use std::str::FromStr;
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::{Follow, Order};
+use super::order::{Follow, Order};
 use crate::pace::Rate;
 
-/// Which partitions are rolled over, and how fast.
+/// Which partitions to roll over, and how fast.
 #[derive(Debug, clap::Args)]
 #[group(id = "which", required = true, multiple = false, args = ["partitions", "node", "all"])]
 pub struct Rollover {
-    /// Topics, or single partitions of them
+    /// Topics or single partitions
     #[arg(value_name = "TOPIC[/PARTITION]")]
     pub partitions: Vec<Place>,
-    /// Those that a node leads
+    /// All partitions that this node leads
     #[arg(long, value_name = "NODE")]
     pub node: Option<NodeId>,
-    /// Those of all topics
+    /// All partitions of all topics
     #[arg(long)]
     pub all: bool,
-    /// How many at most in a second or a minute, like 20/s or 30/m
+    /// Maximum rate, like 20/s or 30/m
     #[arg(long, value_name = "RATE", default_value = "20/s")]
     pub rate: Rate,
-    /// Answer the question with yes
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
-    /// What is ordered.
+    /// Dry run, plan and reason.
     #[command(flatten)]
     pub order: Order,
-    /// How long it is followed.
+    /// Whether to wait for the end.
     #[command(flatten)]
     pub follow: Follow,
 }
@@ -38,37 +38,41 @@ pub struct Rollover {
 /// `walrusctl segment`.
 #[derive(Debug, Subcommand)]
 pub enum Segment {
-    /// Show a partition's chain, oldest segment first
+    /// Show the segments of a partition, oldest first
+    #[command(after_help = "\
+Examples:
+  walrusctl segment chain orders/0
+  walrusctl segment chain orders/0 --limit 1000 -o json | jq -r '.items[] | [.epoch, .base, .end] | @tsv'")]
     Chain {
-        /// Which partition
+        /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
         partition: Place,
-        /// Show so many of the newest at most
+        /// Maximum number of segments, the newest
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
         limit: u16,
     },
-    /// Give up what members that never come back may have, so that a partition can be written again
+    /// Seal a segment whose replicas are permanently lost (may lose acknowledged records)
     ///
-    /// A leader that is gone is replaced when enough members of its segment have told what they
-    /// have. Where those are gone for good, this seals the segment with what the others have, or
-    /// with nothing. What was acknowledged past that is lost, and the chain records it. While one
-    /// of the missing may still be started, start it: with it nothing is lost. Shows first what it
-    /// would come to.
+    /// A partition without a leader gets a new one when enough replicas of its open segment are up.
+    /// If they are lost for good, this command seals the segment with the records that the other
+    /// replicas have, so that the partition can be written again. Acknowledged records that only
+    /// the lost replicas had are gone, and the chain of segments shows it. If one of the missing
+    /// nodes can still be started, start it instead: then nothing is lost. The plan is shown first.
     #[command(after_help = "\
 Examples:
   walrusctl segment unsafe-seal orders/0 --dry-run
   walrusctl segment unsafe-seal orders/0 --confirm=orders/0 --wait")]
     UnsafeSeal {
-        /// Which partition
+        /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
         partition: Place,
-        /// The partition again, in the place of an answer to the question
+        /// Repeat the partition to skip the confirmation prompt
         #[arg(long, value_name = "TOPIC/PARTITION")]
         confirm: Option<String>,
-        /// What is ordered.
+        /// Dry run, plan and reason.
         #[command(flatten)]
         order: Order,
-        /// How long it is followed.
+        /// Whether to wait for the end.
         #[command(flatten)]
         follow: Follow,
     },
@@ -93,12 +97,12 @@ impl FromStr for Place {
         };
         let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
         if topic.is_empty() || topic.len() > 249 || !topic.chars().all(fits) {
-            return Err(format!("{topic:?} is no topic's name"));
+            return Err(format!("{topic:?} is not a valid topic name"));
         }
         let partition = partition.map(|partition| {
             let number = partition.parse::<i32>().ok().filter(|number| *number >= 0);
             number.ok_or_else(|| {
-                format!("{partition:?} is no partition: give its number, like {topic}/0")
+                format!("{partition:?} is not a partition number: use a form like {topic}/0")
             })
         });
         Ok(Self { topic: topic.to_owned(), partition: partition.transpose()? })

@@ -1,9 +1,7 @@
 //! `walrusctl client`.
 
-use walrus_admin::{
-    client::Client,
-    connection::{CLIENTS_PAGE_MAX, Client as Connected, ClientList},
-};
+use walrus_admin::connection::{CLIENTS_PAGE_MAX, Client as Connected, ClientList};
+use walrus_client::Client;
 use walrus_types::NodeId;
 
 use crate::{
@@ -11,10 +9,10 @@ use crate::{
     out::{Console, Flush, age, bytes, table},
 };
 
-/// Lists who is connected to the cluster, or to one node.
+/// Lists client connections of the cluster, or of one node.
 ///
 /// # Errors
-/// Nobody answers, or there is no such node.
+/// No node responds, or the node does not exist.
 pub(super) async fn list(
     client: &Client,
     console: &Console,
@@ -47,10 +45,11 @@ pub(super) async fn list(
     let Some(all) = all else { return Ok(()) };
     console.show(&all, list_text)?;
     if all.next.is_some() {
-        console.note(format_args!("there are more: --limit {} shows so many", limit * 2));
+        console.note(format_args!("there are more connections: use --limit {}", limit * 2));
     }
     for missing in &all.missing {
-        console.note(format_args!("the clients of {} are missing: {}", missing.node, missing.why));
+        console
+            .note(format_args!("the clients of {} are not listed: {}", missing.node, missing.why));
     }
     Ok(())
 }
@@ -62,13 +61,15 @@ fn list_text(list: &ClientList) -> String {
         ("CLIENT", Flush::Left),
         ("SOFTWARE", Flush::Left),
         ("ADDRESS", Flush::Left),
-        ("FOR", Flush::Right),
+        ("USER", Flush::Left),
+        ("TLS", Flush::Left),
+        ("CONNECTED", Flush::Right),
         ("MOSTLY", Flush::Left),
         ("REQUESTS", Flush::Right),
-        ("UNDER WAY", Flush::Right),
+        ("IN FLIGHT", Flush::Right),
         ("IN", Flush::Right),
         ("OUT", Flush::Right),
-        ("LAST", Flush::Left),
+        ("LAST REQUEST", Flush::Left),
         ("IDLE", Flush::Right),
     ];
     table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
@@ -82,6 +83,8 @@ fn row(one: &Connected) -> Vec<String> {
         one.client_id.clone().unwrap_or_default(),
         software.join(" "),
         one.address.clone(),
+        one.user.as_deref().map_or("", |user| user.trim_start_matches("User:")).to_owned(),
+        one.tls.map_or("", |tls| if tls { "yes" } else { "no" }).to_owned(),
         age(one.for_ms),
         one.mostly.map_or_else(String::new, |mostly| mostly.word().to_owned()),
         one.requests.to_string(),

@@ -1,28 +1,28 @@
 //! `walrusctl cluster`.
 
 use walrus_admin::{
-    client::Client,
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     health::{ClusterHealth, Severity, Verdict},
 };
+use walrus_client::Client;
 
-use super::node;
+use super::{features, node};
 use crate::{
-    cli::{Cluster, Consent, Follow},
-    consent::agreed,
+    cli::{Cluster, Consent, Follow, Upgrade},
+    consent::confirm,
     failure::{Exit, Failure},
-    follow::{ASK_AGAIN, Until, follow},
+    follow::{Deadline, POLL_EVERY, follow},
     out::Console,
 };
 
-/// Does what was asked.
+/// Runs a verb of `walrusctl cluster`.
 ///
 /// # Errors
-/// It could not be done, or the cluster is not well.
+/// The request failed, or the cluster is not healthy.
 pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
         Cluster::Bootstrap { consent, follow } => {
-            let what = "found a cluster of its own";
+            let what = "start a new cluster";
             form(client, console, (what, None), consent, follow).await
         }
         Cluster::Join { peer, consent, follow } => {
@@ -34,11 +34,15 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
             let status: ClusterStatus = client.get("/v1/cluster").await?;
             console.show(&status, status_text)
         }
-        Cluster::Health { follow } => health(client, console, follow).await,
+        Cluster::Features => features::show(client, console).await,
+        Cluster::Upgrade { verb: Upgrade::Finish { consent } } => {
+            features::finish(client, console, consent).await
+        }
+        Cluster::Health { nodes, follow } => health(client, console, nodes, follow).await,
     }
 }
 
-/// Tells the first endpoint to found a cluster, or to join the one of `peer`.
+/// Makes the node at the first endpoint start a new cluster, or join the one of `peer`.
 async fn form(
     client: &Client,
     console: &Console,
@@ -51,58 +55,76 @@ async fn form(
     if let (Some(who), None) = (&myself.identity, &peer) {
         let answer = FormAnswer { told: false, cluster: Some(who.cluster.clone()) };
         return console.show(&answer, |_| {
-            format!("nothing to do: {} is in cluster {} already\n", who.node, who.cluster)
+            format!("nothing to do: {} is already in cluster {}\n", who.node, who.cluster)
         });
     }
-    console.note(format_args!("the node at {at} is told to {what}"));
+    console.note(format_args!("the node at {at} will {what}"));
     if consent.dry_run && myself.awaits_bootstrap {
         return Ok(());
     }
-    // One that does not wait says so itself, and why.
+    // A node that does not wait for this returns an error with the reason.
     if myself.awaits_bootstrap {
-        agreed(console, consent.yes, "Go on?")?;
+        confirm(console, consent.yes, "Go on?")?;
     }
     let answer: FormAnswer = match peer {
         Some(peer) => client.send_at(at, "/v1/cluster/join", &JoinRequest { peer }).await?,
         None => client.send_at(at, "/v1/cluster/bootstrap", &BootstrapRequest {}).await?,
     };
-    console.goes_on(format!("the node at {at} was told to {what} and goes on"));
+    console.goes_on(format!("the node at {at} has accepted the request to {what} and continues"));
     if !wait.wait {
-        return console.show(&answer, |_| format!("told: it is to {what}\n"));
+        return console.show(&answer, |_| format!("accepted: the node will {what}\n"));
     }
     let ended = |told: &SelfStatus| match (&*told.state, &told.identity) {
         ("ready", Some(who)) => Some(Ok(who.clone())),
-        ("failed", _) => Some(Err(not_formed(told.reason.as_deref().unwrap_or("it has failed")))),
+        ("failed", _) => Some(Err(not_formed(told.reason.as_deref().unwrap_or("the node failed")))),
         _ => None,
     };
     let left = |told: Option<&SelfStatus>| {
         let why = told.and_then(|told| told.reason.clone());
-        why.unwrap_or_else(|| "it does not serve yet".into())
+        why.unwrap_or_else(|| "the node does not serve clients yet".into())
     };
     let ask = || client.get_at(at, "/v1/self");
-    let who = follow(Until::after(wait.timeout), ask, ended, left).await??;
+    let who = follow(Deadline::after(wait.timeout), ask, ended, left).await??;
     let answer = FormAnswer { cluster: Some(who.cluster.clone()), ..answer };
-    console.show(&answer, |_| format!("{} is in cluster {} and serves\n", who.node, who.cluster))
+    console.show(&answer, |_| {
+        format!("{} is in cluster {} and serves clients\n", who.node, who.cluster)
+    })
 }
 
-/// The node gave up, and says why; what to do next stands after that.
+/// Splits the reason that a failed node reports into the cause and the next step.
 fn not_formed(reason: &str) -> Failure {
     let reason = reason.strip_prefix("failed: ").unwrap_or(reason);
     let (why, next) = match reason.split_once("\n  next: ") {
         Some((why, next)) => (why, Some(next)),
         None => (reason, None),
     };
-    let failure = Failure::new(Exit::Refused, "the node did not do what it was told", why);
+    let failure = Failure::new(Exit::Refused, "the node could not do this", why);
     next.into_iter().fold(failure, Failure::next)
 }
 
-async fn health(client: &Client, console: &Console, wait: Follow) -> Result<(), Failure> {
-    let until = Until::after(wait.timeout);
+async fn health(
+    client: &Client,
+    console: &Console,
+    nodes: usize,
+    wait: Follow,
+) -> Result<(), Failure> {
+    let until = Deadline::after(wait.timeout);
     let mut said = String::new();
     loop {
         let health = client.health().await;
         let is_over = !wait.wait || until.is_past();
         match health {
+            Ok(health) if health.verdict == Verdict::Ok && health.checks.len() < nodes => {
+                let why = format!("{} of {nodes} nodes have joined it", health.checks.len());
+                if is_over {
+                    return Err(Failure::new(Exit::Unhealthy, "the cluster", why)
+                        .next("check --peers and the logs of the others"));
+                }
+                if why != said {
+                    console.note(&why);
+                    said = why;
+                }
+            }
             Ok(health) if health.verdict == Verdict::Ok || is_over => {
                 console.show(&health, health_text)?;
                 return match health.verdict {
@@ -126,7 +148,7 @@ async fn health(client: &Client, console: &Console, wait: Follow) -> Result<(), 
                 }
             }
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 
@@ -148,11 +170,11 @@ fn health_text(health: &ClusterHealth) -> String {
 
 fn status_text(status: &ClusterStatus) -> String {
     let ClusterStatus { cluster, group, segments, .. } = status;
-    let leader = group.leader.map_or_else(|| "nobody".to_owned(), |leader| leader.to_string());
+    let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
     let mut text = format!(
         "cluster     {cluster}\n\
-         controller  {leader}, term {}, {} of {} voters decide\n\
-         metadata    version {}, as {} has it\n\
+         controller  {leader}, term {}, quorum {} of {} voters\n\
+         metadata    version {}, reported by {}\n\
          topics      {} with {} partitions\n\
          segments    {}, {} of them open\n",
         group.term,
@@ -167,14 +189,14 @@ fn status_text(status: &ClusterStatus) -> String {
     );
     let copies = [
         (segments.leaderless, "without a leader"),
-        (segments.unreachable, "without a copy on a node that serves"),
-        (segments.below_min_insync, "with fewer members than min.insync.replicas"),
-        (segments.repairable, "with fewer copies than there could be"),
+        (segments.unreachable, "without a replica on a running node"),
+        (segments.below_min_insync, "with fewer replicas than min.insync.replicas"),
+        (segments.repairable, "under-replicated, being copied"),
         (
             segments.below_target - segments.repairable.min(segments.below_target),
-            "with fewer copies than their topics want, for want of nodes",
+            "under-replicated, because there are too few nodes",
         ),
-        (segments.losses, "may have lost records at a seal"),
+        (segments.losses, "sealed with possible loss of records"),
     ];
     for (number, what) in copies.into_iter().filter(|(number, _)| *number > 0) {
         text += &format!("            {number} {what}\n");
@@ -191,7 +213,7 @@ mod tests {
         for (reason, why, next) in [
             ("failed: n2 may not\n  next: remove it", "n2 may not", Some("remove it")),
             ("failed: the disk is gone", "the disk is gone", None),
-            ("it has failed", "it has failed", None),
+            ("the node failed", "the node failed", None),
         ] {
             let failure = not_formed(reason);
             assert_eq!(failure.exit, Exit::Refused);

@@ -1,4 +1,4 @@
-//! `walrusctl context`: the clusters that have names. It asks no node.
+//! `walrusctl context`: named clusters, from a file. Sends no requests.
 
 use std::{
     io::Write as _,
@@ -6,10 +6,8 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::{
-    Kind,
-    context::{self, Asked, Config, ConfigError, NoContext, default_path},
-};
+use walrus_admin::Kind;
+use walrus_client::context::{self, Asked, Config, ConfigError, NoContext, default_path};
 
 use crate::{
     cli::Context,
@@ -17,10 +15,10 @@ use crate::{
     out::{Console, Flush, table},
 };
 
-/// The contexts of the file.
+/// Result of `context list`.
 #[derive(Debug, Serialize)]
 struct ContextList {
-    /// The file; missing where there is no place for one.
+    /// Path of the file; missing if neither `XDG_CONFIG_HOME` nor `HOME` is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     file: Option<String>,
     items: Vec<Shown>,
@@ -30,13 +28,13 @@ impl Kind for ContextList {
     const KIND: &'static str = "ContextList";
 }
 
-/// A context.
+/// A context, as it is shown.
 #[derive(Debug, Serialize)]
 struct Shown {
-    /// Its name; missing where endpoints were named, or nothing.
+    /// Missing if the endpoints come from a flag, a variable or the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
-    /// Whether it is the one that is meant now.
+    /// Whether commands use this context now.
     is_meant: bool,
     endpoints: Vec<String>,
     production: bool,
@@ -70,10 +68,10 @@ impl Shown {
     }
 }
 
-/// Does what was asked.
+/// Runs a verb of `walrusctl context`.
 ///
 /// # Errors
-/// The file says what means nothing, or cannot be written.
+/// The file is not valid or cannot be written, or it has no such context.
 pub(crate) fn run(
     verb: &Context,
     file: Option<&Path>,
@@ -106,11 +104,11 @@ pub(crate) fn run(
         Context::Use { name } => {
             config.named(name).map_err(not_chosen)?;
             let path = path.ok_or_else(no_place)?;
-            let failed = |why| Failure::new(Exit::Failed, "the context is not changed", why);
+            let failed = |why| Failure::new(Exit::Failed, "cannot change the current context", why);
             let text = context::read(&path).map_err(failed)?;
             let text = context::with_current(&path, &text, name).map_err(wrong)?;
             replace(&path, &text).map_err(failed)?;
-            console.note(format_args!("{name} is meant now where nobody says otherwise"));
+            console.note(format_args!("the current context is now {name}"));
             Ok(())
         }
     }
@@ -128,7 +126,7 @@ fn rows(items: &[Shown]) -> String {
     table(&head, &rows)
 }
 
-/// The file, and what it says. One that is named must be there.
+/// Reads the file of contexts. A file that `--config` names must exist.
 pub(crate) fn config(named: Option<&Path>) -> Result<(Option<PathBuf>, Config), Failure> {
     let variable = |name| std::env::var_os(name).filter(|set| !set.is_empty()).map(PathBuf::from);
     let (xdg, home) = (variable("XDG_CONFIG_HOME"), variable("HOME"));
@@ -140,9 +138,9 @@ pub(crate) fn config(named: Option<&Path>) -> Result<(Option<PathBuf>, Config), 
     Ok((Some(path), config))
 }
 
-/// As a failure of usage: the file is to be mended.
+/// A mistake in the file counts as wrong usage.
 fn wrong(why: ConfigError) -> Failure {
-    Failure::new(Exit::Usage, "the file of contexts", why)
+    Failure::new(Exit::Usage, "cannot use the file of contexts", why)
 }
 
 pub(crate) fn not_chosen(why: NoContext) -> Failure {
@@ -155,13 +153,12 @@ pub(crate) fn not_chosen(why: NoContext) -> Failure {
 }
 
 fn no_place() -> Failure {
-    Failure::new(Exit::Usage, "no file of contexts", "give --config, or set HOME")
+    Failure::new(Exit::Usage, "no file of contexts", "use --config, or set HOME")
 }
 
-/// Writes the file anew beside itself and puts that in its place: whatever happens, one of both
-/// is there whole.
+/// Writes a new file and renames it over the old one, so that a crash leaves one of them complete.
 fn replace(path: &Path, text: &str) -> std::io::Result<()> {
-    // Who keeps the file elsewhere has a link here, which is to stay one.
+    // The file may be a symbolic link, which has to stay one.
     let path = path.canonicalize()?;
     let beside = path.with_extension("toml.new");
     let mut file = std::fs::File::create(&beside)?;

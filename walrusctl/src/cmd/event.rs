@@ -5,8 +5,11 @@ use std::time::Duration;
 use serde_json::json;
 use walrus_admin::{
     API_VERSION,
-    client::{Client, ClientError},
     event::{EVENTS_PAGE_MAX, Event, EventList, Repeats},
+    printable,
+};
+use walrus_client::{
+    Client, ClientError,
     stream::{Following, News, SILENT_MAX},
 };
 
@@ -16,18 +19,18 @@ use crate::{
     out::{Console, Flush, clock, table},
 };
 
-/// Between two rounds over all endpoints, none of which tells anything.
+/// Pause after no endpoint responded.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// Shows what changed.
+/// Lists past events.
 ///
 /// # Errors
-/// Nobody answers.
+/// No node responds.
 pub(super) async fn list(client: &Client, console: &Console, which: Events) -> Result<(), Failure> {
     let limit = usize::from(which.limit);
     let page = limit.min(EVENTS_PAGE_MAX);
     let path = match which.after {
-        // The newest of those that are wanted may lie behind many others.
+        // The newest events that pass the filter may come before many others.
         None if which.filter.is_all() => format!("/v1/events?limit={page}"),
         None => format!("/v1/events?after=0&limit={EVENTS_PAGE_MAX}"),
         Some(after) => format!("/v1/events?after={after}&limit={page}"),
@@ -50,7 +53,7 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
         newest(&mut all.items, limit);
     }
     if all.truncated {
-        console.note("there was more: the node keeps the oldest of them no longer");
+        console.note("older events are missing: the node keeps only the newest 10,000");
     }
     console.show(&all, |all| {
         let head = [
@@ -58,7 +61,7 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
             ("VERSION", Flush::Right),
             ("LEVEL", Flush::Left),
             ("SUBJECT", Flush::Left),
-            ("WHAT", Flush::Left),
+            ("EVENT", Flush::Left),
         ];
         let row = |event: &Event| {
             vec![
@@ -77,11 +80,11 @@ fn newest(items: &mut Vec<Event>, limit: usize) {
     items.drain(..items.len().saturating_sub(limit));
 }
 
-/// Shows what changes until somebody ends it. When a node is gone the next one is asked for what
-/// came after.
+/// Shows events until interrupted. When a node stops responding, the next endpoint continues after
+/// the last event.
 ///
 /// # Errors
-/// Nobody answers at the beginning, or nobody reads.
+/// No node responds at the start, or standard output is closed.
 pub(super) async fn watch(
     client: &Client,
     console: &Console,
@@ -94,12 +97,12 @@ pub(super) async fn watch(
     loop {
         let mut first: Option<ClientError> = None;
         for endpoint in client.endpoints() {
-            let query = "kinds=event&every_ms=250";
-            let begun = Following::begin(endpoint, query, after, (patience, SILENT_MAX)).await;
+            let (at, query) = ((client.credentials(), endpoint), "kinds=event&every_ms=250");
+            let begun = Following::begin(at, query, after, (patience, SILENT_MAX)).await;
             let ended = match begun {
                 Ok(mut following) => {
                     if heard {
-                        console.note(format_args!("{endpoint} goes on"));
+                        console.note(format_args!("continuing with {endpoint}"));
                     }
                     heard = true;
                     let ended = show(console, &mut following, &which, &mut repeats).await?;
@@ -111,7 +114,7 @@ pub(super) async fn watch(
                 Err(why) => why,
             };
             if heard {
-                console.note(format_args!("{ended}; the next one is asked"));
+                console.note(format_args!("{ended}; trying the next endpoint"));
             }
             first = first.or(Some(ended));
         }
@@ -122,7 +125,7 @@ pub(super) async fn watch(
     }
 }
 
-/// Shows what one node tells, and why it tells no more.
+/// Shows the events of one node; returns why its stream ended.
 async fn show(
     console: &Console,
     following: &mut Following,
@@ -132,13 +135,13 @@ async fn show(
     loop {
         let list = match following.next().await {
             Ok(News::Events(list)) => list,
-            Ok(News::Snapshot(_) | News::Vitals(_) | News::Groups(_) | News::Clients(_)) => {
+            Ok(News::Snapshot(_) | News::NodeStats(_) | News::Groups(_) | News::Clients(_)) => {
                 continue;
             }
             Err(why) => return Ok(why),
         };
         if list.truncated {
-            console.note("some are missing: the node keeps the oldest of them no longer");
+            console.note("some events are missing: the node keeps only the newest 10,000");
         }
         for event in list.items.iter().filter(|event| which.filter.wants(event)) {
             if !repeats.is_new(event) {
@@ -148,7 +151,8 @@ async fn show(
                 json!({ "apiVersion": API_VERSION, "kind": "Event", "event": event }).to_string()
             } else {
                 let (at, level) = (clock(event.at_ms), event.severity.name());
-                format!("{at}  {level:<5}  {}  {}", event.subject, event.message)
+                let line = format!("{at}  {level:<5}  {}  {}", event.subject, event.message);
+                printable(&line).into_owned()
             };
             console.write(format!("{line}\n").as_bytes())?;
         }

@@ -1,30 +1,94 @@
 //! `walrusctl gc`.
 
-use walrus_admin::{
-    client::Client,
-    gc::{DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc},
+use walrus_admin::gc::{
+    DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc, ResumeRequest, Resumed, RetentionPause,
 };
-use walrus_types::TimestampMs;
+use walrus_client::Client;
+use walrus_types::{
+    NodeId, TimestampMs,
+    time::{Span, Utc},
+};
 
+use super::addresses::addresses;
 use crate::{
-    failure::Failure,
+    cli::Consent,
+    consent::confirm,
+    failure::{Exit, Failure},
     out::{Console, Flush, age, bytes, list, table},
 };
 
-/// Shows what goes on each node, and what stands in its way.
+/// Shows deleted segments and pending deletions of each node, and what blocks them.
 ///
 /// # Errors
-/// Nobody answers.
+/// No node responds.
 pub(super) async fn status(client: &Client, console: &Console) -> Result<(), Failure> {
     let status: GcStatus = client.get("/v1/gc").await?;
     console.show(&status, status_text)?;
     for node in &status.items {
         if let Some(why) = &node.silent {
-            let old = node.age_ms.map_or_else(|| "nothing".to_owned(), |ms| age(ms) + " ago");
-            console.note(format_args!("{} does not answer ({why}): told {old}", node.node));
+            let old = node.age_ms.map_or_else(|| "never".to_owned(), |ms| age(ms) + " ago");
+            console
+                .note(format_args!("{} does not respond ({why}); last report: {old}", node.node));
         }
     }
     Ok(())
+}
+
+/// Resumes deletion by age on the nodes that paused it.
+///
+/// # Errors
+/// The user declined, or a node does not respond.
+pub(super) async fn resume(
+    client: &Client,
+    console: &Console,
+    node: Option<NodeId>,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let status: GcStatus = client.get("/v1/gc").await?;
+    let asked = |one: &&NodeGc| node.is_none_or(|node| one.node == node);
+    let paused: Vec<(NodeId, RetentionPause)> = status
+        .items
+        .iter()
+        .filter(asked)
+        .filter_map(|one| Some((one.node, one.gc.as_ref()?.pause?)))
+        .collect();
+    if paused.is_empty() {
+        return console
+            .show(&status, |_| "nothing to do: deletion by age is not paused\n".to_owned());
+    }
+    for (node, pause) in &paused {
+        console.note(paused_text(*node, pause));
+    }
+    if consent.dry_run {
+        return Ok(());
+    }
+    confirm(
+        console,
+        consent.yes,
+        "Are these clocks correct? Records that are too old by these clocks will be deleted.",
+    )?;
+    let addresses = addresses(client).await?;
+    let names: Vec<String> = paused.iter().map(|(node, _)| node.to_string()).collect();
+    for (node, _) in paused {
+        let Some((_, at)) = addresses.iter().find(|(known, _)| *known == node) else {
+            let why = "its admin address cannot be reached from here";
+            return Err(Failure::new(Exit::Unreachable, format_args!("{node}"), why)
+                .next(format!("walrusctl --endpoint ADMIN_ADDRESS_OF_{node} gc resume")));
+        };
+        let _resumed: Resumed = client.send_at(at, "/v1/gc/resume", &ResumeRequest {}).await?;
+    }
+    let status: GcStatus = client.get("/v1/gc").await?;
+    console.show(&status, |_| format!("deletion by age has resumed: {}\n", names.join(", ")))
+}
+
+fn paused_text(node: NodeId, pause: &RetentionPause) -> String {
+    let RetentionPause { clock_ms, expected_ms, .. } = pause;
+    let ahead = u64::try_from(clock_ms.0.saturating_sub(expected_ms.0)).unwrap_or(0);
+    format!(
+        "{node} has paused deletion by age: its clock jumped ahead by {} to {}",
+        Span(ahead),
+        Utc::from(*clock_ms)
+    )
 }
 
 fn status_text(status: &GcStatus) -> String {
@@ -32,17 +96,24 @@ fn status_text(status: &GcStatus) -> String {
         ("NODE", Flush::Left),
         ("FREE", Flush::Right),
         ("DISK", Flush::Right),
-        ("UNLINKED", Flush::Right),
+        ("DELETED", Flush::Right),
         ("BYTES", Flush::Right),
         ("BYTES/S", Flush::Right),
-        ("WAIT", Flush::Right),
+        ("DUE", Flush::Right),
         ("BYTES", Flush::Right),
-        ("HELD", Flush::Right),
-        ("ON DISK", Flush::Right),
+        ("IN USE", Flush::Right),
+        ("BYTES", Flush::Right),
         ("FAILED", Flush::Right),
+        ("KEPT", Flush::Right),
+        ("BYTES", Flush::Right),
     ];
     let nodes: Vec<Vec<String>> = status.items.iter().map(node).collect();
     let mut text = table(&head, &nodes);
+    let pauses = status.items.iter().filter_map(|one| Some((one.node, one.gc.as_ref()?.pause?)));
+    for (node, pause) in pauses {
+        text += &format!("\n{}\n", paused_text(node, &pause));
+        text += "next: correct the clock; if its new time is correct: walrusctl gc resume\n";
+    }
     let waiting: Vec<Vec<String>> = status.items.iter().flat_map(waiting).collect();
     if !waiting.is_empty() {
         let head = [
@@ -50,7 +121,7 @@ fn status_text(status: &GcStatus) -> String {
             ("SEGMENT", Flush::Left),
             ("BYTES", Flush::Right),
             ("STATE", Flush::Left),
-            ("BECAUSE OF", Flush::Left),
+            ("REASON", Flush::Left),
         ];
         text += "\n";
         text += &table(&head, &waiting);
@@ -60,9 +131,9 @@ fn status_text(status: &GcStatus) -> String {
     if !next.is_empty() {
         let head = [
             ("NODE", Flush::Left),
-            ("NEXT", Flush::Left),
+            ("NEXT DELETION", Flush::Left),
             ("BYTES", Flush::Right),
-            ("GOES IN", Flush::Right),
+            ("DUE IN", Flush::Right),
             ("OR AFTER", Flush::Left),
         ];
         text += "\n";
@@ -93,16 +164,18 @@ fn node(one: &NodeGc) -> Vec<String> {
         number(gc.map(|gc| count(gc.held.len(), gc.held_more))),
         size(gc.map(|gc| gc.held_bytes)),
         number(gc.map(|gc| count(gc.leftovers.len(), gc.leftovers_more))),
+        number(gc.and_then(|gc| gc.kept).map(|kept| kept.segments)),
+        size(gc.and_then(|gc| gc.kept).map(|kept| kept.bytes)),
     ]
 }
 
-/// What should be gone and is not.
+/// Segments that are deleted or due, and whose disk space is not free yet.
 fn waiting(one: &NodeGc) -> Vec<Vec<String>> {
     let Some(gc) = &one.gc else { return Vec::new() };
     let node = || one.node.to_string();
     let held = gc.held.iter().map(|segment| {
         let HeldSegment { topic, partition, epoch, bytes: size, since_ms, on_disk, .. } = segment;
-        let state = if *on_disk { "unlinked, still open" } else { "unlinked, still in use" };
+        let state = if *on_disk { "deleted, file still open" } else { "deleted, still in use" };
         vec![
             node(),
             format!("{topic}/{partition} epoch {epoch}"),
@@ -112,18 +185,18 @@ fn waiting(one: &NodeGc) -> Vec<Vec<String>> {
         ]
     });
     let failed = gc.leftovers.iter().map(|leftover| {
-        let state = format!("not removed for {}", age(leftover.since_ms));
+        let state = format!("removal failing for {}", age(leftover.since_ms));
         vec![node(), leftover.what.clone(), String::new(), state, leftover.why.clone()]
     });
     let due = gc.look.iter().flat_map(|look| &look.due).map(|segment| {
         let DueSegment { topic, partition, epoch, bytes: size, why, waits_for } = segment;
         let name = format!("{topic}/{partition} epoch {epoch}");
-        vec![node(), name, bytes(*size), format!("waits for {waits_for}"), why.clone()]
+        vec![node(), name, bytes(*size), format!("waiting for {waits_for}"), why.clone()]
     });
     held.chain(failed).chain(due).collect()
 }
 
-/// Who holds a segment, in words.
+/// Formats the readers and writers that use a segment.
 fn holders(segment: &HeldSegment) -> String {
     let named = segment.holders.iter().map(|holder| {
         let whose = holder.whose.as_ref().map_or_else(String::new, |whose| format!(" by {whose}"));
@@ -154,12 +227,12 @@ fn next(one: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::gc::{GcVitals, Holder, Leftover, Purpose, RetentionLook};
-    use walrus_types::{Epoch, NodeId, Offset, PartitionIndex};
+    use walrus_admin::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook};
+    use walrus_types::{Epoch, Offset, PartitionIndex};
 
     use super::*;
 
-    /// A node that has one of everything.
+    /// A node with one entry in every list.
     fn told() -> NodeGc {
         let holder = |purpose, whose: Option<&str>, for_ms| Holder {
             purpose,
@@ -206,14 +279,20 @@ mod tests {
         };
         let leftover =
             Leftover { what: "topic old".into(), since_ms: 60_000, why: "read-only".into() };
-        let gc = GcVitals {
+        let gc = GcView {
             freed_segments: 12,
             freed_bytes: 3 << 30,
             held: vec![held],
             held_bytes: 2 << 20,
             leftovers: vec![leftover],
             look: Some(look),
-            ..GcVitals::default()
+            pause: Some(RetentionPause {
+                clock_ms: TimestampMs(1_767_268_800_000 + 400 * 86_400_000),
+                expected_ms: TimestampMs(1_767_268_800_000),
+                for_ms: 7,
+            }),
+            kept: Some(Kept { segments: 4, bytes: 5 << 20, oldest_ms: Some(9), keep_ms: 10 }),
+            ..GcView::default()
         };
         NodeGc {
             node: NodeId(1),
@@ -236,12 +315,17 @@ mod tests {
         };
         let text = status_text(&status);
         for line in [
-            "n1       -     -        12  3.0 GiB        -     1  1.0 MiB     1  2.0 MiB       1",
-            "n2       -     -         -        -        -     -        -     -        -       -",
-            "n1    orders/3 epoch 7  2.0 MiB  unlinked, still open for 5 s  read by client \"c\" at \
-             10.0.0.1:5 for 6 s, write, 2 unnamed",
-            "n1    topic old               -  not removed for 1 m 0 s       read-only",
-            "n1    orders/4 epoch 1  1.0 MiB  waits for its seal            its newest record is old",
+            "n1       -     -       12  3.0 GiB        -    1  1.0 MiB       1  2.0 MiB       \
+             1     4  5.0 MiB",
+            "n2       -     -        -        -        -    -        -       -        -       \
+             -     -        -",
+            "n1 has paused deletion by age: its clock jumped ahead by 400 days to 2027-02-05 \
+             12:00:00 UTC",
+            "n1    orders/3 epoch 7  2.0 MiB  deleted, file still open for 5 s  read by client \
+             \"c\" at 10.0.0.1:5 for 6 s, write, 2 unnamed",
+            "n1    topic old               -  removal failing for 1 m 0 s       read-only",
+            "n1    orders/4 epoch 1  1.0 MiB  waiting for its seal              its newest record \
+             is old",
             "n1    orders/5 epoch 2  1.0 KiB  1 m 0 s  1.0 MiB more",
         ] {
             assert!(text.lines().any(|one| one == line), "{line}\n{text}");

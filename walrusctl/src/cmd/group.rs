@@ -1,20 +1,26 @@
 //! `walrusctl group`.
 
+mod change;
+mod plan;
+
 use walrus_admin::{
-    client::Client,
     escape,
-    group::{GROUPS_PAGE_MAX, Group, GroupList, GroupStatus, PartitionLag, ReadState, Risk},
+    group::{GROUPS_PAGE_MAX, GroupList, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
+    printable,
 };
+use walrus_client::Client;
 
 use crate::{
     failure::Failure,
     out::{Console, Flush, age, bytes, table},
 };
 
-/// Lists the groups of the cluster and what they have to read.
+pub(super) use self::change::{delete, reset};
+
+/// Lists the groups of the cluster with their lag.
 ///
 /// # Errors
-/// Nobody answers.
+/// No node responds.
 pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failure> {
     let mut all = GroupList { items: Vec::new(), next: None, missing: Vec::new() };
     let mut after = String::new();
@@ -28,7 +34,8 @@ pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failu
     }
     console.show(&all, list_text)?;
     for missing in &all.missing {
-        console.note(format_args!("the groups of {} are missing: {}", missing.node, missing.why));
+        console
+            .note(format_args!("the groups of {} are not listed: {}", missing.node, missing.why));
     }
     Ok(())
 }
@@ -66,22 +73,22 @@ fn list_text(list: &GroupList) -> String {
     table(&head, &rows)
 }
 
-/// What a group loses first.
-fn risk_text(risk: &Risk, group: &Group) -> String {
+/// Formats the records that retention deletes first.
+fn risk_text(risk: &Risk, group: &GroupSummary) -> String {
     let Risk { topic, partition, in_ms, from, .. } = risk;
     match in_ms {
         0 if group.lost_records > 0 => {
             format!("{} records were deleted unread", group.lost_records)
         }
-        0 => format!("loses {topic}/{partition}@{from} now"),
-        ms => format!("loses {topic}/{partition}@{from} in {}", age(*ms)),
+        0 => format!("{topic}/{partition} from offset {from}: deleted now"),
+        ms => format!("{topic}/{partition} from offset {from}: deleted in {}", age(*ms)),
     }
 }
 
-/// Shows a group, its members and what it has to read of each partition.
+/// Shows a group: its members, and its lag in each partition.
 ///
 /// # Errors
-/// There is no such group, or nobody tells of it.
+/// The group does not exist, or no node responds.
 pub(super) async fn get(client: &Client, console: &Console, name: &str) -> Result<(), Failure> {
     let group: GroupStatus = client.get(&format!("/v1/groups/{}", escape(name))).await?;
     console.show(&group, group_text)
@@ -94,10 +101,10 @@ fn group_text(status: &GroupStatus) -> String {
         "group        {}, {}, {} members, generation {generation}{}\n\
          coordinator  {}\n\
          lag          {at_least}{} records, {}, {} behind\n",
-        group.group,
+        printable(&group.group),
         group.state,
         group.members,
-        if protocol.is_empty() { String::new() } else { format!(", {protocol}") },
+        if protocol.is_empty() { String::new() } else { format!(", {}", printable(protocol)) },
         group.coordinator,
         group.lag_records,
         bytes(group.lag_bytes),
@@ -110,7 +117,7 @@ fn group_text(status: &GroupStatus) -> String {
     text += &partitions_text(status);
     let shown = u64::try_from(status.items.len()).unwrap_or(u64::MAX);
     if group.partitions > shown {
-        text += &format!("{} partitions more were not looked at\n", group.partitions - shown);
+        text += &format!("{} more partitions were not checked\n", group.partitions - shown);
     }
     for lag in &status.items {
         for why in &lag.unknown {
@@ -163,7 +170,7 @@ fn partitions_text(status: &GroupStatus) -> String {
 
 fn state_text(lag: &PartitionLag) -> String {
     match lag.state {
-        ReadState::Read => "read".to_owned(),
+        ReadState::Read => "up to date".to_owned(),
         ReadState::Behind => "behind".to_owned(),
         ReadState::Lost => format!("lost {}", lag.lost_records.unwrap_or(0)),
         ReadState::NoCommit => "no commit".to_owned(),
@@ -194,4 +201,26 @@ fn members_text(status: &GroupStatus) -> String {
         })
         .collect();
     table(&head, &rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_is_shown_in_its_own_lines_whatever_it_is_called() {
+        let shown = |name: &str| {
+            let group = serde_json::json!({
+                "group": name, "state": "Stable", "protocol_type": "consumer", "members": 1,
+                "coordinator": 1, "partitions": 0, "protocol": name, "generation": 1, "items": [],
+                "lag_records": 0, "lag_bytes": 0, "lag_ms": 0, "lost_records": 0, "unknown": 0,
+                "member_list": [{ "member": name, "client_id": name, "client_host": name,
+                    "partitions": 0 }],
+            });
+            group_text(&serde_json::from_value(group).expect("all that a group has"))
+        };
+        let (plain, odd) = (shown("g"), shown("g\n\u{1b}[2J\u{202e}"));
+        assert_eq!(odd.lines().count(), plain.lines().count(), "{odd}");
+        assert!(odd.contains(r"group        g\n\u{1b}[2J\u{202e}, Stable"), "{odd}");
+    }
 }

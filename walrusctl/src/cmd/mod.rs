@@ -1,41 +1,56 @@
-//! The commands, one file for each noun.
+//! The commands, one file per noun.
 
+mod addresses;
 mod client;
 mod cluster;
+pub(crate) mod completions;
+mod consume;
 pub(crate) mod context;
 mod event;
+mod features;
 mod gc;
 mod group;
+pub(crate) mod history;
+mod join_token;
+mod kafka;
 mod node;
 mod operation;
+mod plan;
+pub(crate) mod playbook;
+pub(crate) mod playbook_run;
+mod playbook_runs;
+mod playbook_sim;
+mod produce;
 mod raft;
 mod rollover;
+mod security;
 mod segment;
+pub(crate) mod shell;
+pub(crate) mod tls;
+mod topic;
 
-use walrus_admin::{
-    ApiError,
-    client::Client,
-    node::{NodeList, NodeState},
-    operation::OperationState,
-    plan::Wanted,
-};
-use walrus_types::{NodeId, PartitionIndex};
+use walrus_admin::{operation::OperationState, plan::Wanted};
+use walrus_client::Client;
+use walrus_types::PartitionIndex;
 
 use self::operation::{Agreed, Asked};
 
 use crate::{
-    cli::{self, Command, Event, Gc, Group, Node, Raft, Segment},
+    cli::{self, Command, Event, Gc, Group, Node, Playbook, Raft, Segment},
     failure::Failure,
     man,
     out::Console,
 };
 
-/// Does what was asked.
+/// Runs a command that talks to the cluster.
 ///
 /// # Errors
-/// It could not be done.
+/// The command failed.
 pub async fn run(command: Command, client: &Client, console: &Console) -> Result<(), Failure> {
     match command {
+        Command::Topic { verb } => topic::run(verb, client, console).await,
+        Command::Produce(what) => produce::run(what, client, console).await,
+        Command::Consume(what) => consume::run(what, client, console).await,
         Command::Cluster { verb } => cluster::run(verb, client, console).await,
         Command::Node { verb: Node::List { all } } => node::list(client, console, all).await,
         Command::Node { verb: Node::Ready } => node::ready(client, console).await,
@@ -61,10 +76,19 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Op { verb } => operation::op(verb, client, console).await,
         Command::Group { verb: Group::List } => group::list(client, console).await,
         Command::Group { verb: Group::Get { group } } => group::get(client, console, &group).await,
+        Command::Group { verb: Group::Reset { group, to, places, consent, bootstrap } } => {
+            group::reset(client, console, (&group, &bootstrap), (to, &places), consent).await
+        }
+        Command::Group { verb: Group::Delete { group, consent, bootstrap } } => {
+            group::delete(client, console, (&group, &bootstrap), consent).await
+        }
         Command::Client { verb: cli::Client::List { node, limit } } => {
             client::list(client, console, node, limit).await
         }
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
+        Command::Gc { verb: Gc::Resume { node, consent } } => {
+            gc::resume(client, console, node, consent).await
+        }
         Command::Event { verb: Event::List(which) } => event::list(client, console, which).await,
         Command::Event { verb: Event::Watch(which) } => {
             event::watch(client, console, which, client.answer_max()).await
@@ -73,33 +97,21 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Raft { verb: Raft::Transfer { node, yes, order, follow } } => {
             raft::transfer(client, console, node, (yes, order, follow)).await
         }
+        Command::Playbook { verb: Playbook::List } => playbook_runs::list(client, console).await,
+        Command::Playbook { verb: Playbook::Stop { run, yes } } => {
+            playbook_runs::stop(client, console, run, yes).await
+        }
+        Command::User { verb } => security::user(verb, client, console).await,
+        Command::Acl { verb } => security::acl(verb, client, console).await,
+        Command::Token { verb } => security::token(verb, client, console).await,
         Command::Man { dir } => man::write(dir.as_deref(), console),
-        // It asks no node: `crate::run` did it.
-        Command::Context { .. } => Ok(()),
+        // `crate::run` has run these.
+        Command::Context { .. }
+        | Command::History { .. }
+        | Command::Tls { .. }
+        | Command::Playbook { .. }
+        | Command::Shell(_)
+        | Command::Completions { .. }
+        | Command::Complete(_) => Ok(()),
     }
-}
-
-/// The first of what stands against a change.
-fn refused(refusals: &[ApiError]) -> Result<(), Failure> {
-    refusals.first().map_or(Ok(()), |first| Err(first.clone().into()))
-}
-
-/// Tells what a change comes to.
-fn tell_plan(console: &Console, effects: &[String], warnings: &[String]) {
-    for effect in effects {
-        console.note(format_args!("  {effect}"));
-    }
-    for warning in warnings {
-        console.note(format_args!("  warning: {warning}"));
-    }
-}
-
-/// Where nodes are asked, by their numbers. Nodes that nobody can be sent to are left out.
-async fn addresses(client: &Client) -> Result<Vec<(NodeId, walrus_admin::Endpoint)>, Failure> {
-    client.meet().await;
-    let list: NodeList = client.get("/v1/nodes").await?;
-    let there = list.items.iter().filter(|node| node.state != NodeState::Removed);
-    let known = there
-        .filter_map(|node| Some((node.node, client.address(node.node, &node.addresses.admin)?)));
-    Ok(known.collect())
 }

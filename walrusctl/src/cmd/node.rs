@@ -1,12 +1,12 @@
 //! `walrusctl node`.
 
 use walrus_admin::{
-    client::Client,
-    cluster::SelfStatus,
-    node::{Holding, Node, NodeList, NodeState},
+    cluster::{Readiness, SelfStatus},
+    node::{Addresses, Holding, Node, NodeList, NodeState},
     operation::OperationState,
     plan::Wanted,
 };
+use walrus_client::Client;
 use walrus_types::NodeId;
 
 use super::operation::{Agreed, Asked, begun, carry_out};
@@ -16,32 +16,43 @@ use crate::{
     out::{Console, Flush, table},
 };
 
-/// Shows the nodes.
+/// Lists the nodes.
 ///
 /// # Errors
-/// Nobody answers.
+/// No node responds.
 pub(super) async fn list(client: &Client, console: &Console, all: bool) -> Result<(), Failure> {
     let mut list: NodeList = client.get("/v1/nodes").await?;
     list.items.retain(|node| all || node.state != NodeState::Removed);
     console.show(&list, |list| table_of(list.items.iter()))
 }
 
-/// Tells whether the node at the first endpoint serves.
+/// Checks whether the node at the first endpoint serves clients.
 ///
 /// # Errors
-/// It does not, or does not answer.
+/// It does not, or it does not respond.
 pub(super) async fn ready(client: &Client, console: &Console) -> Result<(), Failure> {
     let at = &client.endpoints()[0];
-    let told: SelfStatus = client.get_at(at, "/v1/self").await?;
-    console.show(&told, |told| format!("{at} is {}\n", told.state))?;
-    if told.state == "ready" {
+    let asked = client.get_at::<SelfStatus>(at, "/v1/self").await;
+    let Readiness { state, reason } = match asked {
+        Ok(told) => {
+            console.show(&told, |told| format!("{at} is {}\n", told.state))?;
+            Readiness { state: told.state, reason: told.reason }
+        }
+        // Health checks have no login, and connect to an address that may lack a certificate.
+        Err(why) => {
+            let told = client.readiness(at).await.map_err(|_same| why)?;
+            console.show(&told, |told| format!("{at} is {}\n", told.state))?;
+            told
+        }
+    };
+    if state == "ready" {
         return Ok(());
     }
-    let why = told.reason.unwrap_or(told.state);
-    Err(Failure::new(Exit::Unhealthy, format_args!("the node at {at} does not serve"), why))
+    let why = reason.unwrap_or(state);
+    Err(Failure::new(Exit::Unhealthy, format_args!("the node at {at} does not serve clients"), why))
 }
 
-/// Nodes as rows.
+/// Formats nodes as a table.
 pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
     let head = [
         ("NODE", Flush::Left),
@@ -50,7 +61,7 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
         ("LEADS", Flush::Right),
         ("OPEN", Flush::Right),
         ("SEALED", Flush::Right),
-        ("ALONE", Flush::Right),
+        ("SOLE REPLICA", Flush::Right),
         ("RACK", Flush::Left),
         ("CLIENTS", Flush::Left),
         ("ADMIN", Flush::Left),
@@ -66,14 +77,14 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
             let Holding { leads, open, sealed, sole, .. } = node.holding;
             vec![
                 node.node.to_string(),
-                if drains { "fenced, drains".to_owned() } else { node.state.name().to_owned() },
+                if drains { "fenced, draining".to_owned() } else { node.state.name().to_owned() },
                 part.to_owned(),
                 leads.to_string(),
                 open.to_string(),
                 sealed.to_string(),
                 sole.to_string(),
                 node.rack.clone().unwrap_or_default(),
-                node.addresses.client.clone(),
+                clients(&node.addresses),
                 node.addresses.admin.clone(),
             ]
         })
@@ -81,10 +92,16 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
     table(&head, &rows)
 }
 
-/// Changes a node.
+/// The address of each client listener: `node1:9091 inside=node1:19091`.
+fn clients(addresses: &Addresses) -> String {
+    let further = addresses.listeners.iter().map(|(name, at)| format!(" {name}={at}"));
+    addresses.client.clone() + &further.collect::<String>()
+}
+
+/// Drains, undrains or removes a node.
 ///
 /// # Errors
-/// Something stands against it, or nobody answers.
+/// The cluster refused the change, or no node responds.
 pub(super) async fn change(
     verb: cli::Node,
     client: &Client,
@@ -98,7 +115,7 @@ pub(super) async fn change(
             let wanted = Wanted::Undrain { node };
             let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
             let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
-            console.show(&told, |_| format!("{node} takes part\n"))
+            console.show(&told, |_| format!("{node} is active\n"))
         }
         cli::Node::Remove { node, confirm, order, follow } => {
             let wanted = Wanted::Remove { node };
@@ -109,9 +126,9 @@ pub(super) async fn change(
                 return Ok(());
             };
             console.show(&told, |told| match told.state {
-                OperationState::Done => format!(
-                    "{node} is removed: it is safe to switch off, and its folder may be deleted\n"
-                ),
+                OperationState::Done => {
+                    format!("{node} is removed: you can switch it off and delete its data folder\n")
+                }
                 _ => begun(told),
             })
         }
@@ -126,7 +143,7 @@ async fn drain(client: &Client, console: &Console, change: cli::Change) -> Resul
     if told.state != OperationState::Done {
         return console.show(&told, begun);
     }
-    // Whether it may be stopped is another question than whether it is drained.
+    // A drained node may still have the only replica of sealed segments.
     let list: NodeList = client.get("/v1/nodes").await?;
     let holding = list.items.iter().find(|one| one.node == node).map(|one| one.holding);
     console.show(&told, |_| drained_text(node, holding.unwrap_or_default()))
@@ -134,13 +151,17 @@ async fn drain(client: &Client, console: &Console, change: cli::Change) -> Resul
 
 fn drained_text(node: NodeId, holding: Holding) -> String {
     let Holding { sealed, sole, .. } = holding;
-    let text = format!("{node} is drained: it leads nothing and no open segment needs it\n");
+    let text =
+        format!("{node} is drained: it leads no partition and has no replica of an open segment\n");
     if holding.is_spare() {
-        text + &format!("it may be stopped for a while; {sealed} sealed segments stay on it\n")
+        text + &format!(
+            "you can stop it for a while; its {sealed} sealed segments have replicas on other \
+             nodes\n"
+        )
     } else {
         text + &format!(
-            "{sole} of its {sealed} sealed segments are on no other node that serves: while it is \
-             stopped they cannot be read\n"
+            "{sole} of its {sealed} sealed segments have no replica on another running node: \
+             while it is stopped, their records cannot be read\n"
         )
     }
 }

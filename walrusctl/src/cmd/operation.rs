@@ -1,53 +1,50 @@
-//! Changes of the cluster: the plan is told, agreed to and carried out, and the operation that this
-//! is followed, if that is wanted. And `walrusctl op`.
+//! Changes of the cluster: shows the plan, asks for confirmation, starts the operation and waits
+//! for it with `--wait`. Also `walrusctl op`.
 
 use std::time::Duration;
 
 use walrus_admin::{
     Code,
-    client::{Client, actor},
     operation::{CancelRequest, Operation, OperationList, OperationState},
     plan::{Danger, Impact, Plan, RunRequest, Wanted},
+    printable,
 };
+use walrus_client::{Client, actor};
 use walrus_types::OperationId;
 
-use super::{refused, tell_plan};
+use super::plan::{print_plan, refused};
 use crate::{
     cli::{self, Follow, Order},
-    consent::{agreed, confirmed},
+    consent::{confirm, confirm_name},
     failure::{Exit, Failure},
-    follow::{ASK_AGAIN, Until, follow},
+    follow::{Deadline, POLL_EVERY, follow},
     out::{Console, Flush, table},
     progress::Progress,
 };
 
-/// How a change is agreed to.
+/// How the user confirms a change.
 #[derive(Debug, Clone)]
 pub(super) enum Agreed {
-    /// With yes, which a flag may have given.
+    /// With yes; true if `--yes` was given.
     Yes(bool),
-    /// With the name of what is changed, which a flag may have given.
+    /// By typing the name of what is changed; `--confirm` may have it.
     Name(Option<String>),
 }
 
-/// What was asked for on the command line.
+/// A change that the command line requests.
 #[derive(Debug, Clone)]
 pub(super) struct Asked {
-    /// What is to be done.
     pub(super) wanted: Wanted,
-    /// How it is agreed to.
     pub(super) agreed: Agreed,
-    /// Which plan, why, and whether at all.
     pub(super) order: Order,
-    /// Whether it is followed.
     pub(super) follow: Follow,
 }
 
-/// Plans what was asked for, has it agreed to, carries it out and follows it. Answers how it stands
-/// then; nothing where there was nothing to do, or the plan alone was asked for.
+/// Plans a change, asks for confirmation, starts the operation, and waits for it if requested.
+/// Returns `None` if there was nothing to do, or with `--dry-run`.
 ///
 /// # Errors
-/// Something stands against it, nobody agreed, or it ended otherwise.
+/// The cluster refused the change, the user declined, or the operation failed.
 pub(super) async fn carry_out(
     client: &Client,
     console: &Console,
@@ -56,10 +53,10 @@ pub(super) async fn carry_out(
     let Asked { wanted, agreed, order, follow } = asked;
     let plan = planned(client, &wanted, &order).await?;
     console.note(format_args!("{} {}:", words(&plan.wanted), plan.subject));
-    tell_plan(console, &plan.effects, &plan.warnings);
+    print_plan(console, &plan.effects, &plan.warnings);
     if order.dry_run {
         console.show(&plan, |plan| {
-            impact_text(&plan.impact) + &format!("carry it out: {}\n", plan.command)
+            impact_text(&plan.impact) + &format!("to carry it out: {}\n", plan.command)
         })?;
         return refused(&plan.refusals).map(|()| None);
     }
@@ -68,26 +65,26 @@ pub(super) async fn carry_out(
         console.show(&plan, |_| "nothing to do\n".to_owned())?;
         return Ok(None);
     }
-    agree(console, &plan, &agreed)?;
-    let begun = run(client, console, &plan, order.reason, Until::after(follow.timeout)).await?;
-    console.note(format_args!("operation {} has begun", begun.id));
+    confirm_plan(console, &plan, &agreed)?;
+    let begun = run(client, console, &plan, order.reason, Deadline::after(follow.timeout)).await?;
+    console.note(format_args!("operation {} has started", begun.id));
     let id = begun.id;
-    console.goes_on(format!("operation {id} goes on: walrusctl op wait {id}"));
+    console.goes_on(format!("operation {id} continues: walrusctl op wait {id}"));
     if !follow.wait {
         return Ok(Some(begun));
     }
-    wait(client, console, id, Until::after(follow.timeout)).await.map(Some)
+    wait(client, console, id, Deadline::after(follow.timeout)).await.map(Some)
 }
 
-/// The plan that is named, if it is one of what was asked for; a new one otherwise.
+/// Returns the plan of `--plan`, if it is for the same change, or a new plan.
 async fn planned(client: &Client, wanted: &Wanted, order: &Order) -> Result<Plan, Failure> {
     let Some(id) = order.plan else { return Ok(client.send("/v1/plans", wanted).await?) };
     let plan: Plan = client.get(&format!("/v1/plans/{id}")).await?;
     if plan.wanted == *wanted {
         return Ok(plan);
     }
-    let why = format!("it is one to {} {}", words(&plan.wanted), plan.subject);
-    let failure = Failure::new(Exit::Usage, format_args!("plan {id} is of something else"), why);
+    let why = format!("it is a plan to {} {}", words(&plan.wanted), plan.subject);
+    let failure = Failure::new(Exit::Usage, format_args!("plan {id} is for another change"), why);
     Err(failure.next(plan.command))
 }
 
@@ -97,7 +94,7 @@ fn words(wanted: &Wanted) -> &'static str {
         Wanted::Undrain { .. } => "undrain",
         Wanted::Remove { .. } => "remove",
         Wanted::Rollover { .. } => "rollover",
-        Wanted::TransferRaft { .. } => "transfer the metadata group to",
+        Wanted::TransferRaft { .. } => "transfer the metadata leader to",
         Wanted::UnsafeSeal { .. } => "unsafe-seal",
     }
 }
@@ -113,51 +110,51 @@ fn impact_text(impact: &Impact) -> String {
         quorum,
         clients,
     } = impact;
-    let clients = clients.map_or_else(|| "not known".to_owned(), |number| number.to_string());
+    let clients = clients.map_or_else(|| "unknown".to_owned(), |number| number.to_string());
     format!(
-        "leases that move            {leases_move}\n\
-         segments that are rolled    {segments_roll}\n\
-         segments that are copied    {segments_copy}, {bytes_copy} bytes\n\
-         topics with fewer copies    {topics_short}\n\
-         voters afterwards           {voters}, of which {quorum} decide\n\
-         connections of clients      {clients}\n"
+        "partition leaders that move  {leases_move}\n\
+         segments to seal             {segments_roll}\n\
+         segments to copy             {segments_copy}, {bytes_copy} bytes\n\
+         under-replicated topics      {topics_short}\n\
+         voters afterwards            {voters}, quorum {quorum}\n\
+         client connections           {clients}\n"
     )
 }
 
-fn agree(console: &Console, plan: &Plan, how: &Agreed) -> Result<(), Failure> {
+fn confirm_plan(console: &Console, plan: &Plan, how: &Agreed) -> Result<(), Failure> {
     match how {
-        Agreed::Yes(yes) => agreed(console, *yes, "Go on?"),
+        Agreed::Yes(yes) => confirm(console, *yes, "Go on?"),
         Agreed::Name(given) => {
             let question = match plan.warnings.first() {
                 Some(first) => format!("{first}."),
                 None => format!("{} {}.", words(&plan.wanted), plan.subject),
             };
-            // A node is called by its number too.
+            // `--confirm` takes a node ID with or without the n.
             let name = plan.subject.strip_prefix('n').filter(|rest| {
                 matches!(plan.wanted, Wanted::Remove { .. }) && rest.parse::<i32>().is_ok()
             });
-            confirmed(console, given.as_deref(), name.unwrap_or(&plan.subject), question)
+            confirm_name(console, given.as_deref(), name.unwrap_or(&plan.subject), question)
         }
     }
 }
 
-/// Carries a plan out. Asked again when the answer was lost: nothing is done twice.
+/// Carries a plan out. A request without a response is repeated: the cluster runs a plan once.
 async fn run(
     client: &Client,
     console: &Console,
     plan: &Plan,
     reason: Option<String>,
-    until: Until,
+    until: Deadline,
 ) -> Result<Operation, Failure> {
     let path = format!("/v1/plans/{}/run", plan.id);
     let confirm = (plan.danger >= Danger::Severe).then(|| plan.subject.clone());
     let request = RunRequest { actor: actor(), reason: reason.unwrap_or_default(), confirm };
-    console.goes_on(format!("plan {} may be carried out by now: walrusctl op list", plan.id));
+    console.goes_on(format!("plan {} may have been started: walrusctl op list", plan.id));
     loop {
         match client.send::<Operation>(&path, &request).await {
             Ok(operation) => return Ok(operation),
             Err(why) if why.is_passing() && !until.is_past() => {
-                tokio::time::sleep(ASK_AGAIN).await;
+                tokio::time::sleep(POLL_EVERY).await;
             }
             Err(why) => {
                 let stale = why
@@ -174,17 +171,17 @@ async fn run(
     }
 }
 
-/// Follows an operation to its end.
+/// Waits until an operation ends.
 ///
 /// # Errors
-/// It ended otherwise than by being done; or it goes on, when the time is up.
+/// It failed, was cancelled, or still runs after the timeout.
 pub(super) async fn wait(
     client: &Client,
     console: &Console,
     id: OperationId,
-    until: Until,
+    until: Deadline,
 ) -> Result<Operation, Failure> {
-    // A node that is removed goes when it is done, and may be the one that was asked.
+    // The endpoint may be the node that this operation removes, so all nodes are candidates.
     let client = client.with_registered().await;
     let mut progress = None;
     let ends = |told: &Operation| {
@@ -196,13 +193,13 @@ pub(super) async fn wait(
         None
     };
     let left = |last: Option<&Operation>| {
-        last.map_or_else(|| format!("nobody tells how operation {id} stands"), what_now)
+        last.map_or_else(|| format!("the state of operation {id} is unknown"), what_now)
     };
     let path = format!("/v1/operations/{id}");
     let told = follow(until, || client.get(&path), ends, left).await;
     let told = told.map_err(|failure| match failure.exit {
         Exit::Running => failure.next(format!(
-            "it goes on in the cluster: walrusctl op wait {id}, or walrusctl op cancel {id}"
+            "it continues in the cluster: walrusctl op wait {id}, or walrusctl op cancel {id}"
         )),
         _ => failure,
     })?;
@@ -213,7 +210,7 @@ pub(super) async fn wait(
     Err(Failure::new(Exit::Failed, what, &told.now).next(format!("walrusctl op get {id}")))
 }
 
-/// What it waits for, and what somebody has to do for it.
+/// What an operation does now, what blocks it, and how to unblock it.
 fn what_now(told: &Operation) -> String {
     let mut text = told.now.clone();
     for blocker in &told.blockers {
@@ -225,10 +222,10 @@ fn what_now(told: &Operation) -> String {
     text
 }
 
-/// `walrusctl op`.
+/// Runs a verb of `walrusctl op`.
 ///
 /// # Errors
-/// There is no such operation, or nobody answers.
+/// The operation does not exist, or no node responds.
 pub(super) async fn op(verb: cli::Op, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
         cli::Op::List { all } => {
@@ -241,17 +238,17 @@ pub(super) async fn op(verb: cli::Op, client: &Client, console: &Console) -> Res
             console.show(&told, text)
         }
         cli::Op::Wait { id, timeout } => {
-            console.goes_on(format!("operation {id} goes on: walrusctl op wait {id}"));
-            let told = wait(client, console, id, Until::after(timeout)).await?;
+            console.goes_on(format!("operation {id} continues: walrusctl op wait {id}"));
+            let told = wait(client, console, id, Deadline::after(timeout)).await?;
             console.show(&told, ended)
         }
         cli::Op::Cancel { id, yes } => {
             let told: Operation = client.get(&format!("/v1/operations/{id}")).await?;
             console.note(format_args!(
-                "operation {id} ({}) is taken back: what it did stays",
+                "operation {id} ({}) will be cancelled; what it has done stays",
                 told.what()
             ));
-            agreed(console, yes, "Go on?")?;
+            confirm(console, yes, "Go on?")?;
             let request = CancelRequest { actor: actor() };
             let path = format!("/v1/operations/{id}/cancel");
             let told: Operation = client.send(&path, &request).await?;
@@ -260,7 +257,7 @@ pub(super) async fn op(verb: cli::Op, client: &Client, console: &Console) -> Res
     }
 }
 
-/// One line for an operation that has ended.
+/// Formats an operation that has ended.
 pub(super) fn ended(told: &Operation) -> String {
     format!("{} is {}{}\n", told.what(), told.state.name(), took(told))
 }
@@ -271,9 +268,9 @@ fn took(told: &Operation) -> String {
     format!(" in {}.{:03} s", ms / 1_000, ms % 1_000)
 }
 
-/// A line for what was begun and is not followed.
+/// Formats an operation that still runs.
 pub(super) fn begun(told: &Operation) -> String {
-    format!("operation {} is under way: walrusctl op wait {}\n", told.id, told.id)
+    format!("operation {} is running; to wait for it: walrusctl op wait {}\n", told.id, told.id)
 }
 
 fn table_of(operations: &[Operation]) -> String {
@@ -283,9 +280,9 @@ fn table_of(operations: &[Operation]) -> String {
         ("SUBJECT", Flush::Left),
         ("STATE", Flush::Left),
         ("DONE", Flush::Right),
-        ("LEFT", Flush::Right),
-        ("BY", Flush::Left),
-        ("NOW", Flush::Left),
+        ("TIME LEFT", Flush::Right),
+        ("STARTED BY", Flush::Left),
+        ("STATUS", Flush::Left),
     ];
     let rows: Vec<Vec<String>> = operations
         .iter()
@@ -308,13 +305,14 @@ fn table_of(operations: &[Operation]) -> String {
 
 fn text(told: &Operation) -> String {
     let reason = if told.reason.is_empty() { "none given" } else { &told.reason };
+    let reason = printable(reason);
     format!(
-        "operation  {} of plan {}\n\
-         what       {}\n\
-         state      {}{}, {} of {}\n\
-         by         {}\n\
-         reason     {reason}\n\
-         now        {}\n",
+        "operation   {} of plan {}\n\
+         change      {}\n\
+         state       {}{}, {} of {}\n\
+         started by  {}\n\
+         reason      {reason}\n\
+         status      {}\n",
         told.id,
         told.plan,
         told.what(),
@@ -322,7 +320,7 @@ fn text(told: &Operation) -> String {
         took(told),
         told.done,
         told.total,
-        told.actor,
-        what_now(told),
+        printable(&told.actor),
+        printable(&what_now(told)),
     )
 }

@@ -1,10 +1,11 @@
 //! `walrusctl raft`.
 
-use walrus_admin::{client::Client, operation::OperationState, plan::Wanted, raft::RaftStatus};
+use walrus_admin::{operation::OperationState, plan::Wanted, raft::RaftStatus};
+use walrus_client::Client;
 use walrus_types::NodeId;
 
 use super::{
-    addresses,
+    addresses::addresses,
     operation::{Agreed, Asked, begun, carry_out},
 };
 use crate::{
@@ -13,13 +14,13 @@ use crate::{
     out::{Console, Flush, table},
 };
 
-/// Shows the group, as its leader sees it where that one answers.
+/// Shows the metadata quorum, as its leader reports it if the leader responds.
 ///
 /// # Errors
-/// Nobody answers.
+/// No node responds.
 pub(super) async fn status(client: &Client, console: &Console) -> Result<(), Failure> {
     let mut status: RaftStatus = client.get("/v1/raft").await?;
-    // Who lacks what only the leader knows.
+    // Only the leader knows how far the others are behind.
     if let Some(leader) = status.leader.filter(|leader| *leader != status.answered_by)
         && let Ok(known) = addresses(client).await
         && let Some((_, at)) = known.iter().find(|(node, _)| *node == leader)
@@ -31,11 +32,11 @@ pub(super) async fn status(client: &Client, console: &Console) -> Result<(), Fai
 }
 
 fn status_text(status: &RaftStatus) -> String {
-    let leader = status.leader.map_or_else(|| "nobody".to_owned(), |leader| leader.to_string());
+    let leader = status.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
     let text = format!(
-        "leader     {leader} in term {}; {} of {} voters decide\n\
-         log        committed {}, last {}, applied {}, snapshot {}, forgotten up to {}\n\
-         told by    {}, {}\n\n",
+        "leader       {leader} in term {}; quorum {} of {} voters\n\
+         log          committed {}, last {}, applied {}, snapshot {}, purged up to {}\n\
+         reported by  {}, {}\n\n",
         status.term,
         status.quorum,
         status.voters,
@@ -50,7 +51,7 @@ fn status_text(status: &RaftStatus) -> String {
     let head = [
         ("NODE", Flush::Left),
         ("ROLE", Flush::Left),
-        ("LACKS", Flush::Right),
+        ("LAG", Flush::Right),
         ("PEER", Flush::Left),
         ("STORAGE", Flush::Left),
     ];
@@ -75,10 +76,10 @@ fn status_text(status: &RaftStatus) -> String {
     text + &table(&head, &rows)
 }
 
-/// Has another voter lead.
+/// Moves the leadership of the metadata quorum to another voter.
 ///
 /// # Errors
-/// It cannot lead, or does not in time.
+/// The node cannot lead, or does not within the timeout.
 pub(super) async fn transfer(
     client: &Client,
     console: &Console,
@@ -89,7 +90,7 @@ pub(super) async fn transfer(
     let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
     let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
     console.show(&told, |told| match told.state {
-        OperationState::Done => format!("{to} leads\n"),
+        OperationState::Done => format!("{to} is the leader\n"),
         _ => begun(told),
     })
 }

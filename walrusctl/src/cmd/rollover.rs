@@ -1,10 +1,10 @@
 //! `walrusctl rollover`: seals open segments and opens their successors, at a rate.
 
 use walrus_admin::{
-    client::Client,
     operation::{Operation, OperationState},
     plan::{self, Wanted, Which},
 };
+use walrus_client::Client;
 use walrus_types::PartitionIndex;
 
 use super::operation::{Agreed, Asked, begun, carry_out, ended};
@@ -14,17 +14,17 @@ use crate::{
     out::Console,
 };
 
-/// Rolls over what was named.
+/// Rolls over the selected partitions.
 ///
 /// # Errors
-/// Nothing was named that is there, or it was not done to its end.
+/// A partition does not exist, or the operation failed.
 pub(super) async fn run(
     wanted: Rollover,
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
     let Rollover { partitions, node, all: _, rate, yes, order, follow } = wanted;
-    let place = |Place { topic, partition }: Place| plan::Place {
+    let place = |Place { topic, partition }: Place| plan::TopicOrPartition {
         topic,
         partition: partition.map(PartitionIndex),
     };

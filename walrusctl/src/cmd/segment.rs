@@ -1,30 +1,32 @@
 //! `walrusctl segment`.
 
-use walrus_admin::{client::Client, partition::Chain};
+use walrus_admin::partition::Chain;
+use walrus_client::Client;
 
+use super::addresses::addresses;
 use crate::{
     cli::Place,
     failure::{Exit, Failure},
     out::{Console, Flush, bytes, list, table},
 };
 
-/// The topic and the number of the one partition that a verb is about.
+/// Splits the argument of a verb that takes exactly one partition.
 ///
 /// # Errors
-/// A topic was named.
+/// The argument names a whole topic.
 pub(super) fn one<'a>(place: &'a Place, verb: &str) -> Result<(&'a str, i32), Failure> {
     let Place { topic, partition } = place;
     partition.map(|partition| (topic.as_str(), partition)).ok_or_else(|| {
-        let why = format!("{topic} names a topic, and this is about one partition");
+        let why = format!("{topic} is a whole topic, and this command takes one partition");
         Failure::new(Exit::Usage, "no partition", why)
             .next(format!("walrusctl segment {verb} {topic}/0"))
     })
 }
 
-/// Shows a partition's chain.
+/// Shows the segments of a partition.
 ///
 /// # Errors
-/// There is no such partition, or nobody answers.
+/// The partition does not exist, or no node responds.
 pub(super) async fn chain(
     client: &Client,
     console: &Console,
@@ -35,9 +37,9 @@ pub(super) async fn chain(
     let path = format!("/v1/topics/{topic}/partitions/{partition}/segments?limit={limit}");
     let mut chain: Chain = client.get(&path).await?;
     let open = chain.items.last().filter(|last| last.open);
-    // How far the open segment got only its leader knows.
+    // Only the leader knows where the open segment ends.
     if let Some(open) = open.filter(|open| open.end.is_none())
-        && let Ok(known) = super::addresses(client).await
+        && let Ok(known) = addresses(client).await
         && let Some((_, at)) = known.iter().find(|(node, _)| *node == open.leader)
         && let Ok(there) = client.get_at(at, &path).await
     {
@@ -46,8 +48,10 @@ pub(super) async fn chain(
     console.show(&chain, chain_text)?;
     let shown = u64::try_from(chain.items.len()).unwrap_or(u64::MAX);
     if shown < chain.segments {
-        console
-            .note(format_args!("the newest {shown} of {} segments; see --limit", chain.segments));
+        console.note(format_args!(
+            "these are the newest {shown} of {} segments; --limit shows more",
+            chain.segments
+        ));
     }
     Ok(())
 }
@@ -60,8 +64,8 @@ fn chain_text(chain: &Chain) -> String {
         ("END", Flush::Right),
         ("BYTES", Flush::Right),
         ("LEADER", Flush::Left),
-        ("MEMBERS", Flush::Left),
-        ("OPENED FOR", Flush::Left),
+        ("REPLICAS", Flush::Left),
+        ("OPENED BECAUSE", Flush::Left),
     ];
     let rows: Vec<Vec<String>> = chain
         .items
@@ -83,9 +87,14 @@ fn chain_text(chain: &Chain) -> String {
     for loss in &chain.losses {
         let walrus_admin::partition::Loss { epoch, from, seen } = loss;
         text += &if seen > from {
-            format!("the seal of epoch {epoch} at {from} may have lost records up to {seen}\n")
+            format!(
+                "records from offset {from} to {seen} may be lost: epoch {epoch} was sealed \
+                 without them\n"
+            )
         } else {
-            format!("the seal of epoch {epoch} at {from} may have lost what was past that\n")
+            format!(
+                "records from offset {from} on may be lost: epoch {epoch} was sealed without them\n"
+            )
         };
     }
     text

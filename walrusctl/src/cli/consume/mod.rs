@@ -1,0 +1,57 @@
+//! The command line of `walrusctl consume`.
+
+mod start;
+
+use clap::ValueEnum;
+
+pub use self::start::Start;
+use super::{
+    kafka::{Bootstrap, group, topic},
+    produce::separator,
+};
+
+/// Arguments of `walrusctl consume`.
+#[derive(Debug, clap::Args)]
+pub struct Consume {
+    /// Topic to read
+    #[arg(value_name = "TOPIC", value_parser = topic)]
+    pub topic: String,
+    /// Where to start: beginning, end, an offset, -N for the last N records of each partition, a
+    /// time like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago
+    #[arg(long, value_name = "START", default_value = "beginning", allow_hyphen_values = true)]
+    pub from: Start,
+    /// Continue with new records until interrupted
+    #[arg(short, long)]
+    pub follow: bool,
+    /// Start at the committed offsets of this consumer group, and commit what was read
+    ///
+    /// Partitions without a committed offset start at --from. The group must have no members.
+    #[arg(short, long, value_name = "GROUP", value_parser = group)]
+    pub group: Option<String>,
+    /// Stop after this number of records
+    #[arg(short = 'n', long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub count: Option<u64>,
+    /// Read only this partition; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partitions: Vec<i32>,
+    /// Format of the records [default: text; json with -o json]
+    #[arg(long, value_name = "FORMAT")]
+    pub format: Option<Format>,
+    /// Show keys, with this text between key and value; \t is a tab
+    #[arg(short, long, value_name = "TEXT", value_parser = separator)]
+    pub key_separator: Option<String>,
+    /// Address of the client port.
+    #[command(flatten)]
+    pub bootstrap: Bootstrap,
+}
+
+/// Format of the records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// One line per record with its value; on a terminal, control characters are escaped
+    Text,
+    /// One JSON document per line with partition, offset, key, value and headers
+    Json,
+    /// The values byte for byte, with nothing between them
+    Raw,
+}

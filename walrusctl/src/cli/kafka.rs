@@ -1,0 +1,71 @@
+//! The client port, and the names of topics and groups, on the command line.
+
+use walrus_kafka::Endpoint;
+
+/// The flag for clusters whose admin port cannot be reached.
+#[derive(Debug, Clone, Default, clap::Args)]
+pub struct Bootstrap {
+    /// Client ports of one or more nodes [default: the ones that the admin port names]
+    #[arg(
+        long = "bootstrap",
+        value_name = "HOST:PORT,...",
+        value_delimiter = ',',
+        value_parser = client_port
+    )]
+    pub addresses: Vec<Endpoint>,
+}
+
+fn client_port(given: &str) -> Result<Endpoint, String> {
+    let parsed = given.trim().parse::<Endpoint>().ok().filter(Endpoint::is_reachable);
+    parsed.ok_or_else(|| {
+        format!("{given:?} is not the address of a client port: use host:port, like 127.0.0.1:9091")
+    })
+}
+
+/// Parses a topic name, by Kafka's rules.
+pub(super) fn topic(given: &str) -> Result<String, String> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    if given.is_empty() || given.len() > 249 || given == "." || given == ".." {
+        return Err("a topic name has 1 to 249 characters and is not . or ..".to_owned());
+    }
+    match given.chars().find(|c| !fits(*c)) {
+        None => Ok(given.to_owned()),
+        Some(c) => Err(format!(
+            "{c:?} is not allowed in a topic name: use letters, digits, dot, dash and _"
+        )),
+    }
+}
+
+/// Parses a group ID: any text that is not empty.
+pub(super) fn group(given: &str) -> Result<String, String> {
+    if given.is_empty() {
+        Err("a group ID must not be empty".to_owned())
+    } else {
+        Ok(given.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_port_has_a_host_and_a_port() {
+        for given in ["127.0.0.1:9091", "node1:9092", "[::1]:9091"] {
+            assert_eq!(client_port(given).unwrap().to_string(), given);
+        }
+        for given in ["", "node1", "0.0.0.0:9091", "node1:0", "node1:http"] {
+            assert!(client_port(given).is_err(), "{given:?}");
+        }
+    }
+
+    #[test]
+    fn a_topic_has_a_name_that_kafka_allows() {
+        for given in ["orders", "a.b-c_1", "..."] {
+            assert_eq!(topic(given).as_deref(), Ok(given));
+        }
+        for given in ["", ".", "..", "a b", "a/0", "t\u{fc}r", &"a".repeat(250)] {
+            assert!(topic(given).is_err(), "{given:?}");
+        }
+    }
+}

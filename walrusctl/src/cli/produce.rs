@@ -1,0 +1,74 @@
+//! The command line of `walrusctl produce`.
+
+use std::path::PathBuf;
+
+use clap::ValueEnum;
+use walrus_kafka::Codec;
+
+use super::kafka::{Bootstrap, topic};
+
+/// Arguments of `walrusctl produce`.
+#[derive(Debug, clap::Args)]
+pub struct Produce {
+    /// Topic to write to; the cluster creates it if its settings allow that
+    #[arg(value_name = "TOPIC", value_parser = topic)]
+    pub topic: String,
+    /// Read the lines of a file instead of standard input
+    #[arg(short, long, value_name = "FILE")]
+    pub file: Option<PathBuf>,
+    /// Text between key and value in each line; \t is a tab [default: lines have no key]
+    #[arg(short, long, value_name = "TEXT", value_parser = separator)]
+    pub key_separator: Option<String>,
+    /// Add a header to every record; may be repeated
+    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = header)]
+    pub headers: Vec<(String, String)>,
+    /// Write to this partition [default: chosen by the key; records without a key go to all in
+    /// turn]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partition: Option<i32>,
+    /// Compress the records
+    #[arg(short = 'z', long, value_name = "CODEC", default_value = "none")]
+    pub compression: Compression,
+    /// Address of the client port.
+    #[command(flatten)]
+    pub bootstrap: Bootstrap,
+}
+
+/// Compression of the record batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Compression {
+    /// No compression
+    None,
+    /// Smallest result, slowest to write
+    Gzip,
+    /// Fast
+    Snappy,
+    /// Fast
+    Lz4,
+}
+
+impl From<Compression> for Codec {
+    fn from(compression: Compression) -> Self {
+        match compression {
+            Compression::None => Self::None,
+            Compression::Gzip => Self::Gzip,
+            Compression::Snappy => Self::Snappy,
+            Compression::Lz4 => Self::Lz4,
+        }
+    }
+}
+
+/// Reads a separator; `\t` is a tab, which is hard to type in a shell.
+pub(super) fn separator(given: &str) -> Result<String, String> {
+    match given {
+        "" => Err("the separator must not be empty".to_owned()),
+        given => Ok(given.replace("\\t", "\t")),
+    }
+}
+
+fn header(given: &str) -> Result<(String, String), String> {
+    match given.split_once('=') {
+        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        _ => Err(format!("{given:?} is not NAME=VALUE, like source=import")),
+    }
+}

@@ -1,0 +1,196 @@
+//! `walrusctl user`, `acl` and `token`.
+
+use std::{net::IpAddr, path::PathBuf};
+
+use clap::Subcommand;
+
+/// `walrusctl user`.
+#[derive(Debug, Subcommand)]
+pub enum User {
+    /// List users with their mechanisms and roles
+    #[command(after_help = "\
+Example:
+  walrusctl user list")]
+    List,
+    /// Create a user with a password, or change the password
+    ///
+    /// Without --password-file a password is made and printed once.
+    #[command(after_help = "\
+Examples:
+  walrusctl user create alice --password-file alice.password
+  walrusctl user create grafana --role viewer
+  pass show walrus/bob | walrusctl user create bob --password-file -")]
+    Create {
+        /// Name of the user
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// File whose first line is the password; - reads standard input
+        #[arg(long, value_name = "FILE")]
+        password_file: Option<PathBuf>,
+        /// Also let the user use the admin API: viewer, operator or admin
+        #[arg(long, value_name = "ROLE", ignore_case = true)]
+        role: Option<Role>,
+    },
+    /// Change what a user may do through the admin API
+    #[command(after_help = "\
+Examples:
+  walrusctl user role alice operator
+  walrusctl user role CN=build,O=Example viewer      # logs in with a certificate
+  walrusctl user role alice none")]
+    Role {
+        /// Name of the user
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// The role
+        #[arg(value_name = "ROLE", ignore_case = true)]
+        role: RoleOrNone,
+    },
+    /// Delete a user and end its connections; its rules stay
+    #[command(after_help = "\
+Example:
+  walrusctl user delete alice --yes")]
+    Delete {
+        /// Name of the user
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// A role in the admin API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Role {
+    /// See everything but secrets
+    Viewer,
+    /// Also drain, roll and transfer
+    Operator,
+    /// Everything
+    Admin,
+}
+
+/// A role, or its removal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum RoleOrNone {
+    /// See everything but secrets
+    Viewer,
+    /// Also drain, roll and transfer
+    Operator,
+    /// Everything
+    Admin,
+    /// No access
+    None,
+}
+
+/// Who, what and where of a rule.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Who {
+    /// User, or * for every user; quote the star
+    #[arg(value_name = "USER")]
+    pub user: String,
+    /// Operations, separated by commas, like read,write or all
+    #[arg(value_name = "OPERATIONS")]
+    pub operations: String,
+    /// Resources: topic:orders, topic:orders* for a prefix, topic:*, group:readers, cluster
+    #[arg(value_name = "RESOURCE", required = true)]
+    pub resources: Vec<String>,
+    /// Only for clients with this IP address
+    #[arg(long, value_name = "ADDRESS")]
+    pub host: Option<IpAddr>,
+}
+
+/// `walrusctl acl`.
+#[derive(Debug, Subcommand)]
+pub enum Acl {
+    /// Allow a user to do something
+    ///
+    /// The right to read, write, delete or alter includes the right to describe.
+    #[command(after_help = "\
+Examples:
+  walrusctl acl allow alice read,write topic:orders
+  walrusctl acl allow alice read topic:orders group:readers     # a consumer with a group
+  walrusctl acl allow '*' describe 'topic:public-*'")]
+    Allow(Who),
+    /// Deny a user something, whatever other rules allow
+    #[command(after_help = "\
+Example:
+  walrusctl acl deny bob all 'topic:salaries*'")]
+    Deny(Who),
+    /// Remove rules that allow; with --deny, rules that deny
+    #[command(after_help = "\
+Example:
+  walrusctl acl remove alice write topic:orders")]
+    Remove {
+        /// The rules.
+        #[command(flatten)]
+        who: Who,
+        /// Remove rules that deny
+        #[arg(long)]
+        deny: bool,
+    },
+    /// List the rules
+    #[command(after_help = "\
+Examples:
+  walrusctl acl list
+  walrusctl acl list --user alice")]
+    List {
+        /// Only rules for this user
+        #[arg(long, value_name = "USER")]
+        user: Option<String>,
+    },
+    /// Show whether a user may do something, and which rule decides
+    ///
+    /// The exit status is 4 if it is denied.
+    #[command(after_help = "\
+Example:
+  walrusctl acl test alice write topic:orders")]
+    Test {
+        /// User
+        #[arg(value_name = "USER")]
+        user: String,
+        /// Operation, like read
+        #[arg(value_name = "OPERATION")]
+        operation: String,
+        /// Resource, like topic:orders
+        #[arg(value_name = "RESOURCE")]
+        resource: String,
+        /// IP address of the client [default: 127.0.0.1]
+        #[arg(long, value_name = "ADDRESS")]
+        host: Option<IpAddr>,
+    },
+}
+
+/// `walrusctl token`.
+#[derive(Debug, Subcommand)]
+pub enum Token {
+    /// List tokens of the admin API, without their secrets
+    #[command(after_help = "\
+Example:
+  walrusctl token list")]
+    List,
+    /// Create a token for a program that uses the admin API, and print it once
+    #[command(after_help = "\
+Example:
+  walrusctl token create prometheus --role viewer --days 365 > prometheus.token")]
+    Create {
+        /// Name of the token
+        #[arg(value_name = "NAME")]
+        name: String,
+        /// What the program may do
+        #[arg(long, value_name = "ROLE", default_value = "viewer", ignore_case = true)]
+        role: Role,
+        /// Days until it expires
+        #[arg(long, value_name = "DAYS", default_value_t = 90)]
+        days: u32,
+    },
+    /// Delete a token
+    #[command(after_help = "\
+Example:
+  walrusctl token delete prometheus")]
+    Delete {
+        /// Name of the token
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+}

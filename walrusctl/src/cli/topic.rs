@@ -1,0 +1,152 @@
+//! The command line of `walrusctl topic`.
+
+use clap::Subcommand;
+
+use super::{
+    kafka::{Bootstrap, topic},
+    order::Consent,
+};
+
+/// `walrusctl topic`.
+#[derive(Debug, Subcommand)]
+pub enum Topic {
+    /// List topics
+    #[command(after_help = "\
+Examples:
+  walrusctl topic list
+  walrusctl topic list -o json | jq -r '.items[].topic'")]
+    List {
+        /// Include internal topics
+        #[arg(long)]
+        internal: bool,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Show a topic: its partitions, their leaders and offsets, and its configs
+    #[command(after_help = "\
+Examples:
+  walrusctl topic describe orders
+  walrusctl topic describe orders --all-configs
+  walrusctl topic describe orders -o json | jq '.partitions[] | {partition, begin, end}'")]
+    Describe {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// Include configs that have their default values
+        #[arg(long)]
+        all_configs: bool,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Create a topic
+    #[command(after_help = "\
+Examples:
+  walrusctl topic create orders
+  walrusctl topic create orders --partitions 12 --replication-factor 3
+  walrusctl topic create audit --set retention.ms=-1 --set min.insync.replicas=2")]
+    Create {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// Number of partitions [default: num.partitions of the cluster]
+        #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        partitions: Option<i32>,
+        /// Number of nodes that store each partition [default: default.replication.factor]
+        #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        replication_factor: Option<i16>,
+        /// Set a config of the topic; may be repeated
+        #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
+        set: Vec<(String, String)>,
+        /// Succeed if the topic exists already, and leave it unchanged
+        #[arg(long)]
+        if_not_exists: bool,
+        /// Check whether it would succeed, without creating the topic
+        #[arg(short = 'n', long)]
+        dry_run: bool,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Change configs of a topic; the others stay unchanged
+    ///
+    /// Shows the old and the new values and asks first: a shorter retention deletes records.
+    #[command(after_help = "\
+Examples:
+  walrusctl topic alter orders --set retention.ms=604800000
+  walrusctl topic alter orders --unset retention.ms --yes
+      Return to the cluster's default")]
+    Alter {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// Configs to set and to unset.
+        #[command(flatten)]
+        configs: ConfigChanges,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Add partitions to a topic
+    ///
+    /// Partitions cannot be removed again. Existing records stay in their partitions, but new
+    /// records of most keys go to other partitions than before.
+    #[command(after_help = "\
+Example:
+  walrusctl topic add-partitions orders --to 24")]
+    AddPartitions {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// New number of partitions
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        to: i32,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Delete topics with all their records
+    #[command(after_help = "\
+Examples:
+  walrusctl topic delete orders --dry-run
+  walrusctl topic delete orders audit --yes")]
+    Delete {
+        /// Topic names
+        #[arg(value_name = "TOPIC", value_parser = topic, required = true)]
+        topics: Vec<String>,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+}
+
+/// Changes of a topic's configs: at least one.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+pub struct ConfigChanges {
+    /// Set a config; may be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
+    pub set: Vec<(String, String)>,
+    /// Return a config to its default; may be repeated
+    #[arg(short, long, value_name = "NAME")]
+    pub unset: Vec<String>,
+}
+
+fn pair(given: &str) -> Result<(String, String), String> {
+    match given.split_once('=') {
+        Some((name, value)) if !name.trim().is_empty() => {
+            Ok((name.trim().to_owned(), value.trim().to_owned()))
+        }
+        _ => Err(format!("{given:?} is not NAME=VALUE, like retention.ms=604800000")),
+    }
+}

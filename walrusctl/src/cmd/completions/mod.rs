@@ -1,0 +1,199 @@
+//! `walrusctl completions`: scripts for the shells, which call `walrusctl __complete` at each Tab.
+//!
+//! Clap completes commands and flags, `names.rs` completes names that come from the cluster. A
+//! failure completes nothing, because an error message would appear in the user's command line.
+
+mod names;
+mod typed;
+
+use std::{
+    ffi::{OsStr, OsString},
+    path::Path,
+    sync::Arc,
+};
+
+use clap::{Command, CommandFactory as _};
+use clap_complete::engine::{self, ArgValueCompleter, CompletionCandidate};
+use tokio::runtime::Runtime;
+use walrus_client::Client;
+
+pub(super) use self::names::NAMES_MAX;
+use self::{names::Kind, typed::Typed};
+use super::context;
+use crate::{
+    Environment,
+    cli::{Args, Complete, Shells},
+    failure::Failure,
+    out::Console,
+};
+
+/// Writes the completion script of a shell.
+///
+/// # Errors
+/// Standard output is closed.
+pub(crate) fn script(shell: Shells, console: &Console) -> Result<(), Failure> {
+    let script = match shell {
+        Shells::Bash => include_str!("walrusctl.bash"),
+        Shells::Zsh => include_str!("walrusctl.zsh"),
+        Shells::Fish => include_str!("walrusctl.fish"),
+    };
+    console.write(script.as_bytes())
+}
+
+/// Writes the candidates for the word at the cursor, one per line, in the format of the shell's
+/// script.
+///
+/// # Errors
+/// Standard output is closed.
+pub(crate) fn complete(asked: &Complete, console: &Console) -> Result<(), Failure> {
+    let given: Vec<String> =
+        asked.words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    let (typed, replaced) = match (asked.shell, given.as_slice()) {
+        (Shells::Bash, [line, replaced]) => (Typed::read(line), replaced.as_str()),
+        // Fish passes the last word with its quotes.
+        (Shells::Fish, [.., last]) => (Typed::read(last), ""),
+        (Shells::Zsh, [.., last]) => (Typed::plain(last), ""),
+        (_, _) => return Ok(()),
+    };
+    let words = match (asked.shell, given.split_last()) {
+        (Shells::Zsh | Shells::Fish, Some((_, before))) => [before, &typed.words].concat(),
+        (_, _) => typed.words.clone(),
+    };
+    let mut text = String::new();
+    for candidate in candidates(&words) {
+        let name = candidate.get_value().to_string_lossy();
+        let about = candidate.get_help().map(ToString::to_string).unwrap_or_default();
+        let about = about.lines().next().unwrap_or_default();
+        text += &match asked.shell {
+            Shells::Bash => typed.replacement(&name, replaced),
+            Shells::Zsh => {
+                let name = name.replace('\\', "\\\\").replace(':', "\\:");
+                if about.is_empty() { name } else { format!("{name}:{about}") }
+            }
+            Shells::Fish => format!("{name}\t{about}"),
+        };
+        text.push('\n');
+    }
+    console.write(text.as_bytes())
+}
+
+/// The candidates for the last word.
+fn candidates(words: &[String]) -> Vec<CompletionCandidate> {
+    let Some((last, before)) = words.split_last() else { return Vec::new() };
+    let Some(cluster) = Cluster::of(before) else { return Vec::new() };
+    let cluster = Arc::new(cluster);
+    let mut command = with_names(Args::command(), &cluster);
+    let given = words.iter().map(OsString::from).collect();
+    let here = std::env::current_dir().ok();
+    let found = engine::complete(&mut command, given, before.len(), here.as_deref());
+    let mut found = found.unwrap_or_default();
+    let is_flag = |one: &CompletionCandidate| one.get_value().as_encoded_bytes().starts_with(b"-");
+    // Global flags fit everywhere, so they are offered only after a dash or if nothing else fits.
+    if last.is_empty() && !found.iter().all(is_flag) {
+        found.retain(|one| !is_flag(one));
+    }
+    // A DNS lookup that hangs must not delay the exit.
+    drop(command);
+    if let Some(cluster) = Arc::into_inner(cluster) {
+        cluster.runtime.shutdown_background();
+    }
+    found
+}
+
+/// Adds a completer to each argument that takes a name from the cluster.
+fn with_names(command: Command, cluster: &Arc<Cluster>) -> Command {
+    let takes_context = command.get_name() == "use";
+    // A new topic cannot have the name of an existing one.
+    let creates = command.get_name() == "create";
+    let command = command.mut_args(|arg| {
+        let cluster = Arc::clone(cluster);
+        if arg.get_id() == "context" || (takes_context && arg.get_id() == "name") {
+            return arg.add(ArgValueCompleter::new(move |typed: &OsStr| cluster.contexts(typed)));
+        }
+        match Kind::of(&arg).filter(|_| !creates) {
+            Some(kind) => {
+                arg.add(ArgValueCompleter::new(move |typed: &OsStr| cluster.names(kind, typed)))
+            }
+            None => arg,
+        }
+    });
+    command.mut_subcommands(|command| with_names(command, cluster))
+}
+
+/// The cluster that a command line selects.
+struct Cluster {
+    runtime: Runtime,
+    /// `None` if the given context does not exist.
+    client: Option<Client>,
+    contexts: Vec<String>,
+}
+
+impl Cluster {
+    fn of(words: &[String]) -> Option<Self> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let file = flag(words, "--config").last();
+        let config =
+            context::config(file.map(Path::new)).map_or_else(|_| Default::default(), |read| read.1);
+        let endpoints: Vec<_> =
+            flag(words, "--endpoint").filter_map(|endpoint| endpoint.parse().ok()).collect();
+        let environment = Environment::read();
+        let chosen = config.choose(environment.asked(&endpoints, flag(words, "--context").last()));
+        let dir = flag(words, "--tls-dir").last().map(Path::new);
+        let client = chosen.ok().and_then(|one| environment.client(one, dir, NAMES_MAX).ok());
+        Some(Self { runtime, client, contexts: config.contexts.keys().cloned().collect() })
+    }
+
+    fn names(&self, kind: Kind, typed: &OsStr) -> Vec<CompletionCandidate> {
+        match (&self.client, typed.to_str()) {
+            (Some(client), Some(typed)) => self.runtime.block_on(kind.names(client, typed)),
+            _ => Vec::new(),
+        }
+    }
+
+    fn contexts(&self, typed: &OsStr) -> Vec<CompletionCandidate> {
+        let typed = typed.to_string_lossy();
+        let fitting = self.contexts.iter().filter(|name| name.starts_with(&*typed));
+        fitting.map(CompletionCandidate::new).collect()
+    }
+}
+
+/// The values of a flag, as `--flag VALUE` or `--flag=VALUE`.
+fn flag<'a>(words: &'a [String], name: &str) -> impl Iterator<Item = &'a str> {
+    words.iter().enumerate().filter_map(move |(at, word)| match word.strip_prefix(name)? {
+        "" => words.get(at + 1).map(String::as_str),
+        value => value.strip_prefix('='),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Vec<String> {
+        line.split(' ').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn the_cluster_is_that_of_the_flags_before_the_cursor() {
+        let line = words("walrusctl --endpoint a:1 --endpoint=b:2 --endpointless x --endpoint");
+        assert_eq!(flag(&line, "--endpoint").collect::<Vec<_>>(), ["a:1", "b:2"]);
+    }
+
+    #[test]
+    fn flags_are_offered_where_one_begins_and_where_nothing_else_fits() {
+        for (line, has, lacks) in [
+            ("walrusctl ", "cluster", "--endpoint"),
+            ("walrusctl -", "--endpoint", "cluster"),
+            ("walrusctl gc status ", "--endpoint", "status"),
+            ("walrusctl --output ", "json", "cluster"),
+            ("walrusctl --output=j", "--output=json", "--output=table"),
+            ("walrusctl completions ", "fish", "__complete"),
+            ("walrusctl ", "node", "__complete"),
+        ] {
+            let found = candidates(&words(line));
+            let names: Vec<_> = found.iter().map(|one| one.get_value().to_string_lossy()).collect();
+            assert!(names.iter().any(|name| name == has), "{line:?}: {names:?}");
+            assert!(names.iter().all(|name| name != lacks), "{line:?}: {names:?}");
+        }
+    }
+}

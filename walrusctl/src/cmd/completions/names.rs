@@ -1,0 +1,160 @@
+//! Completes names of the cluster: topics, partitions, nodes, groups, operations.
+//!
+//! Requests that fail or are slow return no names, so that the shell never blocks.
+
+use std::time::Duration;
+
+use clap::Arg;
+use clap_complete::engine::CompletionCandidate;
+use tokio::time::{Instant, timeout_at};
+use walrus_admin::{
+    escape,
+    group::{GROUPS_PAGE_MAX, GroupList},
+    node::{NodeList, NodeState},
+    operation::OperationList,
+    partition::{PAGE_MAX, PartitionList},
+};
+use walrus_client::Client;
+
+/// How long a completion waits for the cluster.
+pub(in crate::cmd) const NAMES_MAX: Duration = Duration::from_millis(400);
+/// Maximum number of names in one completion.
+const NAMES_COUNT_MAX: usize = 1_000;
+
+/// The kind of name that an argument takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Topic,
+    TopicOrPartition,
+    /// A partition, like `orders/0`.
+    Partition,
+    Node,
+    Group,
+    /// A running operation.
+    Operation,
+}
+
+impl Kind {
+    /// Derives the kind from the argument's value name in the help.
+    pub(super) fn of(arg: &Arg) -> Option<Self> {
+        match arg.get_value_names()?.first()?.as_str() {
+            "TOPIC" => Some(Self::Topic),
+            "TOPIC[/PARTITION]" | "TOPIC[/P]" => Some(Self::TopicOrPartition),
+            "TOPIC/PARTITION" => Some(Self::Partition),
+            "NODE" => Some(Self::Node),
+            "GROUP" => Some(Self::Group),
+            "ID" => Some(Self::Operation),
+            _ => None,
+        }
+    }
+
+    /// Returns the names that start with `typed` and arrive within [`NAMES_MAX`].
+    pub(super) async fn names(self, client: &Client, typed: &str) -> Vec<CompletionCandidate> {
+        let until = Instant::now() + NAMES_MAX;
+        let names = match (self, typed.split_once('/')) {
+            (Self::Partition | Self::TopicOrPartition, Some((topic, _))) => {
+                partitions(client, topic, until).await
+            }
+            (Self::Topic | Self::TopicOrPartition, _) => topics(client, typed, until).await,
+            (Self::Partition, None) => {
+                let topics = topics(client, typed, until).await;
+                topics.into_iter().map(|(topic, about)| (topic + "/", about)).collect()
+            }
+            (Self::Node, _) => nodes(client, typed.starts_with('n'), until).await,
+            (Self::Group, _) => groups(client, typed, until).await,
+            (Self::Operation, _) => operations(client, until).await,
+        };
+        let names = names.into_iter().filter(|(name, _)| name.starts_with(typed));
+        // The shells read one name per line.
+        let names = names.filter(|(name, _)| !name.chars().any(char::is_control));
+        let names = names.take(NAMES_COUNT_MAX);
+        names
+            .map(|(name, about)| {
+                let about = (!about.is_empty()).then(|| about.into());
+                CompletionCandidate::new(name).help(about)
+            })
+            .collect()
+    }
+}
+
+/// Names with a short description.
+type Names = Vec<(String, String)>;
+
+async fn ask<T, E>(until: Instant, asked: impl Future<Output = Result<T, E>>) -> Option<T> {
+    timeout_at(until, asked).await.ok()?.ok()
+}
+
+/// Whether the text can be part of a topic name. Such text needs no escaping in a query.
+fn is_of_topic(typed: &str) -> bool {
+    typed.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-'))
+}
+
+async fn topics(client: &Client, typed: &str, until: Instant) -> Names {
+    let mut names = Names::new();
+    if !is_of_topic(typed) {
+        return names;
+    }
+    // Partition -1 sorts before every partition of a topic, i32::MAX after them.
+    let mut after = format!("{typed}/-1");
+    while names.len() < NAMES_COUNT_MAX {
+        let path = format!("/v1/partitions?limit={PAGE_MAX}&after={after}");
+        let Some(page) = ask(until, client.get::<PartitionList>(&path)).await else { break };
+        for partition in page.items {
+            if names.last().is_none_or(|(last, _)| *last != partition.topic) {
+                names.push((partition.topic, String::new()));
+            }
+        }
+        match names.last().filter(|(last, _)| page.next.is_some() && last.starts_with(typed)) {
+            Some((last, _)) => after = format!("{last}/{}", i32::MAX),
+            None => break,
+        }
+    }
+    names
+}
+
+async fn partitions(client: &Client, topic: &str, until: Instant) -> Names {
+    if !is_of_topic(topic) {
+        return Names::new();
+    }
+    let path = format!("/v1/partitions?limit={PAGE_MAX}&topic={topic}");
+    let page = ask(until, client.get::<PartitionList>(&path)).await;
+    let items = page.into_iter().flat_map(|page| page.items);
+    items
+        .map(|one| (format!("{}/{}", one.topic, one.partition), format!("led by {}", one.leader)))
+        .collect()
+}
+
+async fn nodes(client: &Client, with_letter: bool, until: Instant) -> Names {
+    let list = ask(until, client.get::<NodeList>("/v1/nodes")).await;
+    let nodes = list.into_iter().flat_map(|list| list.items);
+    nodes
+        .filter(|node| node.state != NodeState::Removed)
+        .map(|node| {
+            let name = if with_letter { node.node.to_string() } else { node.node.0.to_string() };
+            (name, format!("{}, {}", node.state.name(), node.addresses.client))
+        })
+        .collect()
+}
+
+async fn groups(client: &Client, typed: &str, until: Instant) -> Names {
+    // A page starts after the given name, so the last letter is removed: a group whose name is
+    // exactly the typed text belongs to the page.
+    let mut before = typed.chars();
+    before.next_back();
+    let after = match before.as_str() {
+        "" => String::new(),
+        before => format!("&after={}", escape(before)),
+    };
+    let path = format!("/v1/groups?limit={GROUPS_PAGE_MAX}{after}");
+    let list = ask(until, client.get::<GroupList>(&path)).await;
+    let groups = list.into_iter().flat_map(|list| list.items);
+    groups
+        .map(|group| (group.group, format!("{}, lag {}", group.state, group.lag_records)))
+        .collect()
+}
+
+async fn operations(client: &Client, until: Instant) -> Names {
+    let list = ask(until, client.get::<OperationList>("/v1/operations")).await;
+    let operations = list.into_iter().flat_map(|list| list.items);
+    operations.map(|one| (one.id.to_string(), format!("{} {}", one.verb, one.subject))).collect()
+}

@@ -1,0 +1,259 @@
+//! `walrusctl consume`.
+
+mod printer;
+mod shape;
+
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _},
+    thread,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    sync::mpsc,
+    time::{Instant, interval, sleep_until},
+};
+use walrus_client::Client;
+use walrus_kafka::{At, Client as Kafka, Reader};
+
+pub(super) use self::shape::base64;
+use self::{
+    printer::{Printed, print},
+    shape::Shape,
+};
+use super::kafka::connect;
+use crate::{
+    cli::{Consume, Format, Start},
+    failure::{Exit, Failure},
+    out::Console,
+    tally::{Tally, records},
+};
+
+/// How often the offsets of a group are committed.
+const COMMIT_EVERY: Duration = Duration::from_secs(5);
+/// How long an interrupted command waits for the reader of its output.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// The next offset of each partition.
+type Offsets = BTreeMap<i32, i64>;
+
+/// Shows the records of a topic.
+///
+/// # Errors
+/// The records cannot be read, or standard output is closed.
+pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Result<(), Failure> {
+    let kafka = connect(client, &what.bootstrap).await?;
+    let partitions = partitions(&kafka, &what).await?;
+    let ends = kafka.offsets(&what.topic, &partitions, At::End).await?;
+    let mut from = start(&kafka, &what, &partitions, &ends).await?;
+    if let Some(group) = &what.group {
+        from.extend(committed(&kafka, group, &what.topic, &ends).await?);
+        // Fails at once if the group has members, because then only they may commit.
+        kafka.commit_offsets(group, &what.topic, &from).await?;
+    }
+    let reader = Reader::new(&kafka, &what.topic, &from, (!what.follow).then_some(&ends));
+    let mut reading = Reading { records: 0, bytes: 0, next: from, committed: true };
+    let shown = show(&kafka, &what, console, reader, &mut reading).await;
+    // After a closed pipe it is unknown which records the reader received.
+    let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
+        Ok(())
+    } else {
+        reading.commit(&kafka, &what).await
+    };
+    shown.and(committed)?;
+    if reading.records == 0 {
+        let topic = &what.topic;
+        console.note(format_args!(
+            "{topic} has no records from there on; --follow waits for new records"
+        ));
+    }
+    Ok(())
+}
+
+/// The partitions of `--partition`, or all.
+async fn partitions(kafka: &Kafka, what: &Consume) -> Result<Vec<i32>, Failure> {
+    let topic = kafka.topic(&what.topic).await?;
+    let all: Vec<i32> = topic.partitions.iter().map(|partition| partition.index).collect();
+    if let Some(missing) = what.partitions.iter().find(|index| !all.contains(index)) {
+        let why = format!("{} has partitions 0 to {}", what.topic, all.len().max(1) - 1);
+        return Err(Failure::new(Exit::NotFound, format_args!("no partition {missing}"), why));
+    }
+    Ok(if what.partitions.is_empty() { all } else { what.partitions.clone() })
+}
+
+/// The first offset to read of each partition, by `--from`.
+async fn start(
+    kafka: &Kafka,
+    what: &Consume,
+    partitions: &[i32],
+    ends: &Offsets,
+) -> Result<Offsets, Failure> {
+    let at = match what.from {
+        Start::End => return Ok(ends.clone()),
+        Start::Time(at) => At::Time(at.0),
+        Start::Ago(ago) => {
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            let at = now.saturating_sub(ago).as_millis();
+            At::Time(i64::try_from(at).unwrap_or(i64::MAX))
+        }
+        Start::Beginning | Start::Offset(_) | Start::Last(_) => At::Beginning,
+    };
+    let mut from = kafka.offsets(&what.topic, partitions, at).await?;
+    for (index, begin) in &mut from {
+        let end = ends.get(index).copied().unwrap_or(*begin);
+        *begin = place(what.from, *begin, end);
+    }
+    Ok(from)
+}
+
+/// Limits the start to the stored offsets.
+fn place(start: Start, begin: i64, end: i64) -> i64 {
+    match start {
+        Start::Offset(offset) => offset.clamp(begin, end.max(begin)),
+        Start::Last(count) => end.saturating_sub(count).max(begin),
+        Start::Beginning | Start::End | Start::Time(_) | Start::Ago(_) => begin,
+    }
+}
+
+/// Committed offsets of the group, for the partitions to read.
+async fn committed(
+    kafka: &Kafka,
+    group: &str,
+    topic: &str,
+    ends: &Offsets,
+) -> Result<Offsets, Failure> {
+    let mut offsets = Offsets::new();
+    for one in kafka.group_offsets(group).await? {
+        let Some(end) = ends.get(&one.partition).filter(|_| one.topic == topic) else { continue };
+        if one.offset > *end {
+            let why = format!(
+                "group {group} has committed offset {} of {topic}/{}, which ends at {end}: was the \
+                 topic deleted and created again?",
+                one.offset, one.partition
+            );
+            return Err(Failure::new(Exit::Refused, "nothing was read", why)
+                .next(format!("walrusctl group reset {group} --topic {topic}")));
+        }
+        offsets.insert(one.partition, one.offset);
+    }
+    Ok(offsets)
+}
+
+/// Progress of the output.
+struct Reading {
+    records: u64,
+    bytes: u64,
+    /// The next offset of each partition.
+    next: Offsets,
+    /// Whether the group has committed these offsets.
+    committed: bool,
+}
+
+impl Reading {
+    fn add(&mut self, console: &Console, topic: &str, printed: &Printed) {
+        let Printed { partition, next, records, bytes, deleted } = *printed;
+        if deleted > 0 {
+            console.note(format_args!(
+                "{topic}/{partition}: {deleted} offsets were deleted before they could be read"
+            ));
+        }
+        self.records += records;
+        self.bytes += bytes;
+        self.next.insert(partition, next);
+        self.committed = false;
+    }
+
+    async fn commit(&mut self, kafka: &Kafka, what: &Consume) -> Result<(), Failure> {
+        if let Some(group) = what.group.as_ref().filter(|_| !self.committed) {
+            kafka.commit_offsets(group, &what.topic, &self.next).await?;
+            self.committed = true;
+        }
+        Ok(())
+    }
+}
+
+/// Moves records from the reader to standard output until there are no more.
+async fn show(
+    kafka: &Kafka,
+    what: &Consume,
+    console: &Console,
+    mut reader: Reader,
+    reading: &mut Reading,
+) -> Result<(), Failure> {
+    let to_terminal = io::stdout().is_terminal();
+    let default = if console.is_json() { Format::Json } else { Format::Text };
+    let shape = Shape {
+        format: what.format.unwrap_or(default),
+        separator: what.key_separator.clone(),
+        escapes: to_terminal,
+    };
+    let tally = Tally::new(console, !to_terminal);
+    let (to_print, pages) = mpsc::channel(1);
+    let (tell, mut told) = mpsc::channel(1);
+    let count = what.count;
+    let reads = tokio::spawn(async move {
+        while let Some(page) = reader.next().await? {
+            if to_print.send(page).await.is_err() {
+                break;
+            }
+        }
+        Ok::<(), walrus_kafka::Error>(())
+    });
+    thread::spawn(move || print(&shape, count, pages, &tell));
+    let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);
+    let mut interrupts = signal(SignalKind::interrupt()).map_err(failed)?;
+    let mut commits = interval(COMMIT_EVERY);
+    let mut until = None;
+    let interrupted = |count: u64| {
+        Failure::new(Exit::Interrupted, "interrupted", format_args!("{} read", records(count)))
+    };
+    loop {
+        tokio::select! {
+            printed = told.recv() => match printed {
+                Some(printed) => reading.add(console, &what.topic, &printed?),
+                None => break,
+            },
+            _ = interrupts.recv() => {
+                if until.is_some() {
+                    return Err(interrupted(reading.records));
+                }
+                // Records that were read are still written.
+                reads.abort();
+                until = Some(Instant::now() + GRACE);
+            }
+            () = sleep_until(until.unwrap_or_else(Instant::now)), if until.is_some() => break,
+            _ = commits.tick() => reading.commit(kafka, what).await?,
+        }
+        tally.at(reading.records, reading.bytes);
+    }
+    if until.is_some() {
+        return Err(interrupted(reading.records));
+    }
+    if what.count.is_some_and(|count| reading.records >= count) {
+        reads.abort();
+        return Ok(());
+    }
+    // Every page is written; only the reader can still have an error.
+    reads.await.map_or(Ok(()), |read| read.map_err(Failure::from))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reading_begins_between_the_first_offset_and_the_end() {
+        for (start, expected) in [
+            (Start::Beginning, 10),
+            (Start::Offset(5), 10),
+            (Start::Offset(15), 15),
+            (Start::Offset(99), 20),
+            (Start::Last(3), 17),
+            (Start::Last(99), 10),
+        ] {
+            assert_eq!(place(start, 10, 20), expected, "{start:?}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Writes records to standard output, on a thread of its own, because the pipe may block.
+
+use std::io::{self, Write as _};
+
+use tokio::sync::mpsc;
+use walrus_kafka::Page;
+
+use super::shape::Shape;
+use crate::failure::{Exit, Failure};
+
+/// Size of the write buffer.
+const WRITE_BYTES: usize = 256 << 10;
+
+/// The written part of one page.
+#[derive(Debug)]
+pub(super) struct Printed {
+    pub(super) partition: i32,
+    /// The offset after the last record that was written.
+    pub(super) next: i64,
+    pub(super) records: u64,
+    pub(super) bytes: u64,
+    /// Number of offsets before these records that retention deleted.
+    pub(super) deleted: i64,
+}
+
+/// Writes records until `count` are written or `pages` is closed.
+pub(super) fn print(
+    shape: &Shape,
+    count: Option<u64>,
+    mut pages: mpsc::Receiver<Page>,
+    told: &mpsc::Sender<Result<Printed, Failure>>,
+) {
+    let mut left = count.unwrap_or(u64::MAX);
+    let mut out = Vec::with_capacity(WRITE_BYTES);
+    while let Some(page) = pages.blocking_recv().filter(|_| left > 0) {
+        let printed = print_page(shape, &page, &mut left, &mut out);
+        let failed = printed.is_err();
+        if told.blocking_send(printed).is_err() || failed || left == 0 {
+            return;
+        }
+    }
+}
+
+fn print_page(
+    shape: &Shape,
+    page: &Page,
+    left: &mut u64,
+    out: &mut Vec<u8>,
+) -> Result<Printed, Failure> {
+    let (partition, deleted) = (page.partition, page.deleted);
+    let mut printed = Printed { partition, next: page.next, records: 0, bytes: 0, deleted };
+    let mut written = Ok(());
+    let visited = page.visit(|record| {
+        shape.write((&page.topic, partition), record, out);
+        printed.records += 1;
+        *left -= 1;
+        if *left == 0 {
+            printed.next = record.offset.0 + 1;
+        }
+        if out.len() >= WRITE_BYTES {
+            written = write(out, &mut printed.bytes);
+        }
+        *left > 0 && written.is_ok()
+    });
+    // Records before a damaged batch are valid.
+    written.and_then(|()| write(out, &mut printed.bytes))?;
+    visited?;
+    Ok(printed)
+}
+
+fn write(out: &mut Vec<u8>, bytes: &mut u64) -> Result<(), Failure> {
+    let mut stdout = io::stdout().lock();
+    let written = stdout.write_all(out).and_then(|()| stdout.flush());
+    *bytes += u64::try_from(out.len()).unwrap_or(0);
+    out.clear();
+    written.map_err(|why| {
+        let closed = why.kind() == io::ErrorKind::BrokenPipe;
+        let exit = if closed { Exit::Pipe } else { Exit::Failed };
+        Failure::new(exit, "cannot write to standard output", why)
+    })
+}

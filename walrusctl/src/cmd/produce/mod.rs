@@ -1,0 +1,219 @@
+//! `walrusctl produce`.
+
+mod lines;
+
+use std::{
+    fs::File,
+    io::{self, IsTerminal as _},
+    path::Path,
+    thread,
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+
+use memchr::memmem;
+use serde::Serialize;
+use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
+use walrus_admin::Kind;
+use walrus_client::Client;
+use walrus_kafka::{NewRecord, Producer, Writing};
+use walrus_types::TimestampMs;
+
+use super::kafka::connect;
+use crate::{
+    cli::Produce,
+    failure::{Exit, Failure},
+    out::Console,
+    tally::{Tally, records},
+};
+
+/// How long a record waits for others of its batch while no request is in flight.
+const LINGER: Duration = Duration::from_millis(5);
+
+/// Result of `produce`.
+#[derive(Debug, Serialize)]
+struct Produced {
+    topic: String,
+    records: u64,
+    partitions: Vec<ProducedPartition>,
+}
+
+impl Kind for Produced {
+    const KIND: &'static str = "Produced";
+}
+
+#[derive(Debug, Serialize)]
+struct ProducedPartition {
+    partition: i32,
+    records: u64,
+    last_offset: Option<i64>,
+}
+
+impl Produced {
+    fn of(topic: &str, producer: &Producer) -> Self {
+        let written = producer.written();
+        let partitions = written.iter().map(|(partition, written)| ProducedPartition {
+            partition: *partition,
+            records: written.records,
+            last_offset: written.last_offset,
+        });
+        Self {
+            topic: topic.to_owned(),
+            records: written.values().map(|written| written.records).sum(),
+            partitions: partitions.collect(),
+        }
+    }
+}
+
+/// Writes each line of the input as a record.
+///
+/// # Errors
+/// The input cannot be read, or a record cannot be written. The message has the number of records
+/// that were written.
+pub(super) async fn run(what: Produce, client: &Client, console: &Console) -> Result<(), Failure> {
+    let mut blocks = open(what.file.as_deref())?;
+    let kafka = connect(client, &what.bootstrap).await?;
+    let topic = kafka.topic_or_created(&what.topic).await?;
+    let writing = Writing { partition: what.partition, compression: what.compression.into() };
+    let mut producer = Producer::new(&kafka, topic, writing).await?;
+    let is_typed = what.file.is_none() && io::stdin().is_terminal();
+    if is_typed {
+        console.note(format_args!("each line becomes a record of {}; Ctrl-D ends", what.topic));
+    }
+    let tally = Tally::new(console, !is_typed);
+    let sent = tokio::select! {
+        sent = send(&what, &mut blocks, &mut producer, &tally) => sent,
+        _ = ctrl_c() => Err(interrupted()),
+    };
+    // Lines that were read before an error or an interrupt are still written; a second interrupt
+    // ends that too.
+    let flushed = tokio::select! {
+        flushed = producer.flush() => flushed.map_err(Failure::from),
+        _ = ctrl_c() => Err(interrupted()),
+    };
+    drop(tally);
+    let produced = Produced::of(&what.topic, &producer);
+    match sent.and(flushed) {
+        Ok(()) => {
+            console.note(format_args!("{} written to {}", records(produced.records), what.topic));
+            console.show(&produced, |_| String::new())
+        }
+        Err(mut failure) => {
+            failure.message += &format!("; written before that: {}", records(produced.records));
+            Err(failure)
+        }
+    }
+}
+
+fn interrupted() -> Failure {
+    Failure::new(Exit::Interrupted, "interrupted", "the rest of the input was not read")
+}
+
+/// Starts to read the input, on a thread of its own: a read cannot be interrupted.
+fn open(file: Option<&Path>) -> Result<mpsc::Receiver<io::Result<lines::Block>>, Failure> {
+    let (sender, blocks) = mpsc::channel(lines::BLOCKS_AHEAD);
+    let file = file.map(|path| {
+        let failed = |why| Failure::new(Exit::Usage, path.display(), why);
+        File::open(path).map_err(failed)
+    });
+    let file = file.transpose()?;
+    thread::spawn(move || match file {
+        Some(file) => lines::read(file, &sender),
+        None => lines::read(io::stdin().lock(), &sender),
+    });
+    Ok(blocks)
+}
+
+async fn send(
+    what: &Produce,
+    blocks: &mut mpsc::Receiver<io::Result<lines::Block>>,
+    producer: &mut Producer,
+    tally: &Tally,
+) -> Result<(), Failure> {
+    let headers: Vec<(&str, Option<&[u8]>)> =
+        what.headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes()))).collect();
+    let separator = what.key_separator.as_deref().map(memmem::Finder::new);
+    let (mut count, mut bytes) = (0_u64, 0_u64);
+    let mut pushed = Instant::now();
+    while let Some(block) = next(blocks, producer).await? {
+        let block =
+            block.map_err(|why| Failure::new(Exit::Failed, "cannot read the input", why))?;
+        let timestamp = now();
+        for line in lines::lines(&block) {
+            count += 1;
+            let (key, value) = match &separator {
+                None => (None, line),
+                Some(separator) => {
+                    let (key, value) =
+                        split(line, separator).ok_or_else(|| no_key(count, separator))?;
+                    (Some(key), value)
+                }
+            };
+            let record = NewRecord { timestamp, key, value: Some(value), headers: &headers };
+            producer.send(&record).await?;
+        }
+        bytes += u64::try_from(block.len()).unwrap_or(0);
+        tally.at(count, bytes);
+        // An input can be slow without ever pausing for LINGER.
+        if producer.is_settled() && pushed.elapsed() >= LINGER {
+            producer.push().await?;
+            pushed = Instant::now();
+        }
+    }
+    Ok(())
+}
+
+/// Returns the next block. If the input pauses, the pending records are sent as soon as no request
+/// is in flight. So a slow input makes few batches, and a record waits for at most one response.
+async fn next(
+    blocks: &mut mpsc::Receiver<io::Result<lines::Block>>,
+    producer: &mut Producer,
+) -> Result<Option<io::Result<lines::Block>>, Failure> {
+    if let Ok(block) = timeout(LINGER, blocks.recv()).await {
+        return Ok(block);
+    }
+    tokio::select! {
+        block = blocks.recv() => return Ok(block),
+        () = producer.settled() => {}
+    }
+    producer.push().await?;
+    tokio::select! {
+        block = blocks.recv() => Ok(block),
+        why = producer.failure() => Err(why.into()),
+    }
+}
+
+fn split<'a>(line: &'a [u8], separator: &memmem::Finder<'_>) -> Option<(&'a [u8], &'a [u8])> {
+    let at = separator.find(line)?;
+    Some((&line[..at], &line[at + separator.needle().len()..]))
+}
+
+fn no_key(line: u64, separator: &memmem::Finder<'_>) -> Failure {
+    let separator = String::from_utf8_lossy(separator.needle());
+    Failure::new(
+        Exit::Usage,
+        format_args!("line {line}"),
+        format_args!("it does not contain {separator:?}"),
+    )
+    .next("add a key and the separator to every line, or omit --key-separator")
+}
+
+fn now() -> TimestampMs {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    TimestampMs(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_separator_ends_the_key() {
+        let split = |line: &'static str, separator: &str| {
+            split(line.as_bytes(), &memmem::Finder::new(separator))
+        };
+        assert_eq!(split("a:b:c", ":"), Some((&b"a"[..], &b"b:c"[..])));
+        assert_eq!(split(":b", ":"), Some((&b""[..], &b"b"[..])));
+        assert_eq!(split("a->b", "->"), Some((&b"a"[..], &b"b"[..])));
+        assert_eq!(split("ab", ":"), None);
+    }
+}

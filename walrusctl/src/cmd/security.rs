@@ -1,0 +1,383 @@
+//! `walrusctl user`, `acl` and `token`.
+
+use std::{
+    io::{self, Read as _},
+    path::Path,
+};
+
+use walrus_admin::{
+    escape,
+    security::{
+        DeleteRequest, Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged,
+        Token, TokenList, TokenRequest, User, UserList, UserRequest,
+    },
+    settings,
+};
+use walrus_client::Client;
+
+use crate::{
+    cli::{self, Role, RoleOrNone, Who},
+    consent::confirm,
+    failure::{Exit, Failure},
+    out::{Console, Flush, clock, list, table},
+};
+
+/// The longest password that is read.
+const PASSWORD_BYTES_MAX: u64 = 4096;
+
+const fn role_word(role: Role) -> &'static str {
+    match role {
+        Role::Viewer => "viewer",
+        Role::Operator => "operator",
+        Role::Admin => "admin",
+    }
+}
+
+/// Runs a verb of `walrusctl user`.
+///
+/// # Errors
+/// No node responds, or the cluster refuses the change.
+pub(super) async fn user(
+    verb: cli::User,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    match verb {
+        cli::User::List => {
+            console.show(&client.get::<UserList>("/v1/users").await?, |all| users(&all.items))
+        }
+        cli::User::Create { name, password_file, role } => {
+            let (password, is_new) = match password_file {
+                Some(file) => (secret_in(&file, "password")?, false),
+                None => (made_up(), true),
+            };
+            let role = role.map(|role| role_word(role).to_owned());
+            let request = UserRequest { password: Some(password.clone()), role };
+            let user = put(client, &format!("/v1/users/{}", escape(&name)), &request).await?;
+            console.note(settings_of(&name, client.credentials().has_tls()));
+            if is_new {
+                console.note("the password is shown only now:");
+            }
+            console.show(&user, |user: &User| {
+                if is_new { format!("{password}\n") } else { users(std::slice::from_ref(user)) }
+            })
+        }
+        cli::User::Role { name, role } => {
+            let role = match role {
+                RoleOrNone::Viewer => "viewer",
+                RoleOrNone::Operator => "operator",
+                RoleOrNone::Admin => "admin",
+                RoleOrNone::None => "none",
+            };
+            let request = UserRequest { password: None, role: Some(role.to_owned()) };
+            let user = put(client, &format!("/v1/users/{}", escape(&name)), &request).await?;
+            console.show(&user, |user: &User| users(std::slice::from_ref(user)))
+        }
+        cli::User::Delete { name, yes } => {
+            confirm(console, yes, format_args!("Delete {name} and end its connections?"))?;
+            let path = format!("/v1/users/{}/delete", escape(&name));
+            let user: User = client.send(&path, &DeleteRequest {}).await?;
+            console.show(&user, |user| format!("{} is deleted\n", user.user))
+        }
+    }
+}
+
+/// Settings that can be copied into a client.
+fn settings_of(name: &str, has_tls: bool) -> String {
+    let java_name = name.replace('\\', "\\\\").replace('"', "\\\"");
+    let (protocol, java, rdkafka) = if has_tls {
+        let java =
+            "\n              ssl.truststore.type=PEM\n              ssl.truststore.location=CA.PEM";
+        ("SASL_SSL", java, "\n              ssl.ca.location=CA.PEM")
+    } else {
+        ("SASL_PLAINTEXT", "", "")
+    };
+    let tls = if has_tls { "; CA.PEM is the ca.pem of the cluster" } else { "" };
+    format!(
+        "Rights:       walrusctl acl allow {name} read,write topic:NAME\n\n\
+         Java:         security.protocol={protocol}{java}\n\
+         \x20             sasl.mechanism=SCRAM-SHA-512\n\
+         \x20             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \
+         required username=\"{java_name}\" password=\"PASSWORD\";\n\n\
+         librdkafka:   security.protocol={protocol}{rdkafka}\n\
+         \x20             sasl.mechanism=SCRAM-SHA-512\n\
+         \x20             sasl.username={name}\n\
+         \x20             sasl.password=PASSWORD\n\n\
+         PASSWORD is the password{tls}\n"
+    )
+}
+
+/// Sends a PUT request to the first endpoint that responds.
+async fn put<T: walrus_admin::Kind + serde::de::DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    body: &impl serde::Serialize,
+) -> Result<T, Failure> {
+    let mut first = None;
+    for endpoint in client.endpoints() {
+        match client.put_at(endpoint, path, body).await {
+            Err(why) if why.is_passing() => first = first.or(Some(why)),
+            answer => return Ok(answer?),
+        }
+    }
+    Err(first.expect("a client has an endpoint").into())
+}
+
+fn users(users: &[User]) -> String {
+    let head = [("USER", Flush::Left), ("PASSWORD", Flush::Left), ("ROLE", Flush::Left)];
+    let row = |user: &User| {
+        vec![user.user.clone(), list(&user.mechanisms), user.role.clone().unwrap_or_default()]
+    };
+    table(&head, &users.iter().map(row).collect::<Vec<_>>())
+}
+
+/// The first line of a file, or of standard input.
+pub(super) fn secret_in(file: &Path, what: &str) -> Result<String, Failure> {
+    let failed = |why: &dyn std::fmt::Display| {
+        let what = format!("cannot read the {what} from {}", file.display());
+        Failure::new(Exit::Usage, what, why)
+    };
+    let text = if file == Path::new("-") {
+        let mut text = String::new();
+        let read = io::stdin().lock().take(PASSWORD_BYTES_MAX).read_to_string(&mut text);
+        read.map_err(|why| failed(&why))?;
+        text
+    } else {
+        settings::read(file).map_err(|why| failed(&why))?
+    };
+    match text.lines().next().filter(|line| !line.is_empty()) {
+        Some(secret) => Ok(secret.to_owned()),
+        None => Err(failed(&"the first line is empty")),
+    }
+}
+
+/// A random password without characters that a shell or a properties file treats specially.
+fn made_up() -> String {
+    uuid::Uuid::new_v4().simple().to_string()
+}
+
+/// Runs a verb of `walrusctl acl`.
+///
+/// # Errors
+/// No node responds, or the rule is invalid.
+pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> Result<(), Failure> {
+    match verb {
+        cli::Acl::Allow(who) => {
+            let hint = needs_group(&who);
+            change(client, console, (rules(&who, "allow")?, vec![])).await?;
+            note_unknown(client, console, &who.user).await;
+            if hint {
+                let user = &who.user;
+                console.note(format_args!(
+                    "to read with a consumer group it also needs: walrusctl acl allow {user} read \
+                     group:NAME"
+                ));
+            }
+            Ok(())
+        }
+        cli::Acl::Deny(who) => {
+            change(client, console, (rules(&who, "deny")?, vec![])).await?;
+            note_unknown(client, console, &who.user).await;
+            Ok(())
+        }
+        cli::Acl::Remove { who, deny } => {
+            let permission = if deny { "deny" } else { "allow" };
+            change(client, console, (vec![], rules(&who, permission)?)).await
+        }
+        cli::Acl::List { user } => {
+            let mut all: RuleList = client.get("/v1/rules").await?;
+            if let Some(user) = user {
+                let principal = principal(&user);
+                all.items.retain(|rule| rule.principal == principal);
+            }
+            console.show(&all, |all| listed(&all.items))?;
+            match all.mode.as_str() {
+                "off" => console.note(
+                    "this node applies no rules: start it with --login, or with security.rules",
+                ),
+                "logged" => console.note("this node only logs what the rules would deny"),
+                _ => {}
+            }
+            Ok(())
+        }
+        cli::Acl::Test { user, operation, resource: given, host } => {
+            let (resource, name, _pattern) = split(&given)?;
+            let next = format!("walrusctl acl allow {user} {operation} {given}");
+            let (principal, host) = (principal(&user), host.map(|host| host.to_string()));
+            let question = RuleQuestion { principal, operation, resource, name, host };
+            let told: RuleDecision = client.send("/v1/rules/test", &question).await?;
+            console.show(&told, |told| {
+                let word = if told.allowed { "allowed" } else { "denied" };
+                format!("{word}: {}\n", told.because)
+            })?;
+            if told.allowed {
+                return Ok(());
+            }
+            let denied = Failure::new(Exit::Forbidden, "denied", &told.because);
+            Err(match told.rule {
+                // A rule that denies is stronger than any that allows.
+                Some(_) => denied.next("walrusctl acl remove --deny …, if this rule is wrong"),
+                None => denied.next(next),
+            })
+        }
+    }
+}
+
+/// A mistyped name would look like success.
+async fn note_unknown(client: &Client, console: &Console, user: &str) {
+    // Names of certificates are in no list.
+    if user.contains(['=', '*']) {
+        return;
+    }
+    let name = user.strip_prefix("User:").unwrap_or(user);
+    // Without the right to see users there is no note.
+    let Ok(all) = client.get::<UserList>("/v1/users").await else { return };
+    if !all.items.iter().any(|one| one.user == name) {
+        console.note(format_args!(
+            "there is no user {name} with a password yet: walrusctl user create {name}"
+        ));
+    }
+}
+
+async fn change(
+    client: &Client,
+    console: &Console,
+    (add, remove): (Vec<Rule>, Vec<Rule>),
+) -> Result<(), Failure> {
+    let changed: RulesChanged = client.send("/v1/rules", &RuleRequest { add, remove }).await?;
+    console.show(&changed, |changed| match (changed.added, changed.removed) {
+        (0, 0) => "nothing changed: the rules are so already\n".to_owned(),
+        (added, 0) => format!("{} added\n", counted(added)),
+        (_, removed) => format!("{} removed\n", counted(removed)),
+    })
+}
+
+fn counted(rules: u64) -> String {
+    if rules == 1 { "1 rule".to_owned() } else { format!("{rules} rules") }
+}
+
+fn listed(rules: &[Rule]) -> String {
+    let head = [
+        ("PERMISSION", Flush::Left),
+        ("PRINCIPAL", Flush::Left),
+        ("OPERATION", Flush::Left),
+        ("RESOURCE", Flush::Left),
+        ("HOST", Flush::Left),
+    ];
+    let row = |rule: &Rule| {
+        let star = if rule.pattern == "prefixed" { "*" } else { "" };
+        let resource = match rule.resource.as_str() {
+            "cluster" => rule.resource.clone(),
+            resource => format!("{resource}:{}{star}", rule.name),
+        };
+        let Rule { permission, principal, operation, host, .. } = rule.clone();
+        vec![permission, principal, operation, resource, host]
+    };
+    table(&head, &rules.iter().map(row).collect::<Vec<_>>())
+}
+
+/// A name without a type is a user.
+fn principal(user: &str) -> String {
+    if user.starts_with("User:") { user.to_owned() } else { format!("User:{user}") }
+}
+
+/// Type, name and pattern of `topic:orders*`.
+fn split(resource: &str) -> Result<(String, String, &'static str), Failure> {
+    if resource.eq_ignore_ascii_case("cluster") {
+        return Ok(("cluster".into(), "kafka-cluster".into(), "literal"));
+    }
+    let wrong = || {
+        Failure::new(Exit::Usage, format_args!("{resource:?} is not a resource"), "nothing changed")
+            .next("use topic:NAME, group:NAME, transactional-id:NAME or cluster")
+    };
+    let (kind, name) = resource.split_once(':').ok_or_else(wrong)?;
+    let (name, pattern) = match name.strip_suffix('*') {
+        Some("") | None => (name, "literal"),
+        Some(prefix) => (prefix, "prefixed"),
+    };
+    if name.is_empty() {
+        return Err(wrong());
+    }
+    Ok((kind.to_lowercase(), name.to_owned(), pattern))
+}
+
+fn rules(who: &Who, permission: &str) -> Result<Vec<Rule>, Failure> {
+    let host = who.host.map_or_else(|| "*".to_owned(), |host| host.to_string());
+    let mut rules = Vec::new();
+    for resource in &who.resources {
+        let (resource, name, pattern) = split(resource)?;
+        for operation in who.operations.split(',').map(str::trim).filter(|one| !one.is_empty()) {
+            rules.push(Rule {
+                permission: permission.to_owned(),
+                principal: principal(&who.user),
+                operation: operation.to_owned(),
+                resource: resource.clone(),
+                name: name.clone(),
+                pattern: pattern.to_owned(),
+                host: host.clone(),
+            });
+        }
+    }
+    Ok(rules)
+}
+
+/// Whether somebody may read a topic now, but no group was named.
+fn needs_group(who: &Who) -> bool {
+    let reads = who.operations.split(',').any(|one| one.trim().eq_ignore_ascii_case("read"));
+    reads && !who.resources.iter().any(|one| one.to_lowercase().starts_with("group:"))
+}
+
+/// Runs a verb of `walrusctl token`.
+///
+/// # Errors
+/// No node responds, or there is no such token.
+pub(super) async fn token(
+    verb: cli::Token,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    match verb {
+        cli::Token::List => console.show(&client.get::<TokenList>("/v1/tokens").await?, |all| {
+            let head = [("TOKEN", Flush::Left), ("ROLE", Flush::Left), ("EXPIRES", Flush::Left)];
+            let row = |one: &Token| vec![one.name.clone(), one.role.clone(), clock(one.expires_ms)];
+            table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
+        }),
+        cli::Token::Create { name, role, days } => {
+            let request = TokenRequest { role: role_word(role).to_owned(), days };
+            let made: Token =
+                put(client, &format!("/v1/tokens/{}", escape(&name)), &request).await?;
+            console.note(format_args!(
+                "the token is shown only now; it expires on {}",
+                clock(made.expires_ms)
+            ));
+            console.show(&made, |made| format!("{}\n", made.token.as_deref().unwrap_or("")))
+        }
+        cli::Token::Delete { name } => {
+            let path = format!("/v1/tokens/{}/delete", escape(&name));
+            let gone: Token = client.send(&path, &DeleteRequest {}).await?;
+            console.show(&gone, |gone| format!("{} is deleted\n", gone.name))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_resource_is_read_as_people_type_it() {
+        for (given, expected) in [
+            ("topic:orders", Some(("topic", "orders", "literal"))),
+            ("Topic:orders*", Some(("topic", "orders", "prefixed"))),
+            ("topic:*", Some(("topic", "*", "literal"))),
+            ("group:a:b", Some(("group", "a:b", "literal"))),
+            ("CLUSTER", Some(("cluster", "kafka-cluster", "literal"))),
+            ("orders", None),
+            ("topic:", None),
+        ] {
+            let read = split(given).ok();
+            let read = read.as_ref().map(|(kind, name, pattern)| (&**kind, &**name, *pattern));
+            assert_eq!(read, expected, "{given}");
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! `walrusctl topic`.
+
+mod show;
+
+use std::collections::BTreeMap;
+
+use walrus_client::Client;
+use walrus_kafka::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
+
+use self::show::{Change, Described, Listed};
+use super::kafka::connect;
+use crate::{
+    cli::{ConfigChanges, Consent, Topic},
+    consent::confirm,
+    failure::{Exit, Failure},
+    out::Console,
+};
+
+/// Runs a verb of `walrusctl topic`.
+///
+/// # Errors
+/// The topic does not exist, the user declined, or the cluster refused.
+pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Result<(), Failure> {
+    match verb {
+        Topic::List { internal, bootstrap } => {
+            let topics = connect(client, &bootstrap).await?.topics().await?;
+            let topics = topics.iter().filter(|topic| internal || !topic.is_internal);
+            let list = show::TopicList { items: topics.map(Listed::of).collect() };
+            if list.items.is_empty() {
+                console.note("there are no topics yet; to create one: walrusctl topic create NAME");
+            }
+            console.show(&list, show::list)
+        }
+        Topic::Describe { topic, all_configs, bootstrap } => {
+            let kafka = connect(client, &bootstrap).await?;
+            let described = describe(&kafka, &topic).await?;
+            console.show(&described, |topic| show::described(topic, all_configs))
+        }
+        Topic::Create {
+            topic,
+            partitions,
+            replication_factor,
+            set,
+            if_not_exists,
+            dry_run,
+            bootstrap,
+        } => {
+            let kafka = connect(client, &bootstrap).await?;
+            let configs = set.into_iter().collect();
+            let new = NewTopic { name: topic, partitions, replication_factor, configs };
+            create(&kafka, console, &new, (if_not_exists, dry_run)).await
+        }
+        Topic::Alter { topic, configs, consent, bootstrap } => {
+            let kafka = connect(client, &bootstrap).await?;
+            let ConfigChanges { set, unset } = configs;
+            let set =
+                set.into_iter().map(|(name, value)| ConfigChange { name, value: Some(value) });
+            let unset = unset.into_iter().map(|name| ConfigChange { name, value: None });
+            let changes: Vec<ConfigChange> = set.chain(unset).collect();
+            alter(&kafka, console, &topic, &changes, consent).await
+        }
+        Topic::AddPartitions { topic, to, consent, bootstrap } => {
+            let kafka = connect(client, &bootstrap).await?;
+            add_partitions(&kafka, console, &topic, to, consent).await
+        }
+        Topic::Delete { topics, consent, bootstrap } => {
+            let kafka = connect(client, &bootstrap).await?;
+            delete(&kafka, console, &topics, consent).await
+        }
+    }
+}
+
+async fn describe(kafka: &Kafka, name: &str) -> Result<Described, Failure> {
+    let topic = kafka.topic(name).await?;
+    let configs = kafka.topic_configs(name).await?;
+    // A partition without a leader has no offsets; everything else is still shown.
+    let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
+    let led: Vec<i32> = led.map(|partition| partition.index).collect();
+    let begins = kafka.offsets(name, &led, At::Beginning).await?;
+    let ends = kafka.offsets(name, &led, At::End).await?;
+    Ok(Described::of(&topic, &configs, &begins, &ends))
+}
+
+async fn create(
+    kafka: &Kafka,
+    console: &Console,
+    new: &NewTopic,
+    (if_not_exists, dry_run): (bool, bool),
+) -> Result<(), Failure> {
+    let what = match kafka.create_topic(new, dry_run).await {
+        Ok(()) if dry_run => "can be created",
+        Ok(()) => "created",
+        Err(why) if if_not_exists && why.code() == Some(ResponseError::TopicAlreadyExists) => {
+            "exists already"
+        }
+        Err(why) => return Err(why.into()),
+    };
+    let mut change = Change::new(&new.name, what, dry_run);
+    if let Some(topic) = kafka.topic(&new.name).await.ok().filter(|_| !dry_run) {
+        let copies = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
+        let partitions = topic.partitions.len();
+        change.detail = Some(format!("partitions {partitions}, replication factor {copies}"));
+    }
+    console.show(&change, show::change)
+}
+
+async fn alter(
+    kafka: &Kafka,
+    console: &Console,
+    topic: &str,
+    changes: &[ConfigChange],
+    consent: Consent,
+) -> Result<(), Failure> {
+    let changes_text = changes_text(&kafka.topic_configs(topic).await?, changes)?;
+    // The cluster validates the values before the user is asked.
+    kafka.alter_topic(topic, changes, true).await?;
+    for change in &changes_text {
+        console.note(format_args!("  {change}"));
+    }
+    let mut change = Change::new(topic, "can be altered", consent.dry_run);
+    if !consent.dry_run {
+        confirm(console, consent.yes, format_args!("Alter topic {topic}?"))?;
+        kafka.alter_topic(topic, changes, false).await?;
+        "altered".clone_into(&mut change.change);
+    }
+    change.detail = Some(changes_text.join(", "));
+    console.show(&change, show::change)
+}
+
+/// Formats each change, like `retention.ms: 604800000 (default) -> 1000`.
+fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<String>, Failure> {
+    let known: BTreeMap<&str, &Config> =
+        configs.iter().map(|config| (config.name.as_str(), config)).collect();
+    let text = |change: &ConfigChange| {
+        let Some(old) = known.get(change.name.as_str()) else {
+            let why = format!("topics have no config {:?}", change.name);
+            return Err(Failure::new(Exit::Usage, "nothing was changed", why)
+                .next("list all configs: walrusctl topic describe TOPIC --all-configs"));
+        };
+        let value = old.value.as_deref().unwrap_or("not set");
+        let default = if old.is_set { "" } else { " (default)" };
+        let new = change.value.as_deref().unwrap_or("the default");
+        Ok(format!("{}: {value}{default} -> {new}", change.name))
+    };
+    changes.iter().map(text).collect()
+}
+
+async fn add_partitions(
+    kafka: &Kafka,
+    console: &Console,
+    topic: &str,
+    to: i32,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let has = kafka.topic(topic).await?.partitions.len();
+    kafka.add_partitions(topic, to, true).await?;
+    let mut change = Change::new(topic, "can have more partitions", consent.dry_run);
+    if !consent.dry_run {
+        let question = format_args!(
+            "Increase topic {topic} from {has} to {to} partitions? This cannot be undone, and new \
+             records of most keys will go to other partitions than before."
+        );
+        confirm(console, consent.yes, question)?;
+        kafka.add_partitions(topic, to, false).await?;
+        "partitions added".clone_into(&mut change.change);
+    }
+    change.detail = Some(format!("{has} -> {to}"));
+    console.show(&change, show::change)
+}
+
+async fn delete(
+    kafka: &Kafka,
+    console: &Console,
+    topics: &[String],
+    consent: Consent,
+) -> Result<(), Failure> {
+    // Checks that all topics exist before the first is deleted.
+    let mut records = Vec::new();
+    for topic in topics {
+        let described = describe(kafka, topic).await?;
+        let text = described.size_text();
+        console.note(format_args!("  topic {topic}: {text}"));
+        records.push(text);
+    }
+    if !consent.dry_run {
+        let which = match topics {
+            [one] => format!("topic {one}"),
+            more => format!("these {} topics", more.len()),
+        };
+        confirm(console, consent.yes, format_args!("Delete {which} with all records?"))?;
+    }
+    for (topic, records) in topics.iter().zip(records) {
+        let what = if consent.dry_run { "can be deleted" } else { "deleted" };
+        if !consent.dry_run {
+            kafka.delete_topic(topic).await?;
+        }
+        let mut change = Change::new(topic, what, consent.dry_run);
+        change.detail = Some(records);
+        console.show(&change, show::change)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_of_a_config_shows_both_values() {
+        let config = |name: &str, value: &str, is_set| Config {
+            name: name.into(),
+            value: Some(value.into()),
+            is_set,
+        };
+        let configs =
+            [config("retention.ms", "7", true), config("cleanup.policy", "delete", false)];
+        let change = |name: &str, value: Option<&str>| ConfigChange {
+            name: name.into(),
+            value: value.map(Into::into),
+        };
+        let changes = [change("retention.ms", None), change("cleanup.policy", Some("compact"))];
+        let expected =
+            ["retention.ms: 7 -> the default", "cleanup.policy: delete (default) -> compact"];
+        assert_eq!(changes_text(&configs, &changes).unwrap(), expected);
+        let unknown = changes_text(&configs, &[change("retention", Some("1"))]).unwrap_err();
+        assert!(unknown.message.contains("no config \"retention\""), "{unknown}");
+    }
+}

@@ -1,0 +1,204 @@
+//! The results of `walrusctl topic`: JSON documents and tables.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use walrus_admin::Kind;
+use walrus_kafka::{Config, Partition, Topic};
+
+use crate::out::{Flush, list as joined, table};
+
+/// Result of `topic list`.
+#[derive(Debug, Serialize)]
+pub(super) struct TopicList {
+    pub(super) items: Vec<Listed>,
+}
+
+impl Kind for TopicList {
+    const KIND: &'static str = "TopicList";
+}
+
+/// A topic in the list.
+#[derive(Debug, Serialize)]
+pub(super) struct Listed {
+    topic: String,
+    internal: bool,
+    partitions: usize,
+    replication_factor: usize,
+    /// Number of partitions without a leader.
+    leaderless: usize,
+    /// Number of partitions with replicas that are not in sync.
+    under_replicated: usize,
+}
+
+impl Listed {
+    pub(super) fn of(topic: &Topic) -> Self {
+        let count =
+            |is: fn(&Partition) -> bool| topic.partitions.iter().filter(|one| is(one)).count();
+        let copies = topic.partitions.iter().map(|partition| partition.replicas.len());
+        Self {
+            topic: topic.name.clone(),
+            internal: topic.is_internal,
+            partitions: topic.partitions.len(),
+            replication_factor: copies.max().unwrap_or(0),
+            leaderless: count(|partition| partition.leader.is_none()),
+            under_replicated: count(|partition| partition.in_sync.len() < partition.replicas.len()),
+        }
+    }
+}
+
+pub(super) fn list(list: &TopicList) -> String {
+    let head = [
+        ("TOPIC", Flush::Left),
+        ("PARTITIONS", Flush::Right),
+        ("REPLICATION FACTOR", Flush::Right),
+        ("LEADERLESS", Flush::Right),
+        ("UNDER-REPLICATED", Flush::Right),
+    ];
+    let row = |one: &Listed| -> Vec<String> {
+        let numbers =
+            [one.partitions, one.replication_factor, one.leaderless, one.under_replicated];
+        let numbers = numbers.iter().map(ToString::to_string);
+        [one.topic.clone()].into_iter().chain(numbers).collect()
+    };
+    table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Result of `topic describe`.
+#[derive(Debug, Serialize)]
+pub(super) struct Described {
+    topic: String,
+    internal: bool,
+    partitions: Vec<DescribedPartition>,
+    configs: Vec<DescribedConfig>,
+}
+
+impl Kind for Described {
+    const KIND: &'static str = "Topic";
+}
+
+#[derive(Debug, Serialize)]
+struct DescribedPartition {
+    partition: i32,
+    leader: Option<i32>,
+    replicas: Vec<i32>,
+    in_sync: Vec<i32>,
+    /// Log start offset; `None` without a leader.
+    begin: Option<i64>,
+    /// Log end offset; `None` without a leader.
+    end: Option<i64>,
+}
+
+#[derive(Debug, Serialize)]
+struct DescribedConfig {
+    name: String,
+    value: Option<String>,
+    default: bool,
+}
+
+impl Described {
+    pub(super) fn of(
+        topic: &Topic,
+        configs: &[Config],
+        begins: &BTreeMap<i32, i64>,
+        ends: &BTreeMap<i32, i64>,
+    ) -> Self {
+        let partition = |one: &Partition| DescribedPartition {
+            partition: one.index,
+            leader: one.leader,
+            replicas: one.replicas.clone(),
+            in_sync: one.in_sync.clone(),
+            begin: begins.get(&one.index).copied(),
+            end: ends.get(&one.index).copied(),
+        };
+        let config = |one: &Config| DescribedConfig {
+            name: one.name.clone(),
+            value: one.value.clone(),
+            default: !one.is_set,
+        };
+        Self {
+            topic: topic.name.clone(),
+            internal: topic.is_internal,
+            partitions: topic.partitions.iter().map(partition).collect(),
+            configs: configs.iter().map(config).collect(),
+        }
+    }
+
+    /// Formats the number of partitions and records.
+    pub(super) fn size_text(&self) -> String {
+        let records = |one: &DescribedPartition| Some(one.end? - one.begin?);
+        let records: i64 = self.partitions.iter().filter_map(records).sum();
+        let unknown = self.partitions.iter().filter(|one| one.end.is_none()).count();
+        let unknown = match unknown {
+            0 => String::new(),
+            count => format!(", not counting {count} partitions without a leader"),
+        };
+        format!("partitions {}, records {records}{unknown}", self.partitions.len())
+    }
+}
+
+pub(super) fn described(topic: &Described, all_configs: bool) -> String {
+    let head = [
+        ("PARTITION", Flush::Right),
+        ("LEADER", Flush::Left),
+        ("REPLICAS", Flush::Left),
+        ("IN SYNC", Flush::Left),
+        ("BEGIN", Flush::Right),
+        ("END", Flush::Right),
+        ("RECORDS", Flush::Right),
+    ];
+    let number = |number: Option<i64>| number.map_or_else(String::new, |number| number.to_string());
+    let row = |one: &DescribedPartition| {
+        vec![
+            one.partition.to_string(),
+            number(one.leader.map(i64::from)),
+            joined(&one.replicas),
+            joined(&one.in_sync),
+            number(one.begin),
+            number(one.end),
+            number(one.end.zip(one.begin).map(|(end, begin)| end - begin)),
+        ]
+    };
+    let mut text = table(&head, &topic.partitions.iter().map(row).collect::<Vec<_>>());
+    let configs = topic.configs.iter().filter(|config| all_configs || !config.default);
+    let rows: Vec<Vec<String>> = configs
+        .map(|config| {
+            let default = if config.default { "yes" } else { "no" };
+            let value = config.value.clone().unwrap_or_default();
+            vec![config.name.clone(), value, default.to_owned()]
+        })
+        .collect();
+    if !rows.is_empty() {
+        let head = [("CONFIG", Flush::Left), ("VALUE", Flush::Left), ("DEFAULT", Flush::Left)];
+        text += "\n";
+        text += &table(&head, &rows);
+    }
+    text
+}
+
+/// Result of a command that changes a topic.
+#[derive(Debug, Serialize)]
+pub(super) struct Change {
+    topic: String,
+    /// What was done, like `created`.
+    pub(super) change: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) detail: Option<String>,
+    dry_run: bool,
+}
+
+impl Kind for Change {
+    const KIND: &'static str = "TopicChange";
+}
+
+impl Change {
+    pub(super) fn new(topic: &str, change: &str, dry_run: bool) -> Self {
+        Self { topic: topic.to_owned(), change: change.to_owned(), detail: None, dry_run }
+    }
+}
+
+pub(super) fn change(change: &Change) -> String {
+    let Change { topic, change, detail, .. } = change;
+    let detail = detail.as_ref().map_or_else(String::new, |detail| format!(": {detail}"));
+    format!("topic {topic} {change}{detail}\n")
+}

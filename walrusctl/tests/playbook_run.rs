@@ -1,0 +1,202 @@
+//! Runs of playbooks, by the real programs: what they end with, and that nothing is left of them.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Child, Command, Output, Stdio},
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use walrus_tests::{Node, NodeSettings, program};
+use walrus_types::chance::Chance;
+
+/// What must come comes long before.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A folder for runs, whose leftovers are apart from those of other tests.
+struct Place(TempDir);
+
+impl Place {
+    fn new() -> Result<Self> {
+        Ok(Self(tempfile::tempdir()?))
+    }
+
+    fn states(&self) -> PathBuf {
+        self.0.path().join("walrus/runs")
+    }
+
+    fn start(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Child> {
+        let file = self.0.path().join(format!("{report}.json"));
+        fs::write(&file, playbook.to_string())?;
+        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
+        command.args(["playbook", "run"]).arg(file).arg("--report").arg(self.0.path().join(report));
+        command.args(more).env("XDG_STATE_HOME", self.0.path());
+        command.env("WALRUSD", program("walrusd")?).env("WALRUS_LOAD", program("walrus-load")?);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        Ok(command.spawn()?)
+    }
+
+    fn run(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Output> {
+        Ok(self.start(playbook, report, more)?.wait_with_output()?)
+    }
+
+    /// Waits until nothing of a run is there: no process that works in its folder, nothing to undo.
+    fn is_clean(&self) -> Result<()> {
+        let began = Instant::now();
+        loop {
+            let processes = working_in(self.0.path())?;
+            let left = match fs::read_dir(self.states()) {
+                Ok(files) => files.count(),
+                Err(_none) => 0,
+            };
+            if processes.is_empty() && left == 0 {
+                return Ok(());
+            }
+            ensure!(began.elapsed() < PATIENCE, "{left} files and {processes:?} are left");
+            sleep(Duration::from_millis(50));
+        }
+    }
+}
+
+/// Command lines of the nodes and clients that work in a folder.
+fn working_in(folder: &Path) -> Result<Vec<String>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir("/proc")? {
+        let Ok(line) = fs::read(entry?.path().join("cmdline")) else { continue };
+        let line = String::from_utf8_lossy(&line).replace('\0', " ");
+        let is_program = line.contains("--data-dir") || line.contains("--history");
+        if is_program && line.contains(&folder.display().to_string()) {
+            found.push(line);
+        }
+    }
+    Ok(found)
+}
+
+fn produce(rate: u64) -> Value {
+    json!({ "name": "orders", "phases": [], "does": { "produce": {
+        "topic": "orders", "clients": 1, "rate": rate, "value_bytes": { "least": 100, "most": 100 },
+        "compression": [], "acks": "idempotent", "client_config": {},
+    }}})
+}
+
+/// A playbook of one phase.
+fn playbook(cluster: &Value, lasts: u64, steps: &Value) -> Value {
+    json!({
+        "name": "test", "cluster": cluster,
+        "topics": [{ "name": "orders", "partitions": 3, "config": {} }],
+        "workloads": [produce(200)],
+        "phases": [{ "name": "all", "lasts": lasts, "steps": steps }],
+        "expect": {},
+    })
+}
+
+fn local(nodes: u32) -> Value {
+    json!({ "local": { "nodes": nodes, "racks": [], "settings": {} } })
+}
+
+fn step(at: u64, fault: &Value, on: &Value, lasts: u64) -> Value {
+    json!({ "at": at, "action": { "fault": fault, "on": on, "lasts": lasts } })
+}
+
+#[test]
+fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
+    let place = Place::new()?;
+    let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
+    let run = place.run(&playbook(&local(1), 6_000, &steps), "one", &["-o", "json"])?;
+    let error = String::from_utf8_lossy(&run.stderr);
+    let verdict: Value = serde_json::from_slice(&run.stdout).with_context(|| error.to_string())?;
+    assert_eq!((&verdict["outcome"], run.status.code()), (&json!("pass"), Some(0)), "{verdict:#}");
+    let log = fs::read_to_string(place.0.path().join("one/run.jsonl"))?;
+    for line in ["began", "took", "ended", "recovered", "over"] {
+        assert!(log.contains(&format!(r#"{{"{line}""#)), "no {line}: {log}");
+    }
+    assert!(log.contains("n1 ended with signal 9"), "{log}");
+    place.is_clean()
+}
+
+#[test]
+fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Result<()> {
+    let place = Place::new()?;
+    let existing = json!({ "existing": { "commands": {} } });
+    let all = json!("all");
+    let steps = json!([
+        step(0, &json!({ "kind": "pause" }), &all, 1_000),
+        step(0, &json!({ "kind": "delay", "by": 5 }), &all, 1_000),
+    ]);
+    let run = place.run(&playbook(&existing, 1_000, &steps), "refused", &[])?;
+    let error = String::from_utf8_lossy(&run.stderr);
+    assert_eq!(run.status.code(), Some(6), "{error}");
+    for named in [
+        "pause: the playbook needs the commands pause and resume",
+        "delay: this fault needs local nodes",
+    ] {
+        assert!(error.contains(named), "{error}");
+    }
+    assert!(!place.0.path().join("refused").try_exists()?);
+    Ok(())
+}
+
+#[test]
+fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
+    let place = Place::new()?;
+    let seed = std::process::id().into();
+    let mut chance = Chance::seeded(seed);
+    let steps = json!([
+        step(0, &json!({ "kind": "pause" }), &json!({ "nodes": [2] }), 60_000),
+        step(
+            200,
+            &json!({ "kind": "isolate", "direction": "both" }),
+            &json!({ "nodes": [1] }),
+            60_000
+        ),
+    ]);
+    let playbook = playbook(&local(2), 60_000, &steps);
+    for (at, signal) in ["KILL", "INT", "KILL", "TERM", "HUP"].into_iter().enumerate() {
+        let after = Duration::from_millis(chance.below(8_000));
+        let mut run = place.start(&playbook, &format!("run-{at}"), &[])?;
+        sleep(after);
+        let sent =
+            Command::new("kill").args([&format!("-{signal}"), &run.id().to_string()]).status()?;
+        ensure!(sent.success(), "seed {seed}: the run was over before SIG{signal}");
+        // Nobody reads what it says.
+        drop((run.stdout.take(), run.stderr.take()));
+        run.wait()?;
+        place.is_clean().with_context(|| format!("seed {seed}: SIG{signal} after {after:?}"))?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
+    let place = Place::new()?;
+    let node = Node::start(&place.0.path().join("apart"), NodeSettings::default())?;
+    let pid = node.pid()?;
+    let does = |signal: &str| format!("kill -{signal} {pid}");
+    let existing = json!({ "existing": { "commands": {
+        "1": { "pause": does("STOP"), "resume": does("CONT") },
+    }}});
+    let steps = json!([step(0, &json!({ "kind": "pause" }), &json!({ "nodes": [1] }), 60_000)]);
+    let endpoint = node.admin_address().to_string();
+    let playbook = playbook(&existing, 60_000, &steps);
+    let mut run = place.start(&playbook, "paused", &["--endpoint", &endpoint])?;
+    let is_paused = || {
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        stat.contains(") T")
+    };
+    let wait = |paused: bool| {
+        let began = Instant::now();
+        while is_paused() != paused {
+            ensure!(began.elapsed() < PATIENCE, "the node is not as it should be: paused {paused}");
+            sleep(Duration::from_millis(20));
+        }
+        Ok(())
+    };
+    wait(true)?;
+    run.kill()?;
+    run.wait()?;
+    wait(false)
+}
