@@ -18,7 +18,7 @@ use walrus_tui::{
     runtime::Terse,
     screen::Screen,
     source::{
-        Told,
+        Update,
         record::Recorder,
         simulated::{Simulated, Size},
     },
@@ -81,14 +81,14 @@ impl Bench {
         Ok(bench)
     }
 
-    fn told(&mut self) -> Told {
+    fn told(&mut self) -> Update {
         self.simulated.step();
         self.now.0 += 1_000;
-        Told::Snapshot(self.simulated.shared())
+        Update::Snapshot(self.simulated.shared())
     }
 
-    fn tick(&mut self, told: Told) -> io::Result<()> {
-        drop(self.app.update(Message::Told(told), self.now));
+    fn tick(&mut self, told: Update) -> io::Result<()> {
+        drop(self.app.update(Message::Update(told), self.now));
         self.draw()
     }
 
@@ -97,7 +97,7 @@ impl Bench {
         let app = &mut self.app;
         self.terminal.draw(|frame| {
             let area = frame.area();
-            app.fit(usize::from(area.height).saturating_sub(5));
+            app.fit((area.width, area.height));
             frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
         })?;
         self.terminal.backend_mut().flush()

@@ -21,12 +21,12 @@ use serde::Serialize;
 use walrus_admin::{
     ApiError, Code, Document, ErrorDocument, Kind,
     event::{Event, EventList, derive},
-    snapshot::{LONG_EVERY_MS, NodeVitals, Snapshot, VitalsList},
+    snapshot::{LONG_EVERY_MS, NodeStatsEntry, NodeStatsList, Snapshot},
 };
 use walrus_tui::{
     model::PartitionName,
     source::{
-        Also, Told, record,
+        Detail, Update, record,
         simulated::{STEP_MS, Simulated, Size},
     },
 };
@@ -192,14 +192,14 @@ fn frame<T: Kind + Serialize>(name: &str, id: Option<u64>, told: &T) -> io::Resu
     Ok(frame)
 }
 
-fn vitals(snapshot: &Snapshot) -> VitalsList {
-    let items = snapshot.nodes.iter().map(|entry| NodeVitals {
+fn vitals(snapshot: &Snapshot) -> NodeStatsList {
+    let items = snapshot.nodes.iter().map(|entry| NodeStatsEntry {
         node: entry.node.node,
         vitals: entry.vitals.clone(),
         vitals_age_ms: entry.vitals_age_ms,
         silent: entry.silent.clone(),
     });
-    VitalsList {
+    NodeStatsList {
         answered_by: snapshot.answered_by,
         metadata_version: snapshot.metadata_version,
         at_ms: snapshot.at_ms,
@@ -254,12 +254,12 @@ fn stream(stage: &Stage, out: &mut Sent<'_>, after: Option<u64>) -> io::Result<(
     }
 }
 
-fn also(stage: &Stage, out: &mut Sent<'_>, wanted: &Also) -> io::Result<()> {
+fn detail(stage: &Stage, out: &mut Sent<'_>, wanted: &Detail) -> io::Result<()> {
     let told = stage.cluster().simulated.tell(wanted);
     match &told {
-        Told::Chain { chain, .. } => tell(out, chain.as_deref().map_err(Clone::clone)),
-        Told::Groups(groups) => tell(out, groups.as_deref().map_err(Clone::clone)),
-        Told::Group { group, .. } => tell(out, group.as_deref().map_err(Clone::clone)),
+        Update::Chain { chain, .. } => tell(out, chain.as_deref().map_err(Clone::clone)),
+        Update::Groups(groups) => tell(out, groups.as_deref().map_err(Clone::clone)),
+        Update::Group { group, .. } => tell(out, group.as_deref().map_err(Clone::clone)),
         _ => Ok(()),
     }
 }
@@ -299,12 +299,12 @@ fn serve(stage: &Stage, node: usize, stream: TcpStream) -> io::Result<()> {
             drop(cluster);
             tell(&mut out, Ok(&told))
         }
-        ["groups"] => also(stage, &mut out, &Also::Groups),
-        ["groups", name] => also(stage, &mut out, &Also::Group(name.to_owned())),
+        ["groups"] => detail(stage, &mut out, &Detail::Groups),
+        ["groups", name] => detail(stage, &mut out, &Detail::Group(name.to_owned())),
         ["topics", topic, "partitions", partition, "segments"] => {
             let partition = PartitionIndex(partition.parse().unwrap_or(-1));
             let name = PartitionName { topic: topic.to_owned(), partition };
-            also(stage, &mut out, &Also::Chain(name))
+            detail(stage, &mut out, &Detail::Chain(name))
         }
         _ => tell::<Snapshot>(&mut out, Err(format!("{} is not served here", asked.path))),
     }

@@ -5,114 +5,119 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Parser, Subcommand, ValueEnum};
 use walrus_admin::Endpoint;
 
-use crate::{app::past::Speed, screen::Screen, ui::keymap::Key};
+use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
 
-/// A live console of a Walrus cluster: nodes, leases, chains of segments. Changes are planned and agreed to first.
+/// Watch and operate a Walrus cluster in a terminal
 #[derive(Debug, Clone, Parser)]
 #[command(
     name = "walrus-tui",
     version,
     after_help = "Examples:\n  \
-        walrus-tui                                   asks the current context, or 127.0.0.1:7071\n  \
+        walrus-tui                                   use the current context, or 127.0.0.1:7071\n  \
         walrus-tui --endpoint n1:7071 --endpoint n2:7071\n  \
         walrus-tui --context prod-eu --record bad-night.rec\n  \
-        walrus-tui replay bad-night.rec --speed 4    space holds it, [ ] step, t goes to a time\n  \
-        walrus-tui --demo                            a cluster that is made up\n  \
+        walrus-tui replay bad-night.rec --speed 4    space pauses, [ ] step, t goes to a time\n  \
+        walrus-tui --demo                            show a simulated cluster\n  \
         walrus-tui --once --screen leases -o json    for scripts\n\n\
         Environment:\n  \
-        WALRUS_ENDPOINTS  endpoints, separated by commas, where no flag names any\n  \
-        WALRUS_CONTEXT    the context, where neither flags nor WALRUS_ENDPOINTS say otherwise\n  \
-        XDG_CONFIG_HOME   walrus/config.toml in there has the contexts; else under ~/.config\n  \
+        WALRUS_ENDPOINTS  endpoints, separated by commas, if neither --endpoint nor --context is \
+        given\n  \
+        WALRUS_CONTEXT    the context, if WALRUS_ENDPOINTS is not set either\n  \
+        WALRUS_TLS_DIR    as --tls-dir\n  \
+        WALRUS_TOKEN      a token of walrusctl token create, to log in with\n  \
+        XDG_CONFIG_HOME   folder of walrus/config.toml, which has the contexts [default: \
+        ~/.config]\n  \
         NO_COLOR          no colours"
 )]
 pub struct Args {
-    /// Admin port of a node; any will do, and more than one if one may be down.
+    /// Admin port of any node; may be repeated, the next one is used when a node is down
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     pub endpoint: Vec<Endpoint>,
-    /// The cluster of this context.
+    /// Use the cluster of this context
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "demo"])]
     pub context: Option<String>,
-    /// Shows a cluster that is made up: nothing is asked.
+    /// Folder of walrusctl tls init: connect with TLS, as its administrator
+    #[arg(long, value_name = "DIR", conflicts_with = "demo")]
+    pub tls_dir: Option<String>,
+    /// Show a simulated cluster, without any connection
     #[arg(long, conflicts_with = "endpoint")]
     pub demo: bool,
-    /// From which number the cluster of `--demo` is made up.
+    /// Seed of the simulated cluster
     #[arg(long, default_value_t = 7, requires = "demo")]
     pub seed: u64,
-    /// How many partitions the cluster of `--demo` has.
+    /// Partitions of the simulated cluster
     #[arg(long, default_value_t = 48, requires = "demo", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub partitions: u32,
-    /// How many nodes it has.
+    /// Nodes of the simulated cluster
     #[arg(long, default_value_t = 3, requires = "demo", value_parser = clap::value_parser!(u32).range(1..=100))]
     pub nodes: u32,
-    /// Keeps all that is told in this file, which must not be there yet; `replay` plays it.
+    /// Record the cluster to a new file; walrus-tui replay plays it
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
-    /// How long `--demo --cast` goes on.
+    /// Length of a cast of the simulated cluster
     #[arg(long = "for", value_name = "SECONDS", default_value = "20s", requires = "cast", value_parser = seconds)]
     pub lasts: Duration,
-    /// With --demo --once: keys that are pressed before the picture is drawn, by their names with
-    /// blanks between them, like ": d r a i n space n 2 enter".
+    /// With --demo --once: keys to press before the screen is written, separated by spaces, like
+    /// ": d r a i n space n 2 enter"
     #[arg(long, value_name = "KEYS", requires = "demo", requires = "once", value_parser = keys)]
     pub press: Option<std::sync::Arc<[Key]>>,
-    /// How it is shown.
+    /// What to show, and how.
     #[command(flatten)]
     pub view: View,
-    /// For tests: panics when the first picture was drawn.
+    /// For tests: panic after the first frame
     #[arg(long, hide = true)]
     pub test_panic: bool,
-    /// What else there is to do.
+    /// Anything else than the console.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
 
-/// What is shown, and how.
+/// Flags of the console and of replays.
 #[derive(Debug, Clone, clap::Args)]
 pub struct View {
-    /// The file of contexts, keys and colours [default: walrus/config.toml in $XDG_CONFIG_HOME or
-    /// ~/.config].
+    /// File with contexts, keys and colours [default: walrus/config.toml in $XDG_CONFIG_HOME or
+    /// ~/.config]
     #[arg(long, global = true, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Writes one screen to standard output and ends.
+    /// Write one screen to standard output and exit
     #[arg(long, global = true)]
     pub once: bool,
-    /// The screen to begin with.
-    #[arg(long, global = true, value_enum, default_value_t = Screen::Overview)]
+    /// First screen
+    #[arg(long, global = true, value_enum, ignore_case = true, default_value_t = Screen::Overview)]
     pub screen: Screen,
-    /// Begins with the chain of this partition.
+    /// Start with the segments of this partition
     #[arg(long, global = true, value_name = "TOPIC/PARTITION", conflicts_with = "screen")]
     pub partition: Option<String>,
-    /// Begins with this consumer group.
+    /// Start with this consumer group
     #[arg(long, global = true, value_name = "GROUP", conflicts_with_all = ["screen", "partition"])]
     pub group: Option<String>,
-    /// In which form `--once` writes.
-    #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
+    /// Output format of --once
+    #[arg(short, long, global = true, value_enum, ignore_case = true, default_value_t = Output::Text)]
     pub output: Output,
-    /// Columns and rows of `--once` and `--cast`.
+    /// Size of the screen for --once and --cast
     #[arg(long, global = true, value_name = "COLUMNSxROWS", default_value = "120x40", value_parser = size)]
     pub size: (u16, u16),
-    /// Writes what a terminal would show to this file as an asciicast, with a clock of its own:
-    /// of `--demo` or of a recording.
+    /// Write an asciicast of --demo or of a recording to this file
     #[arg(long, global = true, value_name = "FILE", conflicts_with = "once")]
     pub cast: Option<PathBuf>,
-    /// Signs of ASCII only, for terminals and fonts that have no others.
+    /// Use only ASCII characters
     #[arg(long, global = true)]
     pub ascii: bool,
-    /// How many colours the terminal has; `auto` goes by NO_COLOR, the file of contexts, TERM and
-    /// COLORTERM.
-    #[arg(long, visible_alias = "color", global = true, value_enum, default_value_t = ColorsArg::Auto)]
+    /// Colours of the terminal; auto uses NO_COLOR, the configuration file, TERM and COLORTERM
+    #[arg(long, visible_alias = "color", global = true, value_enum, ignore_case = true, default_value_t = ColorsArg::Auto)]
     pub colors: ColorsArg,
 }
 
-/// What else there is to do.
+/// The subcommands.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
-    /// Plays what `--record` kept.
+    /// Play a recording of --record
     Replay(Replay),
-    /// Writes the table of keys, as the file of contexts has them.
+    /// Write the table of keys, with the keys of the configuration file
     Keys,
-    /// Writes the man page to standard output, or to a folder.
+    /// Write the man page to standard output, or to a folder
     Man {
-        /// The folder.
+        /// Folder for the man pages
         #[arg(long)]
         dir: Option<PathBuf>,
     },
@@ -121,43 +126,43 @@ pub enum Command {
 /// `walrus-tui replay`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Replay {
-    /// The recording.
+    /// Recording
     pub file: PathBuf,
-    /// How many times as fast as it was, from 0.25 to 256.
+    /// Speed, from 0.25 to 256 times the original
     #[arg(long, value_name = "N", default_value = "1")]
     pub speed: Speed,
-    /// With --once: the moment to show, as 12:03:07 or +90s from its beginning; its end otherwise.
+    /// With --once: time to show, like 12:03:07, or +90s after the start [default: the end]
     #[arg(long, value_name = "TIME", requires = "once")]
     pub at: Option<String>,
 }
 
-/// A form of output.
+/// Output format of `--once`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// As on a screen, without colours.
+    /// Text without colours
     Text,
-    /// What the screen was made of.
+    /// The data of the screen
     Json,
-    /// A picture, with its colours.
+    /// An image with colours
     Svg,
 }
 
-/// How many colours.
+/// Colours of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ColorsArg {
-    /// As the environment says.
+    /// As the environment says
     Auto,
-    /// None.
+    /// No colours
     None,
-    /// Sixteen.
+    /// The 16 standard colours
     Sixteen,
-    /// All.
+    /// 24-bit colours
     True,
 }
 
-/// Keys by their names.
+/// Parses key names, separated by spaces.
 fn keys(given: &str) -> Result<std::sync::Arc<[Key]>, String> {
-    let named = |name| Key::of(name).ok_or_else(|| format!("{name:?} is no key"));
+    let named = |name| Key::of(name).ok_or_else(|| format!("{name:?} is not the name of a key"));
     given.split_whitespace().map(named).collect()
 }
 
@@ -167,11 +172,11 @@ fn size(given: &str) -> Result<(u16, u16), String> {
         .and_then(|(columns, rows)| Some((columns.parse().ok()?, rows.parse().ok()?)));
     match parsed {
         Some((columns @ 1..=1000, rows @ 1..=1000)) => Ok((columns, rows)),
-        _ => Err("give columns and rows, each from 1 to 1000, as 120x40".to_owned()),
+        _ => Err("use columns and rows from 1 to 1000, like 120x40".to_owned()),
     }
 }
 
-/// `20s`, `2m`, or a number of seconds.
+/// Parses `20s`, `2m`, or a number of seconds.
 fn seconds(given: &str) -> Result<Duration, String> {
     const MOST: u64 = 3_600;
     let units = [("s", 1), ("m", 60)];
@@ -180,6 +185,6 @@ fn seconds(given: &str) -> Result<Duration, String> {
     let seconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(one));
     match seconds {
         Some(seconds @ 1..=MOST) => Ok(Duration::from_secs(seconds)),
-        _ => Err("a time from 1s to 60m".to_owned()),
+        _ => Err("use a duration from 1s to 60m".to_owned()),
     }
 }

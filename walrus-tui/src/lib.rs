@@ -1,14 +1,18 @@
 //! `walrus-tui`: a live console of a Walrus cluster.
 //!
-//! A pure core, [`app`] and [`ui`], over what is known of the cluster, [`model`]; sources that
-//! tell it, [`source`]; and around them the terminal, [`runtime`]. Read next: `app.rs`.
+//! [`source`] delivers data, [`model`] keeps it, [`app`] reacts to keys and [`ui`] draws; these do
+//! no terminal I/O. [`runtime`] connects them to the terminal. Read next: `app/mod.rs`.
 
 pub mod app;
 pub mod args;
-pub mod begin;
+pub mod data;
+pub mod format;
+pub mod input;
 pub mod model;
 pub mod once;
 pub mod runtime;
 pub mod screen;
 pub mod source;
+pub mod startup;
+pub mod theme;
 pub mod ui;

@@ -1,4 +1,4 @@
-//! `walrus-tui`: reads the command line, starts the source and the console.
+//! `walrus-tui`: parses the command line, starts the data source and the console.
 
 use std::{
     io::{IsTerminal as _, Write as _},
@@ -9,19 +9,20 @@ use std::{
 };
 
 use clap::{CommandFactory as _, Parser as _};
-use walrus_admin::context::Config;
+use walrus_admin::printable_lines;
+use walrus_client::context::Config;
 use walrus_tui::{
     app::{App, Effect},
     args::{Args, Command, Output, Replay},
-    begin,
     once::{self, cast, svg},
     runtime::{self, Recording, Settings},
     source::{self, Source, live, record::file::Writer, simulated::Demo},
+    startup,
 };
 
-/// How long `--once` waits for an answer.
+/// How long `--once` waits for data.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The command line cannot be carried out: as clap ends.
+/// Exit status for wrong usage, the same as clap's.
 const USAGE: u8 = 2;
 
 fn main() -> ExitCode {
@@ -35,8 +36,8 @@ fn main() -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err((status, why)) => {
-            // The terminal is given back by now.
-            drop(writeln!(std::io::stderr(), "walrus-tui: {why}"));
+            // The terminal is restored at this point.
+            drop(writeln!(std::io::stderr(), "walrus-tui: {}", printable_lines(&why)));
             status.into()
         }
     }
@@ -54,25 +55,27 @@ fn wrong(why: impl std::fmt::Display) -> Failed {
 
 fn show(args: &Args) -> Result<(), Failed> {
     let view = &args.view;
-    let config = begin::config(view).map_err(wrong)?;
-    let mut app = begin::app(view, &config).map_err(wrong)?;
+    let config = startup::config(view).map_err(wrong)?;
+    let mut app = startup::app(view, &config).map_err(wrong)?;
     if let Some(path) = &view.cast {
         if !args.demo {
             return Err(wrong(
-                "--cast is of --demo or of a recording: what is live has no clock of ours",
+                "--cast needs --demo or a recording; a live cluster cannot be written as a cast",
             ));
         }
-        let mut simulated = begin::simulated(args).map_err(wrong)?;
+        let mut simulated = startup::simulated(args).map_err(wrong)?;
         let frames = cast::demo(&mut app, &mut simulated, args.lasts);
         return write_cast(path, view.size, frames);
     }
     if !view.once {
         terminal()?;
     } else if args.record.is_some() && !args.demo {
-        return Err(wrong("one screen is no recording: --record is for a console that stays"));
+        return Err(wrong(
+            "--record cannot be combined with --once: one screen is not a recording",
+        ));
     }
     if view.once && args.demo {
-        let mut simulated = begin::simulated(args).map_err(wrong)?;
+        let mut simulated = startup::simulated(args).map_err(wrong)?;
         let file = args.record.as_deref().map(recording).transpose()?;
         once::play(&mut app, &mut simulated, once::DEMO_SECONDS, file.as_deref())
             .map_err(failed)?;
@@ -81,11 +84,11 @@ fn show(args: &Args) -> Result<(), Failed> {
     }
     let began = Instant::now();
     let source: Box<dyn Source> = if args.demo {
-        Box::new(Demo::of(begin::simulated(args).map_err(wrong)?))
+        Box::new(Demo::of(startup::simulated(args).map_err(wrong)?))
     } else {
-        let chosen = begin::chosen(args, &config).map_err(wrong)?;
-        begin::send(&mut app, &chosen, &config);
-        Box::new(live::Cluster(chosen.context.endpoints))
+        let chosen = startup::chosen(args, &config).map_err(wrong)?;
+        startup::send(&mut app, &chosen, &config);
+        Box::new(live::Cluster::of(&chosen).map_err(wrong)?)
     };
     let file = args.record.as_deref().map(recording).transpose()?;
     let running = runtime::start(source, began).map_err(failed)?;
@@ -110,7 +113,10 @@ fn terminal() -> Result<(), Failed> {
     if std::io::stdin().is_terminal() && std::io::stdout().is_terminal() {
         return Ok(());
     }
-    Err(wrong("this is no terminal: walrus-tui --once writes one screen to anything"))
+    Err(wrong(
+        "standard input and output must be a terminal; walrus-tui --once writes one screen \
+         anywhere",
+    ))
 }
 
 fn run(args: &Args, app: App, running: runtime::Running, settings: Settings) -> Result<(), Failed> {
@@ -119,11 +125,11 @@ fn run(args: &Args, app: App, running: runtime::Running, settings: Settings) -> 
     runtime::run(app, running, settings, drawn).map_err(failed)
 }
 
-/// Plays a recording.
+/// Runs `walrus-tui replay`.
 fn play(args: &Args, replay: &Replay) -> Result<(), Failed> {
     let view = &args.view;
-    let config = begin::config(view).map_err(wrong)?;
-    let mut app = begin::app(view, &config).map_err(wrong)?;
+    let config = startup::config(view).map_err(wrong)?;
+    let mut app = startup::app(view, &config).map_err(wrong)?;
     app.replay(replay.speed);
     let mut recording = source::replay::Replay::open(&replay.file).map_err(failed)?;
     if let Some(path) = &view.cast {
@@ -142,8 +148,8 @@ fn play(args: &Args, replay: &Replay) -> Result<(), Failed> {
 }
 
 fn keys(args: &Args) -> Result<(), Failed> {
-    let config = begin::config(&args.view).map_err(wrong)?;
-    let table = begin::keys(&config).map_err(wrong)?.markdown();
+    let config = startup::config(&args.view).map_err(wrong)?;
+    let table = startup::keys(&config).map_err(wrong)?.markdown();
     std::io::stdout().write_all(table.as_bytes()).map_err(failed)
 }
 
@@ -170,7 +176,7 @@ fn write_once(args: &Args, mut app: App) -> Result<(), Failed> {
     std::io::stdout().write_all(written.as_bytes()).map_err(failed)
 }
 
-/// Signals that end a program give the terminal back first.
+/// Restores the terminal before a signal ends the program.
 fn signals() -> Result<(), Failed> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime =

@@ -1,38 +1,40 @@
-//! The screens by name: as keys, the command line and the header call them.
+//! The screens, with the names that keys, the command line and the header use.
 
 use clap::ValueEnum;
 
 /// A screen of the cluster as a whole. A single partition has one of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Screen {
-    /// Is the cluster well?
+    /// Cluster health, traffic, nodes and events
     Overview,
-    /// What each node does and holds.
+    /// State, load and disk of each node
     Nodes,
-    /// Topics and their partitions.
+    /// Partitions with leaders and replicas
     Topics,
-    /// Who leads what.
+    /// Partition leaders, and the load of each node
     Leases,
-    /// The metadata group.
+    /// The metadata quorum (Raft)
     Raft,
-    /// Write-ahead logs and disks.
+    /// Write-ahead logs, flush times and disks
     Storage,
-    /// Consumer groups and how far they are behind.
+    /// Consumer groups and their lag
     Groups,
-    /// What changed.
+    /// Changes of the cluster
     Events,
-    /// Runs of playbooks.
+    /// Playbook runs
     Playbooks,
-    /// What operators asked for.
+    /// Drains, removals and rollovers
     Operations,
-    /// What is deleted, and what waits for that.
+    /// Deleted segments and pending deletions
     Gc,
-    /// Who is connected.
+    /// Client connections
     Clients,
+    /// Certificates, refused logins and requests, users
+    Security,
 }
 
 impl Screen {
-    /// As it is called at the top.
+    /// The name in the header.
     #[must_use]
     pub const fn title(self) -> &'static str {
         match self {
@@ -48,25 +50,7 @@ impl Screen {
             Self::Operations => "Operations",
             Self::Gc => "GC",
             Self::Clients => "Clients",
-        }
-    }
-
-    /// Why it shows nothing, if it is not there yet.
-    #[must_use]
-    pub const fn absent(self) -> Option<&'static str> {
-        match self {
-            Self::Playbooks => Some("no playbook runs, and nothing here runs one yet"),
-            Self::Overview
-            | Self::Nodes
-            | Self::Topics
-            | Self::Leases
-            | Self::Raft
-            | Self::Storage
-            | Self::Groups
-            | Self::Events
-            | Self::Operations
-            | Self::Gc
-            | Self::Clients => None,
+            Self::Security => "Security",
         }
     }
 }

@@ -4,18 +4,18 @@ use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use walrus_admin::{
     ApiError, Code,
     operation::OperationState,
-    plan::{Place as Part, ROLLOVER_PER_MINUTE, Wanted, Which},
+    plan::{ROLLOVER_PER_MINUTE, TopicOrPartition as Part, Wanted, Which},
 };
 use walrus_tui::{
     app::{
         App, Effect, Message, Place,
-        doing::{Act, Acted, Doing},
+        dialog::{ChangeRequest, ChangeResponse, Dialog},
         guard::Guard,
     },
     once,
     screen::Screen,
     source::{
-        Told,
+        Detail, Update,
         simulated::{Simulated, Size},
     },
     ui::theme::Theme,
@@ -40,13 +40,13 @@ impl World {
         for _ in 0..seconds {
             self.now = UptimeMs(self.now.0 + 1_000);
             self.simulated.step();
-            let told = Told::Snapshot(self.simulated.shared());
-            drop(self.app.update(Message::Told(told), self.now));
+            let told = Update::Snapshot(self.simulated.shared());
+            drop(self.app.update(Message::Update(told), self.now));
         }
     }
 
     /// Presses keys; what the cluster is asked for is answered by it, and told here.
-    fn press(&mut self, keys: &str) -> Vec<Act> {
+    fn press(&mut self, keys: &str) -> Vec<ChangeRequest> {
         let mut asked = Vec::new();
         for key in keys.chars() {
             let code = match key {
@@ -57,9 +57,9 @@ impl World {
             };
             let event = Message::Key(KeyEvent::new(code, KeyModifiers::NONE));
             for effect in self.app.update(event, self.now) {
-                if let Effect::Act(act) = effect {
-                    let acted = self.simulated.act(&act);
-                    drop(self.app.update(Message::Acted(acted), self.now));
+                if let Effect::ChangeRequest(act) = effect {
+                    let response = self.simulated.act(&act);
+                    drop(self.app.update(Message::ChangeResponse(response), self.now));
                     asked.push(act);
                 }
             }
@@ -68,7 +68,7 @@ impl World {
     }
 
     fn plan_is_shown(&self) -> bool {
-        matches!(self.app.doing, Some(Doing::Agreeing(_)))
+        matches!(self.app.dialog, Some(Dialog::Confirming(_)))
     }
 }
 
@@ -105,10 +105,10 @@ fn what_is_chosen_or_typed_is_planned_first() {
         (":rollover orders/2\n", rollover("orders", Some(2))),
     ] {
         let mut world = World::new();
-        assert_eq!(world.press(keys), [Act::Plan(wanted)], "{keys:?}");
+        assert_eq!(world.press(keys), [ChangeRequest::Plan(wanted)], "{keys:?}");
         assert!(world.plan_is_shown(), "{keys:?}");
         assert_eq!(world.press("\x1b"), []);
-        assert!(world.app.doing.is_none());
+        assert!(world.app.dialog.is_none());
     }
 }
 
@@ -127,7 +127,7 @@ fn nothing_is_asked_for_where_nothing_is_chosen_or_meant() {
     ] {
         let mut world = World::new();
         assert_eq!(world.press(keys), [], "{keys:?}");
-        assert!(world.app.doing.is_none(), "{keys:?}");
+        assert!(world.app.dialog.is_none(), "{keys:?}");
     }
 }
 
@@ -136,12 +136,12 @@ fn nothing_is_asked_for_without_leave() {
     for (keys, part) in [
         (":ro\n:drain n2\n", "read-only"),
         (":ro\n2a", "read-only"),
-        (" :drain n2\n", "not what is now"),
-        (" 2a", "not what is now"),
+        (" :drain n2\n", "shows the past"),
+        (" 2a", "shows the past"),
     ] {
         let mut world = World::new();
         assert_eq!(world.press(keys), [], "{keys:?}");
-        assert!(world.app.doing.is_none(), "{keys:?}");
+        assert!(world.app.dialog.is_none(), "{keys:?}");
         assert!(
             world.app.says().is_some_and(|says| says.contains(part)),
             "{keys:?}: {:?}",
@@ -153,7 +153,7 @@ fn nothing_is_asked_for_without_leave() {
     world.press(":drain n2\nn2");
     world.now = UptimeMs(world.now.0 + 60_000);
     assert_eq!(world.press("\n"), []);
-    assert!(world.app.says().is_some_and(|says| says.contains("nothing was done")));
+    assert!(world.app.says().is_some_and(|says| says.contains("nothing was changed")));
     // A lock that shuts meanwhile.
     let mut world = World::new();
     world.press(":drain n2\nn2");
@@ -165,8 +165,10 @@ fn nothing_is_asked_for_without_leave() {
 fn a_drain_is_agreed_to_by_name_begun_and_followed_to_its_end() {
     let mut world = World::new();
     world.press(":drain n2\n");
-    let Some(Doing::Agreeing(agreeing)) = &world.app.doing else { panic!("{:?}", world.app.doing) };
-    let plan = agreeing.plan.id;
+    let Some(Dialog::Confirming(confirming)) = &world.app.dialog else {
+        panic!("{:?}", world.app.dialog)
+    };
+    let plan = confirming.plan.id;
     assert_eq!(world.press("n1\n"), [], "another name");
     assert!(world.plan_is_shown());
     drop(world.app.update(Message::Paste("n2".into()), world.now));
@@ -176,8 +178,8 @@ fn a_drain_is_agreed_to_by_name_begun_and_followed_to_its_end() {
         drop(world.app.update(back, world.now));
     }
     let confirm = Some("n2".to_owned());
-    assert_eq!(world.press("n2\n"), [Act::Run { plan, confirm }]);
-    assert!(world.app.doing.is_none());
+    assert_eq!(world.press("n2\n"), [ChangeRequest::Run { plan, confirm }]);
+    assert!(world.app.dialog.is_none());
     assert_eq!(world.app.place(), &Place::Screen(Screen::Operations));
     world.seconds(1);
     let shows = once::text(&once::picture(&mut world.app, (160, 40)));
@@ -193,11 +195,34 @@ fn an_operation_that_runs_is_taken_back_and_one_that_ended_is_not() {
     world.press(":rollover all\n→\n");
     world.seconds(1);
     let id = world.simulated.snapshot().operations.unwrap()[0].id;
-    assert_eq!(world.press("a\n"), [Act::Cancel(id)]);
+    assert_eq!(world.press("a\n"), [ChangeRequest::Cancel(id)]);
     world.seconds(1);
     let state = world.simulated.snapshot().operations.unwrap()[0].state;
     assert_eq!(state, OperationState::Cancelled);
     assert_eq!(world.press("a\n"), []);
+}
+
+#[test]
+fn a_run_of_a_playbook_is_stopped_by_a_key_of_its_own_once_it_could_be_read() {
+    let mut world = World::new();
+    let look = |world: &mut World| {
+        let told = world.simulated.tell(&Detail::Playbooks);
+        drop(world.app.update(Message::Update(told), world.now));
+    };
+    world.press("9");
+    look(&mut world);
+    let run = world.simulated.playbooks().items[0].run;
+    for keys in ["a\n\n", "a\n\x1b", "a\nn\x1b", "a\ny\x1b"] {
+        assert_eq!(world.press(keys), [], "{keys:?}");
+        assert!(world.app.dialog.is_none(), "{keys:?}");
+    }
+    world.press("a\n");
+    world.seconds(1);
+    assert_eq!(world.press("y"), [ChangeRequest::Stop(run)]);
+    assert!(world.app.dialog.is_none());
+    look(&mut world);
+    assert_eq!(world.press("a\n"), [], "it has stopped");
+    assert!(world.app.dialog.is_none());
 }
 
 #[test]
@@ -209,9 +234,11 @@ fn what_the_cluster_refuses_is_shown_with_its_next_step() {
     }
     drop(world.app.update(key(KeyCode::Enter), world.now));
     let refused = ApiError::new(Code::Unavailable, "nobody leads").hint("ask again in a moment");
-    drop(world.app.update(Message::Acted(Acted::Planned(Err(refused))), world.now));
+    drop(
+        world.app.update(Message::ChangeResponse(ChangeResponse::Planned(Err(refused))), world.now),
+    );
     let shows = once::text(&once::picture(&mut world.app, (100, 30)));
     assert!(shows.contains("nobody leads") && shows.contains("ask again in a moment"), "{shows}");
     assert_eq!(world.press("\n"), []);
-    assert!(world.app.doing.is_none());
+    assert!(world.app.dialog.is_none());
 }

@@ -10,11 +10,11 @@ use walrus_tui::{
     app::{
         App, Effect, Message, Typing,
         past::{Pace, Past},
-        travel::Travel,
+        seek::Seek,
     },
     once,
     source::{
-        Told,
+        Update,
         record::{Recorder, tape::Ended},
         simulated::{Simulated, Size},
     },
@@ -38,7 +38,7 @@ fn keys() -> impl Strategy<Value = Event> {
     let code = prop_oneof![
         any::<char>().prop_map(KeyCode::Char),
         prop::sample::select(
-            "1234567890DK/sS?qjkgGr: aayC[[[]]{}<>tLmcwT"
+            "1234567890DK/sS?qjkgGr: aayC[[[]]{}<>tLmcwTRRf"
                 .chars()
                 .map(KeyCode::Char)
                 .collect::<Vec<_>>()
@@ -116,8 +116,8 @@ fn odd((nodes, partitions, seed, name): (usize, usize, u64, String)) -> Event {
 }
 
 /// A chain that no node of ours would send.
-fn odd_chain(mut told: Told) -> Told {
-    if let Told::Chain { chain: Ok(chain), .. } = &mut told {
+fn odd_chain(mut told: Update) -> Update {
+    if let Update::Chain { chain: Ok(chain), .. } = &mut told {
         let chain = Arc::make_mut(chain);
         chain.log_start = Offset(i64::MAX);
         for (at, segment) in chain.items.iter_mut().enumerate() {
@@ -137,7 +137,7 @@ struct Played {
     now: UptimeMs,
     is_odd: bool,
     /// Ways that are yet to be gone.
-    travels: VecDeque<Box<Travel>>,
+    seeks: VecDeque<Box<Seek>>,
 }
 
 impl Played {
@@ -147,18 +147,18 @@ impl Played {
             app.replay("4".parse().expect("a speed"));
         }
         // All ways are gone elsewhere, and some time later.
-        app.travels.at_once_max = if theme.ascii { usize::MAX } else { 0 };
+        app.seeks.at_once_max = if theme.ascii { usize::MAX } else { 0 };
         let simulated = Simulated::new(3, Size::default());
         let (recorder, now) = (Recorder::default(), UptimeMs(0));
-        Self { app, simulated, recorder, now, is_odd: false, travels: VecDeque::new() }
+        Self { app, simulated, recorder, now, is_odd: false, seeks: VecDeque::new() }
     }
 
-    fn told(&mut self, told: Told) {
+    fn told(&mut self, told: Update) {
         if let Ok(record) = self.recorder.take(&told, self.now) {
-            self.happens(Message::Told(Told::Kept(record)), false);
+            self.happens(Message::Update(Update::Kept(record)), false);
         }
         if !self.app.is_replay() {
-            self.happens(Message::Told(told), false);
+            self.happens(Message::Update(told), false);
         }
     }
 
@@ -189,18 +189,23 @@ impl Played {
             match effect {
                 Effect::Quit => assert!(may_quit, "ended by another key"),
                 Effect::Ask(wish) => {
-                    if let Some(also) = &wish.also {
-                        let told = self.simulated.tell(also);
+                    if let Some(detail) = &wish.detail {
+                        let told = self.simulated.tell(detail);
                         self.told(if self.is_odd { odd_chain(told) } else { told });
                     }
                 }
                 Effect::Copy(_) | Effect::Write(_) | Effect::Mouse(_) => {}
-                Effect::Act(act) => {
+                Effect::ChangeRequest(act) => {
                     assert!(self.app.permit().is_ok(), "asked for without leave: {act:?}");
-                    let acted = self.simulated.act(&act);
-                    self.happens(Message::Acted(acted), false);
+                    let response = self.simulated.act(&act);
+                    self.happens(Message::ChangeResponse(response), false);
                 }
-                Effect::Travel(travel) => self.travels.push_back(travel),
+                Effect::Read(reading) => {
+                    let read = self.simulated.read(&reading);
+                    self.happens(Message::Read(reading, read), false);
+                }
+                Effect::StopReading => {}
+                Effect::Seek(seek) => self.seeks.push_back(seek),
                 Effect::Switch(name) => panic!("there is no context {name}"),
             }
         }
@@ -210,6 +215,7 @@ impl Played {
     fn check(&self) {
         assert!(self.app.is_replay() || self.app.now <= self.now, "{:?}", self.app.now);
         assert!(self.app.past.is_none() || self.app.permit().is_err());
+        assert!(self.app.past.is_none() || self.app.records.is_none(), "records are those of now");
         if let Some(Past { pace: Pace::Plays { since, .. }, .. }) = self.app.past {
             assert!(since <= self.now);
         }
@@ -225,15 +231,15 @@ fn play(events: Vec<Event>, theme: Theme, is_replay: bool) {
             Event::Paste(text) => played.happens(Message::Paste(text), false),
             Event::Second => {
                 played.simulated.step();
-                played.told(Told::Snapshot(played.simulated.shared()));
+                played.told(Update::Snapshot(played.simulated.shared()));
             }
             Event::Lost => {
                 let next_at = UptimeMs(played.now.0 + 900);
-                played.told(Told::Lost { why: "gone\u{1b}[2J".into(), next_at });
+                played.told(Update::Lost { why: "gone\u{1b}[2J".into(), next_at });
             }
             Event::Other(snapshot) => {
                 played.is_odd = true;
-                played.told(Told::Snapshot(Arc::new(*snapshot)));
+                played.told(Update::Snapshot(Arc::new(*snapshot)));
             }
             Event::Mouse(kind, column, row) => {
                 let modifiers = KeyModifiers::NONE;
@@ -242,8 +248,8 @@ fn play(events: Vec<Event>, theme: Theme, is_replay: bool) {
             }
             Event::Later(ms) => {
                 played.now = UptimeMs(played.now.0 + u64::from(ms));
-                if let Some(travel) = played.travels.pop_front() {
-                    played.happens(Message::Arrived(Box::new(travel.arrive())), false);
+                if let Some(seek) = played.seeks.pop_front() {
+                    played.happens(Message::SeekResult(Box::new(seek.arrive())), false);
                 }
                 played.happens(Message::Tick, false);
             }
@@ -252,7 +258,7 @@ fn play(events: Vec<Event>, theme: Theme, is_replay: bool) {
         played.check();
     }
     if is_replay {
-        played.happens(Message::Told(Told::Ended(Ended::Short("cut\u{7}".into()))), false);
+        played.happens(Message::Update(Update::Ended(Ended::Short("cut\u{7}".into()))), false);
         played.draw(120, 40);
     }
 }

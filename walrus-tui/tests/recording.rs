@@ -8,7 +8,7 @@ use walrus_tui::{
     app::{App, Effect, Message},
     once,
     source::{
-        Told,
+        Update,
         record::{
             Kind, RING_BYTES_MAX, RING_SPAN_MS, Record, Recorder, Tape, WHOLE_EVERY_MS,
             file::Writer,
@@ -45,21 +45,21 @@ impl Live {
         }
     }
 
-    fn told(&mut self, told: Told) {
+    fn told(&mut self, told: Update) {
         let record = self.recorder.take(&told, self.now).expect("it is small");
         format::write(&record, &mut self.file).expect("a Vec takes all");
-        drop(self.app.update(Message::Told(told), self.now));
-        drop(self.app.update(Message::Told(Told::Kept(record)), self.now));
+        drop(self.app.update(Message::Update(told), self.now));
+        drop(self.app.update(Message::Update(Update::Kept(record)), self.now));
     }
 
     fn second(&mut self) {
         self.now.0 += 1_000;
         self.simulated.step();
-        self.told(Told::Snapshot(self.simulated.shared()));
+        self.told(Update::Snapshot(self.simulated.shared()));
         if let Effect::Ask(wish) = self.app.ask()
-            && let Some(also) = wish.also
+            && let Some(detail) = wish.detail
         {
-            self.told(self.simulated.tell(&also));
+            self.told(self.simulated.tell(&detail));
         }
     }
 
@@ -89,7 +89,7 @@ fn replayed(bytes: &[u8]) -> App {
     app.replay("1".parse().expect("a speed"));
     let mut replay = Replay::new(bytes).expect("its head is right");
     while app.ended().is_none() {
-        drop(app.update(Message::Told(replay.next_told()), UptimeMs(0)));
+        drop(app.update(Message::Update(replay.next_told()), UptimeMs(0)));
     }
     app
 }
@@ -216,7 +216,7 @@ fn what_comes_while_the_picture_is_held_is_kept_and_counted() {
     }
     assert!(body(&mut live.app, SIZE) == before, "a held picture does not change");
     let header = once::text(&once::picture(&mut live.app, SIZE));
-    assert!(header.contains("❚❚ FROZEN 12:40:10 (+34 came)"), "{header}");
+    assert!(header.contains("❚❚ FROZEN 12:40:10 (+34 new)"), "{header}");
     live.press("[[[");
     assert_eq!(live.app.now, UptimeMs(7_000));
     assert!(body(&mut live.app, SIZE) != before, "another moment is another picture");
@@ -245,7 +245,7 @@ fn a_ring_keeps_half_an_hour_and_no_more_than_its_bytes_and_begins_with_what_is_
                 .map(|_| u8::try_from(chance.below(64)).unwrap() + b'0')
                 .map(char::from)
                 .collect();
-            let all = [Told::Snapshot(simulated.shared()), Told::Lost { why, next_at: now }];
+            let all = [Update::Snapshot(simulated.shared()), Update::Lost { why, next_at: now }];
             for told in all {
                 tape.push(recorder.take(&told, now).unwrap());
                 most = most.max(tape.bytes());
@@ -280,14 +280,14 @@ fn a_chain_that_was_looked_at_then_is_shown_wherever_one_goes_in_time() {
         keys.chars().for_each(|key| press(&mut app, key, UptimeMs(0)));
         once::text(&once::picture(&mut app, SIZE))
     };
-    assert!(go(" :clicks/1\n").contains("nothing of it was kept up to here"));
+    assert!(go(" :clicks/1\n").contains("not recorded up to this time"));
     let picture = go("t+190\n");
-    assert!(picture.contains("clicks/1  led by"), "{picture}");
+    assert!(picture.contains("clicks/1  leader"), "{picture}");
     // What was told of it last is as old as it is.
     for keys in [":orders/1\n", "t-20\n", "t-40\n", "t+50\n"] {
         let picture = go(keys);
         assert!(
-            picture.contains("orders/1  led by") && picture.contains(" old ─"),
+            picture.contains("orders/1  leader") && picture.contains(" old ─"),
             "{keys:?}:\n{picture}"
         );
     }
@@ -328,9 +328,9 @@ fn a_recording_that_is_cut_off_plays_up_to_there_and_says_so() {
     let mut app = replayed(&live.file[..live.file.len() - 1]);
     press(&mut app, 'L', UptimeMs(0));
     assert_eq!(app.now, UptimeMs(4_000));
-    assert!(matches!(app.ended(), Some(Ended::Short(why)) if why.contains("cut off")));
+    assert!(matches!(app.ended(), Some(Ended::Short(why)) if why.contains("truncated")));
     let picture = once::text(&once::picture(&mut app, SIZE));
-    assert!(picture.contains("it is cut off at byte"), "{picture}");
+    assert!(picture.contains("the recording is truncated at byte"), "{picture}");
 }
 
 #[test]
@@ -374,12 +374,12 @@ fn a_file_that_is_there_is_left_alone() {
     let mut live = Live::new(3);
     let mut writer = Writer::create(&path).unwrap();
     live.second();
-    let told = Told::Snapshot(live.simulated.shared());
+    let told = Update::Snapshot(live.simulated.shared());
     writer.push(&Recorder::default().take(&told, UptimeMs(9)).unwrap()).unwrap();
     Writer::create(&path).unwrap_err();
     let mut replay = Replay::open(&path).unwrap();
-    assert!(matches!(replay.next_told(), Told::Kept(record) if record.at == UptimeMs(9)));
-    assert!(matches!(replay.next_told(), Told::Ended(Ended::Whole)));
+    assert!(matches!(replay.next_told(), Update::Kept(record) if record.at == UptimeMs(9)));
+    assert!(matches!(replay.next_told(), Update::Ended(Ended::Whole)));
     let why = Replay::open(&folder.path().join("none")).unwrap_err();
     assert!(why.contains("none: No such file"), "{why}");
 }

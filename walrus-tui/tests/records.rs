@@ -9,7 +9,7 @@ use walrus_tui::{
     app::lists::{Listing, Lists, RowOf},
     model::{Model, PartitionName, figures::Figures},
     source::{
-        Told,
+        Update,
         record::{self, Kind, Recorder},
         simulated::{Simulated, Size},
     },
@@ -105,9 +105,9 @@ proptest! {
         for (second, what) in (0..).zip(all) {
             happen(&mut snapshot, &mut simulated, what);
             let told = Arc::new(snapshot.clone());
-            let record = recorder.take(&Told::Snapshot(told), UptimeMs(second * 1_000)).unwrap();
+            let record = recorder.take(&Update::Snapshot(told), UptimeMs(second * 1_000)).unwrap();
             match record.told(&mut known) {
-                Ok(Told::Snapshot(read)) => prop_assert_eq!(&*read, &snapshot),
+                Ok(Update::Snapshot(read)) => prop_assert_eq!(&*read, &snapshot),
                 other => prop_assert!(false, "{:?}", other),
             }
         }
@@ -194,7 +194,7 @@ fn what_is_large_beside_its_changes_is_kept_whole_more_seldom() {
             for entry in &mut snapshot.nodes {
                 entry.vitals.as_mut().unwrap().uptime_ms = second * 1_000;
             }
-            let told = Told::Snapshot(Arc::new(snapshot.clone()));
+            let told = Update::Snapshot(Arc::new(snapshot.clone()));
             let record = recorder.take(&told, UptimeMs(second * 1_000)).unwrap();
             whole += u32::from(record.kind == Kind::Whole);
         }
@@ -249,6 +249,11 @@ fn what_nodes_say_of_their_files_stays_until_they_say_something_else() {
     let short = delta.in_short().onto(&before).unwrap();
     assert_eq!(gc(&short), gc(&before), "nothing new was said");
     assert!(gc(&record::between(&before, &short).unwrap()).iter().all(Option::is_none));
+
+    // Nothing tells that a node says nothing of them any more.
+    let mut silent = full.clone();
+    silent.nodes[0].vitals.as_mut().unwrap().gc = None;
+    assert!(record::between(&full, &silent).is_none());
 
     // Of another life nothing was said yet.
     let mut anew = short.clone();

@@ -1,16 +1,23 @@
 //! Every screen at three sizes on a made-up cluster, against pictures that are kept beside this
-//! file. `WALRUS_PICTURES=write` writes them anew: look at the difference before it is kept.
+//! file. `WALRUS_PICTURES=tests/pictures` writes them to that folder instead: look at the difference
+//! before it is kept.
 
-use std::{path::PathBuf, sync::Mutex};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex},
+};
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use walrus_admin::playbook::PlaybookList;
+use walrus_testing::docs;
 use walrus_tui::{
-    app::{App, Effect, Message, Place, Sent, guard::Guard},
+    app::{App, Effect, Message, Place, Target, guard::Guard},
     model::PartitionName,
     once,
     screen::Screen,
     source::{
-        Told,
+        DataRequest, Update,
+        latest::{Page, ReadError},
         record::{Recorder, file::Writer},
         replay::Replay,
         simulated::{Simulated, Size},
@@ -20,7 +27,7 @@ use walrus_tui::{
         theme::{Colors, Theme},
     },
 };
-use walrus_types::{PartitionIndex, UptimeMs};
+use walrus_types::{NodeId, PartitionIndex, UptimeMs};
 
 const SIZES: [(u16, u16); 3] = [(80, 24), (120, 40), (200, 60)];
 
@@ -33,10 +40,10 @@ fn console(seconds: u64, theme: Theme) -> (App, Simulated, UptimeMs) {
     for _ in 0..seconds {
         simulated.step();
         now = UptimeMs(now.0 + 1_000);
-        let told = Told::Snapshot(simulated.shared());
+        let told = Update::Snapshot(simulated.shared());
         let record = recorder.take(&told, now).expect("it is small");
-        app.update(Message::Told(told), now);
-        app.update(Message::Told(Told::Kept(record)), now);
+        app.update(Message::Update(told), now);
+        app.update(Message::Update(Update::Kept(record)), now);
     }
     (app, simulated, now)
 }
@@ -51,9 +58,15 @@ fn press(app: &mut App, simulated: &Simulated, keys: &str) {
         let code = if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) };
         let key = Message::Key(KeyEvent::new(code, KeyModifiers::NONE));
         for effect in app.update(key, now) {
-            let Effect::Ask(wish) = effect else { continue };
-            if let Some(also) = &wish.also {
-                app.update(Message::Told(simulated.tell(also)), now);
+            match effect {
+                Effect::Ask(DataRequest { detail: Some(detail), .. }) => {
+                    app.update(Message::Update(simulated.tell(&detail)), now);
+                }
+                Effect::Read(reading) => {
+                    let read = simulated.read(&reading);
+                    app.update(Message::Read(reading, read), now);
+                }
+                _ => {}
             }
         }
     }
@@ -64,11 +77,12 @@ fn compare(name: &str, app: &mut App) {
     for (columns, rows) in SIZES {
         let picture = once::text(&once::picture(app, (columns, rows)));
         let file = format!("{name}-{columns}x{rows}.txt");
+        if let Some(folder) = std::env::var_os("WALRUS_PICTURES") {
+            std::fs::write(PathBuf::from(folder).join(&file), &picture).expect("it is a folder");
+            continue;
+        }
         let path: PathBuf =
             [env!("CARGO_MANIFEST_DIR"), "tests", "pictures", &file].iter().collect();
-        if std::env::var_os("WALRUS_PICTURES").is_some() {
-            std::fs::write(&path, &picture).expect("the checkout can be written to");
-        }
         let kept = std::fs::read_to_string(&path).unwrap_or_default();
         assert!(kept == picture, "{file} is another picture now:\n{picture}");
     }
@@ -102,6 +116,50 @@ fn a_partition_is_a_chain_of_segments() {
 }
 
 #[test]
+fn records_are_rows_above_the_chosen_one() {
+    let keys = [
+        ("records", "3/orders/1\nRkk"),
+        ("records-json", "3/orders/1\nRfk"),
+        ("records-hex", "3/clicks/1\nRff/12\n"),
+        ("records-none-pass", "3/audit/1\nR/nobody"),
+        ("record-alone", "3/orders/1\nRf\n"),
+    ];
+    for (name, keys) in keys {
+        let (mut app, simulated, _) = console(60, Theme::default());
+        press(&mut app, &simulated, keys);
+        compare(name, &mut app);
+    }
+}
+
+#[test]
+fn where_no_records_are_read_there_is_why_and_what_to_do() {
+    let unreachable = ReadError {
+        why: "node 2 cannot be reached at kafka-2:9092, which it advertises: failed to lookup \
+              address information: Name or service not known (tried for 3s)"
+            .to_owned(),
+        next: Some("This machine must know the name."),
+    };
+    let deleted = Page { from: 1_234, begin: 1_234, end: 1_234, ..Page::default() };
+    for (name, read) in [
+        ("records-empty", Ok(Page::default())),
+        ("records-deleted", Ok(deleted)),
+        ("records-unreachable", Err(unreachable)),
+    ] {
+        let (mut app, simulated, now) = console(60, Theme::default());
+        press(&mut app, &simulated, "3/orders/1\nR");
+        let records = app.records.as_mut().expect("they are looked at");
+        records.page = None;
+        let effects = app.update(Message::Key(KeyEvent::from(KeyCode::Char('r'))), now);
+        let reading = effects.into_iter().find_map(|effect| match effect {
+            Effect::Read(reading) => Some(reading),
+            _ => None,
+        });
+        app.update(Message::Read(reading.expect("they are read again"), read), now);
+        compare(name, &mut app);
+    }
+}
+
+#[test]
 fn every_other_screen_is_as_it_was() {
     let keys = [
         ("nodes", "2j"),
@@ -112,8 +170,11 @@ fn every_other_screen_is_as_it_was() {
         ("events", "8/led by n2\n"),
         ("gc", "D"),
         ("clients", "K"),
+        ("security", "U"),
         ("operations", "0"),
         ("playbooks", "9"),
+        ("playbook-failed", "9j"),
+        ("playbook-stop", "9a\n"),
         ("command", ":or"),
     ];
     for (name, keys) in keys {
@@ -121,6 +182,15 @@ fn every_other_screen_is_as_it_was() {
         press(&mut app, &simulated, keys);
         compare(name, &mut app);
     }
+}
+
+#[test]
+fn where_no_playbook_was_run_there_is_how_to_run_one() {
+    let (mut app, _, now) = console(2, Theme::default());
+    app.places = vec![Place::Screen(Screen::Playbooks)];
+    let none = PlaybookList { answered_by: NodeId(1), items: Vec::new() };
+    app.update(Message::Update(Update::Playbooks(Ok(Arc::new(none)))), now);
+    compare("playbooks-none", &mut app);
 }
 
 /// Presses keys, and has the made-up cluster do what they come to.
@@ -134,8 +204,15 @@ fn act(app: &mut App, simulated: &mut Simulated, keys: &str) {
         };
         let key = Message::Key(KeyEvent::new(code, KeyModifiers::NONE));
         for effect in app.update(key, now) {
-            if let Effect::Act(act) = effect {
-                app.update(Message::Acted(simulated.act(&act)), now);
+            match effect {
+                Effect::ChangeRequest(act) => {
+                    drop(app.update(Message::ChangeResponse(simulated.act(&act)), now));
+                }
+                Effect::Read(reading) => {
+                    let read = simulated.read(&reading);
+                    app.update(Message::Read(reading, read), now);
+                }
+                _ => {}
             }
         }
     }
@@ -152,7 +229,7 @@ fn what_is_done_is_planned_agreed_to_and_followed() {
     let later = |app: &mut App, simulated: &mut Simulated, seconds| {
         for _ in 0..seconds {
             simulated.step();
-            let told = Message::Told(Told::Snapshot(simulated.shared()));
+            let told = Message::Update(Update::Snapshot(simulated.shared()));
             app.update(told, UptimeMs(app.clock().0 + 1_000));
         }
     };
@@ -187,9 +264,9 @@ fn what_was_is_shown_on_a_line_of_time_that_says_where_something_happened() {
     let mut recorder = Recorder::default();
     for second in 0..120 {
         simulated.step();
-        let told = Told::Snapshot(simulated.shared());
+        let told = Update::Snapshot(simulated.shared());
         let record = recorder.take(&told, UptimeMs(second * 1_000)).unwrap();
-        app.update(Message::Told(Told::Kept(record)), UptimeMs(500));
+        app.update(Message::Update(Update::Kept(record)), UptimeMs(500));
     }
     app.update(Message::Tick, UptimeMs(20_500));
     compare("replay-ascii", &mut app);
@@ -198,7 +275,7 @@ fn what_was_is_shown_on_a_line_of_time_that_says_where_something_happened() {
 #[test]
 fn a_cluster_in_production_says_so_and_is_locked() {
     let (mut app, simulated, now) = console(60, Theme::default());
-    app.sent = Sent {
+    app.target = Target {
         context: Some("prod-eu".to_owned()),
         is_production: true,
         colour: Some("red".parse().unwrap()),
@@ -230,6 +307,7 @@ fn the_pictures_of_the_readme_are_what_the_program_writes() {
         ("overview.svg", Place::Screen(Screen::Overview), ""),
         ("leases.svg", Place::Screen(Screen::Leases), ""),
         ("chain.svg", Place::Partition(partition("clicks", 1)), ""),
+        ("records.svg", Place::Partition(partition("orders", 1)), "Rfkk"),
         ("plan.svg", Place::Screen(Screen::Overview), ":drain n2\nn"),
     ];
     for (file, place, keys) in places {
@@ -252,11 +330,8 @@ fn the_pictures_of_the_readme_are_what_the_program_writes() {
 }
 
 #[test]
-fn the_keys_of_the_readme_are_those_of_the_program() {
-    let readme: PathBuf = [env!("CARGO_MANIFEST_DIR"), "..", "README.md"].iter().collect();
-    let readme = std::fs::read_to_string(readme).expect("the checkout is whole");
-    let table = Keymap::default().markdown();
-    assert!(readme.contains(&table), "walrus-tui keys writes the table anew:\n{table}");
+fn the_docs_have_every_key() {
+    docs::check("console.md", &[("keys", Keymap::default().markdown())]);
 }
 
 #[test]
@@ -284,7 +359,7 @@ fn a_recording_of_what_is_made_up_shows_what_the_readme_shows() {
 fn no_node_that_answers_is_a_screen() {
     let mut app = App::new(Theme::default());
     let why = "127.0.0.1:7071: connection refused".to_owned();
-    app.update(Message::Told(Told::Lost { why, next_at: UptimeMs(2_500) }), UptimeMs(1_000));
+    app.update(Message::Update(Update::Lost { why, next_at: UptimeMs(2_500) }), UptimeMs(1_000));
     compare("nobody", &mut app);
 }
 
@@ -293,6 +368,6 @@ fn a_cluster_that_is_lost_stays_on_the_screen_with_its_age() {
     let (mut app, _, now) = console(60, Theme { ascii: true, ..Theme::default() });
     let now = UptimeMs(now.0 + 12_000);
     let why = "127.0.0.1:7071: connection refused".to_owned();
-    app.update(Message::Told(Told::Lost { why, next_at: UptimeMs(now.0 + 4_000) }), now);
+    app.update(Message::Update(Update::Lost { why, next_at: UptimeMs(now.0 + 4_000) }), now);
     compare("lost-ascii", &mut app);
 }

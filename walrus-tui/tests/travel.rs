@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use proptest::prelude::*;
 use walrus_tui::{
-    app::{App, Effect, Message, travel::Travel},
+    app::{App, Effect, Message, seek::Seek},
     once,
     source::{
-        Told,
+        Update,
         record::Recorder,
         simulated::{Simulated, Size},
     },
@@ -24,7 +24,7 @@ struct Live {
     app: App,
     simulated: Simulated,
     recorder: Recorder,
-    travels: VecDeque<Box<Travel>>,
+    seeks: VecDeque<Box<Seek>>,
     now: UptimeMs,
 }
 
@@ -32,10 +32,10 @@ impl Live {
     /// Of a console that leaves ways of more bytes to somebody, and has run for a while.
     fn new(at_once_max: usize, seconds: u64) -> Self {
         let mut app = App::new(Theme { colors: Colors::True, ascii: false });
-        app.travels.at_once_max = at_once_max;
+        app.seeks.at_once_max = at_once_max;
         let simulated = Simulated::new(7, Size::default());
         let (recorder, now) = (Recorder::default(), UptimeMs(0));
-        let mut live = Self { app, simulated, recorder, travels: VecDeque::new(), now };
+        let mut live = Self { app, simulated, recorder, seeks: VecDeque::new(), now };
         (0..seconds).for_each(|_| live.second());
         live
     }
@@ -43,10 +43,10 @@ impl Live {
     fn happens(&mut self, message: Message) {
         for effect in self.app.update(message, self.now) {
             match effect {
-                Effect::Travel(travel) => self.travels.push_back(travel),
+                Effect::Seek(seek) => self.seeks.push_back(seek),
                 Effect::Ask(wish) => {
-                    if let Some(also) = &wish.also {
-                        self.told(self.simulated.tell(also));
+                    if let Some(detail) = &wish.detail {
+                        self.told(self.simulated.tell(detail));
                     }
                 }
                 _ => {}
@@ -54,16 +54,16 @@ impl Live {
         }
     }
 
-    fn told(&mut self, told: Told) {
+    fn told(&mut self, told: Update) {
         let record = self.recorder.take(&told, self.now).expect("it is small");
-        self.happens(Message::Told(told));
-        self.happens(Message::Told(Told::Kept(record)));
+        self.happens(Message::Update(told));
+        self.happens(Message::Update(Update::Kept(record)));
     }
 
     fn second(&mut self) {
         self.now.0 += 1_000;
         self.simulated.step();
-        self.told(Told::Snapshot(self.simulated.shared()));
+        self.told(Update::Snapshot(self.simulated.shared()));
     }
 
     fn press(&mut self, keys: &str) {
@@ -75,8 +75,8 @@ impl Live {
 
     /// Whether there was a way to be gone; it is.
     fn arrive(&mut self) -> bool {
-        let Some(travel) = self.travels.pop_front() else { return false };
-        self.happens(Message::Arrived(Box::new(travel.arrive())));
+        let Some(seek) = self.seeks.pop_front() else { return false };
+        self.happens(Message::SeekResult(Box::new(seek.arrive())));
         true
     }
 
@@ -102,15 +102,15 @@ fn while_a_way_is_gone_the_picture_says_so_and_keys_work() {
     assert!(live.picture().contains("Every partition"), "another screen");
     live.press("[[[");
     live.second();
-    assert!(live.header().contains("GOING BACK to 12:41:36 (+1 came)"), "{}", live.header());
-    assert_eq!(live.travels.len(), 1, "one way at a time");
+    assert!(live.header().contains("GOING BACK to 12:41:36 (+1 new)"), "{}", live.header());
+    assert_eq!(live.seeks.len(), 1, "one way at a time");
     assert!(live.arrive());
     assert!(live.header().contains("GOING BACK to 12:41:36"), "{}", live.header());
     assert!(live.arrive() && !live.arrive());
     assert!(live.header().contains("FROZEN 12:41:36"), "{}", live.header());
     assert_eq!(live.app.now, UptimeMs(96_000));
     live.press("t+2\n");
-    assert!(live.header().contains("GOING ON to 12:41:38"), "{}", live.header());
+    assert!(live.header().contains("GOING FORWARD to 12:41:38"), "{}", live.header());
 }
 
 #[test]
@@ -124,9 +124,9 @@ fn who_goes_back_to_now_meanwhile_is_not_taken_away_again() {
     assert_eq!((live.app.now, live.picture()), (now, before));
     // The next way is another one: what arrives late from the first is none of it.
     live.press("[[");
-    let late = live.travels.pop_front().expect("a way");
+    let late = live.seeks.pop_front().expect("a way");
     live.press("L[");
-    live.happens(Message::Arrived(Box::new(late.arrive())));
+    live.happens(Message::SeekResult(Box::new(late.arrive())));
     assert!(live.header().contains("GOING BACK"), "{}", live.header());
     while live.arrive() {}
     assert!(live.header().contains("FROZEN 12:41:09"), "{}", live.header());
@@ -152,9 +152,9 @@ fn the_past_that_is_played_waits_for_its_way_and_goes_on_from_there() {
 #[test]
 fn a_held_picture_is_drawn_for_the_first_few_that_came_and_then_for_every_tenth() {
     let mut live = Live::new(0, 20);
-    let lost = Told::Lost { why: "gone".to_owned(), next_at: UptimeMs(0) };
-    let snapshot = |live: &Live| Told::Snapshot(live.simulated.shared());
-    let record = |live: &mut Live| Told::Kept(live.recorder.take(&lost, live.now).unwrap());
+    let lost = Update::Lost { why: "gone".to_owned(), next_at: UptimeMs(0) };
+    let snapshot = |live: &Live| Update::Snapshot(live.simulated.shared());
+    let record = |live: &mut Live| Update::Kept(live.recorder.take(&lost, live.now).unwrap());
     let kept = record(&mut live);
     assert!(live.app.is_seen(&snapshot(&live)) && live.app.is_seen(&lost));
     assert!(!live.app.is_seen(&kept), "what it is of was seen");
@@ -210,7 +210,7 @@ proptest! {
         for (keys, arrives) in steps {
             here.press(keys);
             elsewhere.press(keys);
-            prop_assert!(here.travels.is_empty(), "nobody is asked");
+            prop_assert!(here.seeks.is_empty(), "nobody is asked");
             if arrives {
                 while elsewhere.arrive() {}
             }

@@ -3,14 +3,14 @@
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use walrus_tui::{
     app::{
-        App, Effect, Message, Place, Sent,
+        App, Effect, Message, Place, Target,
         guard::{Guard, Refused},
         lists::{Listing, RowOf},
     },
     once,
     screen::Screen,
     source::{
-        Told,
+        Update,
         record::Recorder,
         simulated::{Simulated, Size},
     },
@@ -24,10 +24,10 @@ fn console() -> App {
     app.contexts = vec!["prod".to_owned(), "test".to_owned()];
     for second in 1..=30 {
         simulated.step();
-        let (told, now) = (Told::Snapshot(simulated.shared()), UptimeMs(second * 1_000));
+        let (told, now) = (Update::Snapshot(simulated.shared()), UptimeMs(second * 1_000));
         let record = recorder.take(&told, now).expect("it is small");
-        drop(app.update(Message::Told(told), now));
-        drop(app.update(Message::Told(Told::Kept(record)), now));
+        drop(app.update(Message::Update(told), now));
+        drop(app.update(Message::Update(Update::Kept(record)), now));
     }
     app
 }
@@ -90,8 +90,8 @@ fn only_what_is_now_and_unlocked_may_be_changed() {
 fn another_cluster_begins_with_nothing_known_and_its_own_lock() {
     let mut app = console();
     press(&mut app, "[[:rw\n3/orders\n");
-    let sent = Sent { context: Some("prod".into()), is_production: true, colour: None };
-    app.send_to(sent);
+    let sent = Target { context: Some("prod".into()), is_production: true, colour: None };
+    app.set_target(sent);
     assert!(app.model.newest.is_none() && app.past.is_none() && app.tape.last().is_none());
     assert_eq!(app.place(), &Place::Screen(Screen::Overview));
     assert!(app.lists.of(Listing::Partitions).filter.is_empty());

@@ -1,49 +1,47 @@
-//! What is typed after `:`: the name of a screen, a partition, a topic, a node, a group.
+//! Parses and completes commands after `:`, such as a screen, a partition or `drain n2`.
 
 use clap::ValueEnum as _;
 
 use walrus_admin::{
     operation::OperationState,
-    plan::{Place, ROLLOVER_PER_MINUTE, Wanted, Which},
+    plan::{ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };
 use walrus_types::NodeId;
 
-use super::{doing::Wish, lists::told_operations};
+use super::{dialog::MenuItem, lists::told_operations, stopping};
 use crate::{
     model::{Model, PartitionName},
     screen::Screen,
 };
 
-/// Where a command leads.
+/// A parsed command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Goal {
-    /// A screen.
     Screen(Screen),
-    /// A partition's chain.
+    /// The segments of a partition.
     Partition(PartitionName),
     /// The partitions of a topic.
     Topic(String),
-    /// A group.
     Group(String),
-    /// The cluster of another context.
+    /// Switch to another context.
     Context(String),
-    /// Something to be done to the cluster.
-    Do(Wish),
-    /// Leave to change something.
+    /// A change of the cluster.
+    Do(MenuItem),
+    /// `:rw`: allow changes.
     Unlock,
-    /// No leave any more.
+    /// `:ro`: forbid changes.
     Shut,
-    /// Out.
+    /// End the console.
     Quit,
 }
 
-/// What stands before the name of a context.
+/// Prefix of the command that switches the context.
 const CONTEXT: &str = "context ";
 
-/// Names that are offered at most.
+/// Maximum number of suggestions.
 const OFFERED_MAX: usize = 200;
 
-/// Where a command leads, if it leads anywhere.
+/// Parses a command; `None` if it matches nothing.
 #[must_use]
 pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     let typed = typed.trim();
@@ -76,34 +74,37 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     groups.iter().any(|group| group.group == typed).then(|| Goal::Group(typed.to_owned()))
 }
 
-/// What stands before what is to be changed.
-const VERBS: [&str; 6] = ["drain", "undrain", "remove", "rollover", "transfer", "cancel"];
+/// Verbs that take a target.
+const VERBS: [&str; 7] = ["drain", "undrain", "remove", "rollover", "transfer", "cancel", "stop"];
 
-/// Something to be done, as it is typed: a verb, and what it is done to. What that comes to is for
-/// the server to say.
-fn wish(model: &Model, typed: &str) -> Option<Wish> {
+/// Parses a verb with its target. The server validates the target when it makes the plan.
+fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
     let (verb, of) = typed.split_once(' ')?;
     let of = of.trim();
     let node = || of.parse::<NodeId>().ok();
     Some(match verb {
-        "drain" => Wish::Plan(Wanted::Drain { node: node()? }),
-        "undrain" => Wish::Plan(Wanted::Undrain { node: node()? }),
-        "remove" => Wish::Plan(Wanted::Remove { node: node()? }),
-        "transfer" => Wish::Plan(Wanted::TransferRaft { to: node()? }),
+        "drain" => MenuItem::Plan(Wanted::Drain { node: node()? }),
+        "undrain" => MenuItem::Plan(Wanted::Undrain { node: node()? }),
+        "remove" => MenuItem::Plan(Wanted::Remove { node: node()? }),
+        "transfer" => MenuItem::Plan(Wanted::TransferRaft { to: node()? }),
         "rollover" => rollover(which(model, of)?),
         "cancel" => {
             let id = of.parse().ok()?;
             let known = told_operations(model).iter().find(|one| one.id == id)?;
-            Wish::cancel(known)
+            MenuItem::cancel(known)
+        }
+        "stop" => {
+            let run: u64 = of.parse().ok()?;
+            stopping::wish(model.runs().iter().find(|one| one.run == run)?)?
         }
         _ => return None,
     })
 }
 
-/// Partitions that are rolled over.
+/// The action that rolls over these partitions.
 #[must_use]
-pub const fn rollover(which: Which) -> Wish {
-    Wish::Plan(Wanted::Rollover { which, per_minute: ROLLOVER_PER_MINUTE })
+pub const fn rollover(which: Which) -> MenuItem {
+    MenuItem::Plan(Wanted::Rollover { which, per_minute: ROLLOVER_PER_MINUTE })
 }
 
 fn which(model: &Model, of: &str) -> Option<Which> {
@@ -112,15 +113,18 @@ fn which(model: &Model, of: &str) -> Option<Which> {
     }
     let topics = model.seen().map(|snapshot| snapshot.topics.as_slice()).unwrap_or_default();
     if topics.iter().any(|topic| topic.topic == of) {
-        return Some(Which::These(vec![Place { topic: of.to_owned(), partition: None }]));
+        return Some(Which::These(vec![TopicOrPartition {
+            topic: of.to_owned(),
+            partition: None,
+        }]));
     }
     if let Some(PartitionName { topic, partition }) = partition(of) {
-        return Some(Which::These(vec![Place { topic, partition: Some(partition) }]));
+        return Some(Which::These(vec![TopicOrPartition { topic, partition: Some(partition) }]));
     }
     of.parse::<NodeId>().ok().map(Which::LedBy)
 }
 
-/// `topic/partition`.
+/// Parses `topic/partition`.
 #[must_use]
 pub fn partition(given: &str) -> Option<PartitionName> {
     let (topic, partition) = given.rsplit_once('/')?;
@@ -128,7 +132,7 @@ pub fn partition(given: &str) -> Option<PartitionName> {
     Some(PartitionName { topic: topic.to_owned(), partition })
 }
 
-/// What a verb that was typed may be done to.
+/// Suggestions for the target of the entered verb.
 fn objects(model: &Model, typed: &str) -> Vec<String> {
     let Some((verb, _)) = typed.split_once(' ').filter(|(verb, _)| VERBS.contains(verb)) else {
         return Vec::new();
@@ -140,6 +144,10 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
             .filter(|one| one.state == OperationState::Running)
             .map(|one| one.id.to_string())
             .collect(),
+        "stop" => {
+            let open = model.runs().iter().filter(|run| stopping::wish(run).is_some());
+            open.map(|run| run.run.to_string()).collect()
+        }
         "rollover" => std::iter::once("all".to_owned())
             .chain(snapshot.topics.iter().map(|topic| topic.topic.clone()))
             .collect(),
@@ -148,7 +156,7 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
     names.into_iter().map(|name| format!("{verb} {name}")).collect()
 }
 
-/// What may be meant by what was typed so far: names that begin with it.
+/// Suggestions that start with the entered text.
 #[must_use]
 pub fn offers(model: &Model, contexts: &[String], typed: &str) -> Vec<String> {
     let screens = Screen::value_variants()
@@ -166,7 +174,7 @@ pub fn offers(model: &Model, contexts: &[String], typed: &str) -> Vec<String> {
     names.filter(|name| name.starts_with(typed)).take(OFFERED_MAX).collect()
 }
 
-/// What all offers begin with.
+/// The longest common prefix of the suggestions.
 #[must_use]
 pub fn completed(offers: &[String]) -> Option<String> {
     let (first, rest) = offers.split_first()?;

@@ -1,4 +1,4 @@
-//! The list of clients.
+//! Filters and sorts the list of client connections.
 
 use std::cmp::Reverse;
 
@@ -6,7 +6,7 @@ use walrus_admin::connection::Client;
 
 use super::lists::passes;
 
-/// The rows that pass, in that order.
+/// The rows that match the filter, sorted.
 pub(super) fn rows(all: &[Client], filter: &str, order: usize) -> Vec<(usize, usize)> {
     let kept = all.iter().enumerate().filter(|(_, one)| passes(filter, |text| has(one, text)));
     let mut rows: Vec<(usize, usize)> = kept.map(|(at, _)| (at, 0)).collect();

@@ -1,88 +1,84 @@
-//! Who may change the cluster from here: the guard alone hands out permission, and asks first.
+//! Decides whether the console may change the cluster. Every change needs a [`Permit`].
 //!
-//! Where a cluster is marked as production the console begins read-only; it is unlocked for
-//! [`UNLOCKED_MS`] at a time. What is shown must be what is now.
+//! For a production cluster the console starts read-only and can be unlocked for [`UNLOCKED_MS`].
+//! Changes also require that the screen shows current data.
 
 use thiserror::Error;
 use walrus_types::UptimeMs;
 
 use crate::model::STALE_MS;
 
-/// How long an unlocked console stays so.
+/// How long a console of a production cluster stays unlocked.
 pub const UNLOCKED_MS: u64 = 10 * 60_000;
 
-/// Leave to change the cluster once. Only [`Guard::permit`] gives it.
+/// Permission for one change. Only [`Guard::permit`] creates it.
 #[derive(Debug, PartialEq, Eq)]
-#[must_use = "whoever asks for leave is about to use it"]
+#[must_use = "a permit is for a change that follows"]
 pub struct Permit(());
 
-/// Why nothing may be changed.
+/// Why a change is not allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Refused {
-    /// The console only looks.
-    #[error("this is read-only; :rw unlocks it for 10 minutes")]
+    /// The console is locked.
+    #[error("the console is read-only; :rw unlocks it for 10 minutes")]
     ReadOnly,
-    /// What is shown was at another time.
-    #[error("what is shown is not what is now; L goes back to now")]
+    /// The screen shows the past.
+    #[error("this screen shows the past; L returns to now")]
     Past,
-    /// A recording has no cluster.
-    #[error("this is a recording: there is nothing to change")]
+    /// The console plays a recording.
+    #[error("a recording cannot be changed")]
     Recording,
-    /// What is shown is old.
-    #[error("what is shown is old: nobody answers")]
+    /// The data is older than [`STALE_MS`].
+    #[error("the data is stale, because no node responds")]
     Stale,
 }
 
-/// What is shown, as far as that matters for changes.
+/// The data on the screen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shown {
-    /// It is held, or of another time.
+    /// Paused, or of another time.
     pub is_past: bool,
-    /// It is of a recording.
     pub is_recording: bool,
-    /// How old it is; `None` where nothing is known.
+    /// Age of the data; `None` without data.
     pub age_ms: Option<u64>,
 }
 
-/// Whether changes are let through.
+/// Whether changes are allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Lock {
-    /// Always.
     Open,
-    /// Never.
     Shut,
-    /// Until then.
     OpenUntil(UptimeMs),
 }
 
-/// Lets changes through, or says why not.
+/// The lock of the console.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Guard {
     lock: Lock,
-    /// Whether it shuts again by itself.
+    /// Whether an unlocked console locks itself after [`UNLOCKED_MS`].
     shuts: bool,
 }
 
 impl Guard {
-    /// Of a cluster in production: shut until somebody unlocks it. Of any other: open.
+    /// Locked for a production cluster, unlocked for any other.
     #[must_use]
     pub const fn new(is_production: bool) -> Self {
         let lock = if is_production { Lock::Shut } else { Lock::Open };
         Self { lock, shuts: is_production }
     }
 
-    /// Unlocks it at `now`.
+    /// Allows changes from `now` on.
     pub const fn unlock(&mut self, now: UptimeMs) {
         let until = UptimeMs(now.0.saturating_add(UNLOCKED_MS));
         self.lock = if self.shuts { Lock::OpenUntil(until) } else { Lock::Open };
     }
 
-    /// Shuts it until somebody unlocks it.
+    /// Forbids changes until the next [`Self::unlock`].
     pub const fn shut(&mut self) {
         (self.lock, self.shuts) = (Lock::Shut, true);
     }
 
-    /// Whether it is shut at `now`.
+    /// Whether changes are forbidden at `now`.
     #[must_use]
     pub fn is_shut(&self, now: UptimeMs) -> bool {
         match self.lock {
@@ -92,7 +88,7 @@ impl Guard {
         }
     }
 
-    /// How long it stays open, if it shuts by itself.
+    /// Time until the console locks itself, if it does.
     #[must_use]
     pub fn left_ms(&self, now: UptimeMs) -> Option<u64> {
         match self.lock {
@@ -101,10 +97,10 @@ impl Guard {
         }
     }
 
-    /// Leave for one change at `now`, of a cluster that is shown so.
+    /// Returns a permit for one change at `now`.
     ///
     /// # Errors
-    /// Why it may not be.
+    /// The console is locked, or does not show current data.
     pub fn permit(&self, now: UptimeMs, shown: Shown) -> Result<Permit, Refused> {
         match shown {
             Shown { is_recording: true, .. } => Err(Refused::Recording),

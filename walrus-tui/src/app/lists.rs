@@ -1,47 +1,47 @@
-//! The lists of the screens: which rows there are, in which order, which is chosen.
+//! The lists of the screens: filter, sort order and selected row.
 
 mod partitions;
 
 use std::cmp::Reverse;
 
 use walrus_admin::{
-    group::{Group, GroupList},
+    group::{GroupList, GroupSummary},
     operation::Operation,
+    playbook::PlaybookRun,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
 };
 use walrus_types::{NodeId, OperationId};
 
-use super::{connected, going};
+use super::{connected, deletions, window::Window};
 use crate::{
     model::{
         Model, PartitionName,
         change::{Change, Subject},
     },
     screen::Screen,
-    ui::table::Window,
 };
 
-/// What a screen lists.
+/// The content of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listing {
     /// Partitions of all topics.
     Partitions,
-    /// Nodes.
     Nodes,
     /// Consumer groups.
     Groups,
-    /// Connections of clients.
+    /// Client connections.
     Clients,
-    /// What goes, and what stands in its way.
-    Going,
-    /// What changed, the newest first.
+    /// Segment deletions.
+    Deletions,
+    /// Changes of the cluster, newest first.
     Changes,
-    /// Operations, the newest first.
+    /// Newest first.
     Operations,
+    /// Playbook runs, newest first.
+    Playbooks,
 }
 
 impl Listing {
-    /// Of a screen, if it has one.
     #[must_use]
     pub const fn of(screen: Screen) -> Option<Self> {
         match screen {
@@ -50,26 +50,27 @@ impl Listing {
             Screen::Groups => Some(Self::Groups),
             Screen::Events => Some(Self::Changes),
             Screen::Operations => Some(Self::Operations),
-            Screen::Gc => Some(Self::Going),
+            Screen::Gc => Some(Self::Deletions),
             Screen::Clients => Some(Self::Clients),
-            Screen::Overview | Screen::Raft | Screen::Storage | Screen::Playbooks => None,
+            Screen::Playbooks => Some(Self::Playbooks),
+            Screen::Overview | Screen::Raft | Screen::Storage | Screen::Security => None,
         }
     }
 
-    /// By what it may be ordered, the first unless somebody says otherwise.
+    /// The sort orders; the first is the default.
     #[must_use]
     pub const fn orders(self) -> &'static [&'static str] {
         match self {
             Self::Partitions => &["name", "leader", "segments", "bytes"],
-            Self::Nodes => &["number", "leases", "bytes in", "cores"],
-            Self::Groups => &["name", "records behind", "time behind", "risk"],
+            Self::Nodes => &["number", "leaders", "bytes in", "CPU"],
+            Self::Groups => &["name", "record lag", "time lag", "risk"],
             Self::Clients => &["node", "name", "requests", "bytes in", "bytes out", "idle"],
-            Self::Going => &["urgency", "bytes", "node"],
-            Self::Changes | Self::Operations => &["time"],
+            Self::Deletions => &["urgency", "bytes", "node"],
+            Self::Changes | Self::Operations | Self::Playbooks => &["time"],
         }
     }
 
-    /// Which of [`Listing::orders`] a column is of, by its title.
+    /// Index in [`Listing::orders`] of the column with this title.
     #[must_use]
     pub fn order_of(self, title: &str) -> Option<usize> {
         let order = match (self, title) {
@@ -78,79 +79,74 @@ impl Listing {
             (Self::Partitions, "SEGMENTS") => "segments",
             (Self::Partitions, "SEALED") => "bytes",
             (Self::Nodes, "ID") => "number",
-            (Self::Nodes, "LEASES") => "leases",
+            (Self::Nodes, "LEADS") => "leaders",
             (Self::Nodes, "IN/s") => "bytes in",
-            (Self::Nodes, "CPU") => "cores",
+            (Self::Nodes, "CPU") => "CPU",
             (Self::Groups, "GROUP") => "name",
-            (Self::Groups, "RECORDS") => "records behind",
-            (Self::Groups, "TIME") => "time behind",
+            (Self::Groups, "RECORDS") => "record lag",
+            (Self::Groups, "TIME") => "time lag",
             (Self::Groups, "RISK") => "risk",
-            (Self::Clients | Self::Going, "NODE") => "node",
+            (Self::Clients | Self::Deletions, "NODE") => "node",
             (Self::Clients, "CLIENT") => "name",
             (Self::Clients, "REQUESTS") => "requests",
             (Self::Clients, "IN") => "bytes in",
             (Self::Clients, "OUT") => "bytes out",
             (Self::Clients, "IDLE") => "idle",
-            (Self::Going, "BYTES") => "bytes",
-            (Self::Going, "STATE") => "urgency",
+            (Self::Deletions, "BYTES") => "bytes",
+            (Self::Deletions, "STATE") => "urgency",
             _ => return None,
         };
         self.orders().iter().position(|other| *other == order)
     }
 }
 
-/// What a row is of. The chosen row stays chosen wherever it stands in the next list.
+/// Identity of a row. The selected row stays selected when its position changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RowOf {
-    /// A partition.
     Partition(PartitionName),
-    /// A node.
     Node(NodeId),
-    /// A group.
     Group(String),
-    /// A connection, by its node and its number there.
+    /// Node and connection ID.
     Client(NodeId, u64),
-    /// What goes on a node, by its name there; and of which partition.
-    Going(NodeId, String, Option<PartitionName>),
-    /// A change, by its number since the console began.
+    /// A deletion: node, name and partition.
+    Deletions(NodeId, String, Option<PartitionName>),
+    /// Number of the change since the start of the console.
     Change(u64),
-    /// An operation.
     Operation(OperationId),
+    /// Number of the run.
+    Playbook(u64),
 }
 
-/// A list.
 #[derive(Debug, Clone, Default)]
 pub struct Listed {
-    /// Places in what is listed: of partitions the topic's and its own, else the first number.
+    /// Indexes into the data: topic and partition for partitions, otherwise only the first is used.
     pub rows: Vec<(usize, usize)>,
-    /// Which of them are seen.
+    /// The visible rows and the selected one.
     pub window: Window,
-    /// By which of [`Listing::orders`] they are ordered.
+    /// Index in [`Listing::orders`].
     pub order: usize,
-    /// The other way around.
+    /// Whether the order is reversed.
     pub reversed: bool,
-    /// What they must have; with `!` before it, must not.
+    /// Text that a row must contain; after `!`, must not contain.
     pub filter: String,
-    /// The chosen one.
     pub chosen: Option<RowOf>,
-    /// What a long list was made of.
+    /// The inputs of the current list of partitions.
     made: Option<partitions::Made>,
 }
 
-/// All lists.
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
     partitions: Listed,
     nodes: Listed,
     groups: Listed,
     clients: Listed,
-    going: Listed,
+    deletions: Listed,
     changes: Listed,
     operations: Listed,
+    playbooks: Listed,
 }
 
 impl Lists {
-    /// One of them.
     #[must_use]
     pub const fn of(&self, listing: Listing) -> &Listed {
         match listing {
@@ -158,26 +154,27 @@ impl Lists {
             Listing::Nodes => &self.nodes,
             Listing::Groups => &self.groups,
             Listing::Clients => &self.clients,
-            Listing::Going => &self.going,
+            Listing::Deletions => &self.deletions,
             Listing::Changes => &self.changes,
             Listing::Operations => &self.operations,
+            Listing::Playbooks => &self.playbooks,
         }
     }
 
-    /// One of them.
     pub const fn of_mut(&mut self, listing: Listing) -> &mut Listed {
         match listing {
             Listing::Partitions => &mut self.partitions,
             Listing::Nodes => &mut self.nodes,
             Listing::Groups => &mut self.groups,
             Listing::Clients => &mut self.clients,
-            Listing::Going => &mut self.going,
+            Listing::Deletions => &mut self.deletions,
             Listing::Changes => &mut self.changes,
             Listing::Operations => &mut self.operations,
+            Listing::Playbooks => &mut self.playbooks,
         }
     }
 
-    /// Makes one anew from what is known.
+    /// Updates a list from the model.
     pub fn refresh(&mut self, listing: Listing, model: &Model) {
         let listed = self.of_mut(listing);
         listed.refresh(listing, model);
@@ -188,14 +185,15 @@ impl Lists {
         });
         let last = listed.rows.len().saturating_sub(1);
         listed.window.chosen = chosen.unwrap_or_else(|| listed.window.chosen.min(last));
-        // Who has chosen nothing yet looks at the newest change.
-        let is_new_first = matches!(listing, Listing::Changes | Listing::Operations);
+        // With the first row selected, the selection follows the newest entry.
+        let is_new_first =
+            matches!(listing, Listing::Changes | Listing::Operations | Listing::Playbooks);
         let follows = is_new_first && listed.window.chosen == 0;
         let chosen = if follows { None } else { self.chosen(listing, model) };
         self.of_mut(listing).chosen = chosen;
     }
 
-    /// Chooses another row.
+    /// Selects another row.
     pub fn step(&mut self, listing: Listing, model: &Model, to: impl Fn(usize, usize) -> usize) {
         let listed = self.of_mut(listing);
         let last = listed.rows.len().saturating_sub(1);
@@ -217,11 +215,12 @@ impl Listed {
             Listing::Nodes => nodes(model, filter, *order),
             Listing::Groups => groups(model, filter, *order),
             Listing::Clients => connected::rows(model.client_list(), filter, *order),
-            Listing::Going => {
-                model.seen().map_or_else(Vec::new, |seen| going::rows(seen, filter, *order))
+            Listing::Deletions => {
+                model.seen().map_or_else(Vec::new, |seen| deletions::rows(seen, filter, *order))
             }
             Listing::Changes => changes(model, filter),
             Listing::Operations => operations(model, filter),
+            Listing::Playbooks => playbooks(model, filter),
         };
         if *reversed {
             rows.reverse();
@@ -243,18 +242,19 @@ fn row_of(listing: Listing, model: &Model, at: (usize, usize)) -> Option<RowOf> 
             let client = model.client_list().get(at.0)?;
             RowOf::Client(client.node, client.connection)
         }
-        Listing::Going => {
-            let (node, entry) = going::entry_at(model.seen()?, at)?;
-            RowOf::Going(node.node.node, entry.name(), entry.partition())
+        Listing::Deletions => {
+            let (node, entry) = deletions::entry_at(model.seen()?, at)?;
+            RowOf::Deletions(node.node.node, entry.name(), entry.partition())
         }
         Listing::Operations => RowOf::Operation(told_operations(model).get(at.0)?.id),
+        Listing::Playbooks => RowOf::Playbook(model.runs().get(at.0)?.run),
         Listing::Changes => {
             RowOf::Change(model.changes_dropped + u64::try_from(at.0).unwrap_or(u64::MAX))
         }
     })
 }
 
-/// What stands at a row of a list of partitions.
+/// Finds the partition of a row.
 #[must_use]
 pub fn partition_at(
     snapshot: &Snapshot,
@@ -296,7 +296,7 @@ fn groups(model: &Model, filter: &str, order: usize) -> Vec<(usize, usize)> {
         passes(filter, |text| group.group.contains(text) || group.state.contains(text))
     });
     let mut rows: Vec<(usize, usize)> = kept.map(|(at, _)| (at, 0)).collect();
-    let risk = |group: &Group| group.risk.as_ref().map_or(u64::MAX, |risk| risk.in_ms);
+    let risk = |group: &GroupSummary| group.risk.as_ref().map_or(u64::MAX, |risk| risk.in_ms);
     match order {
         1 => rows.sort_by_key(|row| Reverse(items[row.0].lag_records)),
         2 => rows.sort_by_key(|row| Reverse(items[row.0].lag_ms)),
@@ -316,7 +316,7 @@ fn changes(model: &Model, filter: &str) -> Vec<(usize, usize)> {
     kept.map(|(at, _)| (at, 0)).collect()
 }
 
-/// The operations that are known, the newest first.
+/// The operations of the snapshot, newest first.
 #[must_use]
 pub fn told_operations(model: &Model) -> &[Operation] {
     model.seen().and_then(|snapshot| snapshot.operations.as_deref()).unwrap_or_default()
@@ -334,13 +334,24 @@ fn operations(model: &Model, filter: &str) -> Vec<(usize, usize)> {
     kept.map(|(at, _)| (at, 0)).collect()
 }
 
-/// `text` is part of what people call something; `!text` is not.
+fn playbooks(model: &Model, filter: &str) -> Vec<(usize, usize)> {
+    let has = |run: &PlaybookRun, text: &str| {
+        run.name.contains(text)
+            || run.run.to_string() == text
+            || run.state.name() == text
+            || run.verdict.words() == text
+    };
+    let runs = model.runs().iter().enumerate();
+    let kept = runs.filter(|(_, run)| passes(filter, |text| has(run, text)));
+    kept.map(|(at, _)| (at, 0)).collect()
+}
+
+/// Applies a filter: `text` must match, `!text` must not.
 pub(super) fn passes(filter: &str, has: impl Fn(&str) -> bool) -> bool {
     let (wanted, text) = filter.strip_prefix('!').map_or((true, filter), |text| (false, text));
     text.is_empty() || has(text) == wanted
 }
 
-/// What a change leads to when it is opened.
 #[must_use]
 pub fn leads_to(change: &Change) -> Option<PartitionName> {
     match &change.subject {

@@ -1,122 +1,88 @@
-//! The console itself: what happens goes in, what is to be done comes out.
+//! The state of the console. [`App::update`] takes a [`Message`] and returns [`Effect`]s.
 //!
-//! Pure: no clock, no terminal, no socket. Drawing reads it ([`crate::ui`]), the loop around it
-//! carries out what it asks for ([`crate::runtime`]).
+//! No clock, terminal or socket is used here. [`crate::ui`] draws the state, [`crate::runtime`]
+//! carries out the effects.
 
-pub mod acting;
+pub mod actions;
 pub mod command;
 mod connected;
-pub mod doing;
-pub mod going;
+pub mod deletions;
+pub mod dialog;
 pub mod guard;
 pub mod lists;
+mod message;
 mod mouse;
+mod navigation;
 pub mod past;
-mod places;
 mod player;
-pub mod travel;
+pub mod records;
+pub mod seek;
+mod step;
+pub mod stopping;
 mod typing;
+pub mod window;
 
-use std::path::PathBuf;
-
-use crossterm::event::{KeyEvent, MouseEvent};
-use walrus_admin::context::{Chosen, Colour};
+use crossterm::event::KeyEvent;
+use walrus_client::context::{Chosen, Colour};
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::{
-    doing::{Act, Acted, Doing},
+    dialog::Dialog,
     guard::{Guard, Permit, Refused, Shown},
     lists::{Listed, Lists},
     past::Past,
-    travel::{Arrived, Travel, Travels},
+    records::Records,
+    seek::Seeks,
+    step::Step,
 };
-pub use self::{places::Place, typing::Typing};
+pub use self::{
+    message::{Effect, Message},
+    navigation::Place,
+    typing::Typing,
+};
 use crate::{
+    format::payload::Format,
+    input::{
+        hits::Hits,
+        keymap::{Action, Keymap},
+    },
     model::Model,
     screen::Screen,
     source::{
-        Told, Wanted,
+        Update,
         record::{
             Record, Tape,
-            tape::{Ended, Way},
+            tape::{Direction, Ended},
         },
     },
-    ui::{
-        hits::Hits,
-        keymap::{Action, Keymap},
-        theme::Theme,
-    },
+    theme::Theme,
 };
 
-/// Rows that a page key goes.
+/// Rows per page key.
 const PAGE: usize = 10;
-/// How long the console says something before the keys are shown again.
+/// How long the footer shows a message.
 const TOLD_MS: u64 = 5_000;
 
-/// What happens.
-#[derive(Debug, Clone)]
-pub enum Message {
-    /// A key was pressed.
-    Key(KeyEvent),
-    /// A text was pasted: it goes where text is typed, and nowhere else.
-    Paste(String),
-    /// The terminal has another size, or has to be drawn anew.
-    Resized,
-    /// Time has passed.
-    Tick,
-    /// The source has something.
-    Told(Told),
-    /// The mouse did something.
-    Mouse(MouseEvent),
-    /// What became of something that was asked for.
-    Said(String),
-    /// The cluster answered what was asked of it.
-    Acted(Acted),
-    /// A way to another moment was gone.
-    Arrived(Box<Arrived>),
-}
-
-/// What is to be done.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect {
-    /// Ask the source for this.
-    Ask(Wanted),
-    /// End the console.
-    Quit,
-    /// Copy a text to where the terminal keeps such.
-    Copy(String),
-    /// Write what is shown to a file.
-    Write(PathBuf),
-    /// Take the mouse, or let it go.
-    Mouse(bool),
-    /// Show the cluster of another context.
-    Switch(String),
-    /// Ask the cluster for a plan, or to carry one out.
-    Act(Act),
-    /// Go a way to another moment, which takes a while.
-    Travel(Box<Travel>),
-}
-
-/// What is shown above everything else.
+/// A box over the current screen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Overlay {
-    /// What keys do.
+    /// The keymap.
     Help,
 }
 
-/// Which cluster the console was sent to.
+/// The cluster that the console shows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sent {
-    /// The context's name, where it has one.
+pub struct Target {
+    /// Name of the context, if one is used.
     pub context: Option<String>,
-    /// Whether a mistake there would be one in earnest.
+    /// Whether the context is marked as production.
     pub is_production: bool,
-    /// What its header looks like.
+    /// Colour of the header.
     pub colour: Option<Colour>,
 }
 
-impl Sent {
-    /// To the cluster that was chosen.
+impl Target {
+    /// The cluster of a context.
     #[must_use]
     pub fn to(chosen: &Chosen) -> Self {
         Self {
@@ -127,55 +93,55 @@ impl Sent {
     }
 }
 
-/// The console.
+/// The state of the console.
 #[derive(Debug)]
 pub struct App {
-    /// What is known.
+    /// Data of the cluster at the shown time.
     pub model: Model,
-    /// The console's own time at what is shown: now, unless that is the past.
+    /// The shown time on the console's clock: the present, unless the past is shown.
     pub now: UptimeMs,
-    /// How it looks.
     pub theme: Theme,
-    /// Where the way led, the present screen last. Never empty.
+    /// The navigation path, with the current screen last. Never empty.
     pub places: Vec<Place>,
-    /// The lists of all screens.
     pub lists: Lists,
-    /// The chosen row of a chain or a group: of a chain counted from the newest.
+    /// Selected row on the screen of a partition (counted from the newest segment) or a group.
     pub link: usize,
-    /// What is being typed.
+    /// Data of the records screen.
+    pub records: Option<Records>,
+    /// Format of records.
+    pub format: Format,
+    /// The open text input.
     pub typing: Option<Typing>,
-    /// What is shown above everything else.
     pub overlay: Option<Overlay>,
-    /// What is being done to the cluster.
-    pub doing: Option<Doing>,
-    /// What keys do.
+    /// The open dialog for a change.
+    pub dialog: Option<Dialog>,
     pub keys: Keymap,
-    /// What was told, to go back to.
+    /// Recorded data, to look back.
     pub tape: Tape,
-    /// What is shown, if that is not what is now.
+    /// Set while the past is shown.
     pub past: Option<Past>,
-    /// Which cluster this is.
-    pub sent: Sent,
-    /// Other contexts, by their names.
+    pub target: Target,
+    /// Names of all contexts, for completion.
     pub contexts: Vec<String>,
-    /// Whether changes are let through.
+    /// Whether changes are allowed.
     pub guard: Guard,
-    /// Whether the mouse is taken.
+    /// Whether the mouse is enabled.
     pub mouse: bool,
-    /// What is where in the picture, for the mouse.
+    /// Positions of tables in the last frame, for the mouse.
     pub hits: Hits,
-    /// Ways to other moments.
-    pub travels: Travels,
-    /// What the console says, and since when.
+    /// Seeks to other times.
+    pub seeks: Seeks,
+    /// The message in the footer, and when it was set.
     said: Option<(String, UptimeMs)>,
-    /// The row that was clicked last, and when.
+    /// The last clicked row, for double clicks.
     click: Option<(usize, UptimeMs)>,
     clock: UptimeMs,
     refreshes: u64,
+    readings: u64,
 }
 
 impl App {
-    /// A console that has just begun and knows nothing.
+    /// A console without data.
     #[must_use]
     pub fn new(theme: Theme) -> Self {
         Self {
@@ -185,32 +151,36 @@ impl App {
             places: vec![Place::Screen(Screen::Overview)],
             lists: Lists::default(),
             link: 0,
+            records: None,
+            format: Format::Text,
             typing: None,
             overlay: None,
-            doing: None,
+            dialog: None,
             keys: Keymap::default(),
             tape: Tape::ring(),
             past: None,
-            sent: Sent::default(),
+            target: Target::default(),
             contexts: Vec::new(),
             guard: Guard::new(false),
             mouse: false,
             hits: Hits::default(),
-            travels: Travels::default(),
+            seeks: Seeks::default(),
             said: None,
             click: None,
             clock: UptimeMs(0),
             refreshes: 0,
+            readings: 0,
         }
     }
 
-    /// The time that is shown: that of the cluster, as far as it is known.
+    /// The shown time by the cluster's clock; `None` without data.
     #[must_use]
     pub fn wall(&self) -> Option<TimestampMs> {
         wall(&self.model, self.now)
     }
 
-    /// The cluster's time now, whatever is shown; a recording has none.
+    /// The present time by the cluster's clock, also while the past is shown; `None` for a
+    /// recording.
     #[must_use]
     pub fn wall_now(&self) -> Option<TimestampMs> {
         match &self.past {
@@ -219,8 +189,8 @@ impl App {
         }
     }
 
-    /// Something happened at `clock`. Answers what is to be done; whatever happened, a new picture
-    /// is due unless it was a [`Message::Tick`] that changed none.
+    /// Handles an input at `clock` and returns the effects. After every message except
+    /// [`Message::Tick`] the screen must be redrawn.
     pub fn update(&mut self, message: Message, clock: UptimeMs) -> Vec<Effect> {
         self.clock = clock;
         match self.past {
@@ -228,7 +198,8 @@ impl App {
             None => self.now = clock,
         }
         let mut effects = self.happens(message);
-        effects.extend(self.travels.leaving.take().map(Effect::Travel));
+        effects.extend(self.forget_records());
+        effects.extend(self.seeks.leaving.take().map(Effect::Seek));
         effects
     }
 
@@ -238,59 +209,60 @@ impl App {
             Message::Mouse(event) => return self.moused(event),
             Message::Paste(text) if self.typing.is_some() => self.typed(&text),
             Message::Paste(_) | Message::Resized | Message::Tick => {}
-            Message::Told(told) => self.told(told),
+            Message::Update(told) => self.told(told),
             Message::Said(what) => self.tell(what),
-            Message::Acted(acted) => return self.acted(acted),
-            Message::Arrived(arrived) => self.arrived(*arrived),
+            Message::ChangeResponse(response) => return self.response(response),
+            Message::Read(reading, read) => self.read(&reading, read),
+            Message::SeekResult(seek_result) => self.seek_result(*seek_result),
         }
         Vec::new()
     }
 
-    fn told(&mut self, told: Told) {
+    fn told(&mut self, told: Update) {
         match told {
-            Told::Kept(record) => return self.kept(record),
-            Told::Ended(how) if self.is_replay() => return self.tape.end(how),
-            Told::Ended(Ended::Short(why)) => return self.tell(why),
-            Told::Ended(Ended::Whole) => return,
+            Update::Kept(record) => return self.kept(record),
+            Update::Ended(how) if self.is_replay() => return self.tape.end(how),
+            Update::Ended(Ended::Short(why)) => return self.tell(why),
+            Update::Ended(Ended::Whole) => return,
             _ => {}
         }
-        let also = self.also();
+        let detail = self.detail();
         match &mut self.past {
             None => {
-                self.model.hear(told, self.clock, also.as_ref());
+                self.model.hear(told, self.clock, detail.as_ref());
                 self.relist();
             }
             Some(past) => {
-                past.arrived += u64::from(matches!(told, Told::Snapshot(_)));
+                past.arrived += u64::from(matches!(told, Update::Snapshot(_)));
                 if let Some(live) = &mut past.live {
-                    live.hear(told, self.clock, also.as_ref());
+                    live.hear(told, self.clock, detail.as_ref());
                 }
             }
         }
     }
 
-    /// The console says something for a while.
+    /// Shows a message in the footer for [`TOLD_MS`].
     pub fn tell(&mut self, what: String) {
         self.said = Some((what, self.clock));
     }
 
-    /// What the console says now, if anything.
+    /// The current message in the footer.
     #[must_use]
     pub fn says(&self) -> Option<&str> {
         let (what, since) = self.said.as_ref()?;
         (self.clock.since(*since) < TOLD_MS).then_some(what)
     }
 
-    /// The console's own time, whatever is shown.
+    /// The present time on the console's clock, also while the past is shown.
     #[must_use]
     pub const fn clock(&self) -> UptimeMs {
         self.clock
     }
 
-    /// Leave to change the cluster once, which only the guard gives.
+    /// Returns a permit for one change.
     ///
     /// # Errors
-    /// Why it may not be.
+    /// See [`Guard::permit`].
     pub fn permit(&self) -> Result<Permit, Refused> {
         let shown = Shown {
             is_past: self.past.is_some(),
@@ -300,19 +272,19 @@ impl App {
         self.guard.permit(self.clock, shown)
     }
 
-    /// Shows another cluster, of which nothing is known yet.
-    pub fn send_to(&mut self, sent: Sent) {
-        self.guard = Guard::new(sent.is_production);
-        self.sent = sent;
+    /// Switches to another cluster and drops all data.
+    pub fn set_target(&mut self, target: Target) {
+        self.guard = Guard::new(target.is_production);
+        self.target = target;
         (self.model, self.past, self.tape) = (Model::default(), None, Tape::ring());
-        self.doing = None;
+        (self.dialog, self.records) = (None, None);
         self.now = self.clock;
         self.places = vec![Place::Screen(Screen::Overview)];
         self.lists = Lists::default();
     }
 
     fn key(&mut self, key: &KeyEvent) -> Vec<Effect> {
-        if let Some(effects) = self.doing_key(key) {
+        if let Some(effects) = self.dialog_key(key) {
             return effects;
         }
         if let Some(typing) = &self.typing {
@@ -324,7 +296,7 @@ impl App {
         let Some(action) = self.keys.action(key) else { return Vec::new() };
         self.said = None;
         if self.overlay == Some(Overlay::Help) {
-            // Any key that means something puts the help away; those that leave mean just that.
+            // Every key closes the help. Help and back do nothing else.
             self.overlay = None;
             if matches!(action, Action::Help | Action::Back) {
                 return Vec::new();
@@ -340,7 +312,7 @@ impl App {
             Action::Go(screen) => return self.go(screen),
             Action::Open => return self.open(),
             Action::Back => return self.back(),
-            Action::Filter => self.typing = self.listing().map(|_| Typing::Filter),
+            Action::Filter => self.typing = self.can_filter().then_some(Typing::Filter),
             Action::Command => self.typing = Some(Typing::Command(String::new())),
             Action::Do => self.offer(),
             Action::Sort => {
@@ -355,7 +327,10 @@ impl App {
             | Action::Slower
             | Action::Faster
             | Action::Live => self.act_on_time(action),
-            Action::Time => self.typing = Some(Typing::Time(String::new())),
+            Action::Time if self.records.is_none() => {
+                self.typing = Some(Typing::Time(String::new()));
+            }
+            Action::Time => self.act_on_time(action),
             Action::Copy => return self.copy(),
             Action::Write => self.typing = Some(Typing::File(String::new())),
             Action::Mouse => {
@@ -368,70 +343,57 @@ impl App {
             }
             Action::Refresh => {
                 self.refreshes += 1;
-                return vec![self.ask()];
+                return std::iter::once(self.ask()).chain(self.read_records(None)).collect();
             }
-            Action::Down => self.step(|at, _| at + 1),
-            Action::Up => self.step(|at, _| at.saturating_sub(1)),
-            Action::PageDown => self.step(|at, _| at + PAGE),
-            Action::PageUp => self.step(|at, _| at.saturating_sub(PAGE)),
-            Action::First => self.step(|_, _| 0),
-            Action::Last => self.step(|_, last| last),
+            Action::Records => return self.open_records(),
+            Action::Format => self.format = self.format.next(),
+            Action::Down => return self.step(Step::Down(1)),
+            Action::Up => return self.step(Step::Up(1)),
+            Action::PageDown => return self.step(Step::Down(PAGE)),
+            Action::PageUp => return self.step(Step::Up(PAGE)),
+            Action::First => return self.step(Step::First),
+            Action::Last => return self.step(Step::Last),
         }
         Vec::new()
     }
 
     fn act_on_time(&mut self, action: Action) {
+        if self.records.is_some() {
+            let back = self.keys.key_of(Action::Back);
+            return self
+                .tell(format!("records have no history; leave this screen with {back} first"));
+        }
         match action {
-            Action::SampleBack => self.step_time(Way::Back, Record::is_sample, "the cluster"),
-            Action::SampleOn => self.step_time(Way::On, Record::is_sample, "the cluster"),
-            Action::EventBack => self.step_time(Way::Back, happened, "what happened"),
-            Action::EventOn => self.step_time(Way::On, happened, "what happened"),
-            Action::Slower => self.pace(Way::Back),
-            Action::Faster => self.pace(Way::On),
+            Action::SampleBack => self.step_time(Direction::Back, Record::is_sample, "sample"),
+            Action::SampleOn => self.step_time(Direction::On, Record::is_sample, "sample"),
+            Action::EventBack => self.step_time(Direction::Back, happened, "event"),
+            Action::EventOn => self.step_time(Direction::On, happened, "event"),
+            Action::Slower => self.pace(Direction::Back),
+            Action::Faster => self.pace(Direction::On),
             Action::Live => self.live(),
             _ => self.freeze(),
         }
     }
 
-    /// Copies what the chosen row is called.
+    /// Copies the name of the selected row.
     fn copy(&mut self) -> Vec<Effect> {
         match self.chosen_name() {
             Some(name) => vec![Effect::Copy(name)],
             None => {
-                self.tell("nothing is chosen here that has a name".to_owned());
+                self.tell("nothing to copy here".to_owned());
                 Vec::new()
             }
         }
+    }
+
+    fn can_filter(&self) -> bool {
+        self.listing().is_some() || self.records.as_ref().is_some_and(|it| it.open.is_none())
     }
 
     fn reorder(&mut self, change: impl FnOnce(&mut Listed, usize)) {
         if let Some(listing) = self.listing() {
             change(self.lists.of_mut(listing), listing.orders().len());
             self.relist();
-        }
-    }
-
-    fn step(&mut self, to: impl Fn(usize, usize) -> usize) {
-        if let Some(listing) = self.listing() {
-            self.lists.step(listing, &self.model, to);
-        } else {
-            let last = self.links().saturating_sub(1);
-            self.link = to(self.link, last).min(last);
-        }
-    }
-
-    /// The chosen row of the present list must be seen, `seen` of which fit.
-    pub fn fit(&mut self, seen: usize) {
-        if let Some(listing) = self.listing() {
-            let listed = self.lists.of_mut(listing);
-            listed.window = listed.window.fitted(listed.rows.len(), seen);
-        }
-    }
-
-    /// Makes the present list anew; the chosen row stays chosen, wherever it stands now.
-    fn relist(&mut self) {
-        if let Some(listing) = self.listing() {
-            self.lists.refresh(listing, &self.model);
         }
     }
 }
@@ -442,7 +404,7 @@ fn wall(model: &Model, now: UptimeMs) -> Option<TimestampMs> {
     Some(TimestampMs(snapshot.at_ms.0.saturating_add(ago)))
 }
 
-/// Whether something happened then.
+/// Whether a record has an event.
 const fn happened(record: &Record) -> bool {
     record.mark.is_some()
 }

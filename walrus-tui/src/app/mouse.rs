@@ -1,24 +1,24 @@
-//! The mouse, where it is taken: the wheel goes through rows, a click chooses one, two
-//! open it, a click on a title orders by it.
+//! Mouse input: the wheel scrolls, a click selects a row, a double click opens it, and a click on a
+//! column title sorts.
 
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 
-use super::{App, Effect};
-use crate::ui::hits::Hit;
+use super::{App, Effect, step::Step};
+use crate::input::hits::Hit;
 
-/// Rows that the wheel goes.
+/// Rows per wheel step.
 const WHEEL: usize = 3;
-/// Two clicks on a row within this open it.
+/// Maximum time between the clicks of a double click.
 const DOUBLE_MS: u64 = 400;
 
 impl App {
     pub(super) fn moused(&mut self, event: MouseEvent) -> Vec<Effect> {
-        if !self.mouse || self.overlay.is_some() || self.doing.is_some() || self.typing.is_some() {
+        if !self.mouse || self.overlay.is_some() || self.dialog.is_some() || self.typing.is_some() {
             return Vec::new();
         }
         match event.kind {
-            MouseEventKind::ScrollDown => self.step(|at, _| at.saturating_add(WHEEL)),
-            MouseEventKind::ScrollUp => self.step(|at, _| at.saturating_sub(WHEEL)),
+            MouseEventKind::ScrollDown => return self.step(Step::Down(WHEEL)),
+            MouseEventKind::ScrollUp => return self.step(Step::Up(WHEEL)),
             MouseEventKind::Down(MouseButton::Left) => {
                 match self.hits.at(event.column, event.row) {
                     Some(Hit::Row(row)) => return self.clicked(row),
@@ -31,7 +31,7 @@ impl App {
         Vec::new()
     }
 
-    /// Chooses a row; the second of two clicks on it opens it.
+    /// Selects a row, or opens it on a double click.
     fn clicked(&mut self, row: usize) -> Vec<Effect> {
         let now = self.clock();
         let is_second =
@@ -40,8 +40,7 @@ impl App {
         if is_second {
             return self.open();
         }
-        self.step(|_, last| row.min(last));
-        Vec::new()
+        self.step(Step::To(row))
     }
 
     fn order_by(&mut self, title: &str) {

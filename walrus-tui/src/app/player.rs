@@ -1,7 +1,7 @@
-//! Goes to a moment of a tape: applies its records to what is known, one after the other.
+//! Seeks on a tape by applying its records to the model.
 //!
-//! Who goes back begins at a model that was left on the way, or at a whole snapshot some way
-//! before; what that model did not see (older changes, older rates) is not on the screen then.
+//! To go back, it starts at a checkpoint or at a full snapshot some records earlier. Data from
+//! before that point, such as older changes and rates, is then missing on the screen.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -10,48 +10,49 @@ use walrus_admin::snapshot::Snapshot;
 use crate::{
     model::Model,
     source::{
-        Also, Told,
-        record::{Kind, Record, Tape, tape::Way},
+        Detail, Update,
+        record::{Kind, Record, Tape, tape::Direction},
     },
 };
 
-/// So many records lie between two models that are left on the way.
+/// Number of records between two checkpoints.
 const LEAVE_EVERY: u64 = 64;
-/// Models that are kept, and partitions of all of them.
+/// Maximum number of checkpoints.
 const LEFT_MAX: usize = 32;
+/// Maximum number of partitions in all checkpoints together.
 const LEFT_PARTITIONS_MAX: u64 = 200_000;
-/// From how many records before a moment it is made, and how many partitions times records that
-/// may be.
+/// Range for the number of records that are replayed before a target, and the maximum of records
+/// times partitions.
 const LOOK_BACK_MAX: u64 = 4_000;
 const LOOK_BACK_MIN: u64 = 60;
 const LOOK_BACK_PARTITIONS_MAX: u64 = 2_000_000;
-/// Records that are looked into for what was looked at then.
+/// Maximum number of records to search for detail data.
 const LOOK_UP_MAX: usize = 600;
 
-/// Where on a tape a model stands.
+/// The position of a model on a tape.
 #[derive(Debug, Clone, Default)]
 pub struct Player {
-    /// The last record that it has heard.
+    /// The last applied record.
     at: Option<u64>,
-    /// The last snapshot that was told up to there, on which the next builds.
+    /// The last snapshot up to there, which the next delta builds on.
     known: Option<Arc<Snapshot>>,
     left: VecDeque<Left>,
-    /// What could not be played, since that was looked at last.
+    /// Why a record could not be applied.
     trouble: Option<String>,
 }
 
-/// Where a way begins.
+/// The start of a seek.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
-    /// Where it stands.
+    /// The current position.
     Here,
-    /// Behind a record at which a model was left.
+    /// A checkpoint after this record.
     Left(u64),
-    /// Behind the record before a whole snapshot; before all of them where that is none.
+    /// A full snapshot after this record; `None` if it is the first record.
     Whole(Option<u64>),
 }
 
-/// A model that was left on the way.
+/// A checkpoint.
 #[derive(Debug, Clone)]
 struct Left {
     at: u64,
@@ -60,26 +61,26 @@ struct Left {
 }
 
 impl Player {
-    /// Stands behind the last record.
+    /// The position after the last record.
     #[must_use]
     pub fn at_end(tape: &Tape) -> Self {
         Self { at: tape.last(), ..Self::default() }
     }
 
-    /// The last record that was heard.
+    /// The last applied record.
     #[must_use]
     pub const fn at(&self) -> Option<u64> {
         self.at
     }
 
-    /// Why something is missing in what is shown.
+    /// Why the shown data is incomplete.
     #[must_use]
     pub fn trouble(&self) -> Option<&str> {
         self.trouble.as_deref()
     }
 
-    /// Brings the model to a record, with what `also` was told up to there.
-    pub fn seek(&mut self, model: &mut Model, tape: &Tape, to: u64, also: Option<&Also>) {
+    /// Brings the model to the state after record `to`, with the detail data of `detail`.
+    pub fn seek(&mut self, model: &mut Model, tape: &Tape, to: u64, detail: Option<&Detail>) {
         let many = model.figures.partitions;
         let start = self.start(tape, to, many);
         let jumps = start != Start::Here;
@@ -90,24 +91,24 @@ impl Player {
         }
         let from = self.at.map_or(tape.first(), |at| at + 1).max(tape.first());
         for number in from..=to {
-            self.hear(model, tape, number, also);
+            self.hear(model, tape, number, detail);
             if to - from >= LEAVE_EVERY && number.is_multiple_of(LEAVE_EVERY) {
                 self.leave_behind(model, number, many);
             }
         }
         self.at = Some(to);
         if jumps {
-            self.look_up(model, tape, also);
+            self.look_up(model, tape, detail);
         }
     }
 
-    /// Bytes of the records that are gone through on the way to one.
+    /// Size of the records that a seek must apply.
     #[must_use]
     pub fn bytes_to(&self, model: &Model, tape: &Tape, to: u64) -> usize {
         let at = match self.start(tape, to, model.figures.partitions) {
-            // What was told up to here is to be known first.
+            // The snapshot at the current position must be restored first.
             Start::Here if self.known.is_none() => {
-                self.at.and_then(|at| tape.find(at + 1, Way::Back, is_whole)).or(self.at)
+                self.at.and_then(|at| tape.find(at + 1, Direction::Back, is_whole)).or(self.at)
             }
             Start::Here => self.at,
             Start::Left(at) => Some(at),
@@ -117,20 +118,20 @@ impl Player {
         (from..=to).filter_map(|number| tape.get(number)).map(Record::bytes).sum()
     }
 
-    /// Bytes of the records that are looked into for what else is looked at.
+    /// Size of the records to search for detail data.
     #[must_use]
-    pub fn bytes_to_look_up(&self, tape: &Tape, also: Option<&Also>) -> usize {
-        let (Some(_), Some(at)) = (also, self.at) else { return 0 };
+    pub fn bytes_to_look_up(&self, tape: &Tape, detail: Option<&Detail>) -> usize {
+        let (Some(_), Some(at)) = (detail, self.at) else { return 0 };
         told_beside(tape, at).map(Record::bytes).sum()
     }
 
-    /// Stands where it stands, without what it needs to go on: whoever goes on has that.
+    /// Moves the snapshot and the checkpoints out, for a seek on another thread.
     pub fn leave(&mut self) -> Self {
         let (at, trouble) = (self.at, self.trouble.clone());
         std::mem::replace(self, Self { at, trouble, ..Self::default() })
     }
 
-    /// Where the way to a record begins, with so many partitions.
+    /// Chooses the start of a seek.
     fn start(&self, tape: &Tape, to: u64, partitions: u64) -> Start {
         let look_back = LOOK_BACK_PARTITIONS_MAX / partitions.max(1);
         let look_back = look_back.clamp(LOOK_BACK_MIN, LOOK_BACK_MAX);
@@ -144,11 +145,11 @@ impl Player {
         }
         let earliest = to.saturating_sub(look_back).max(tape.first());
         let after = (earliest..=to).find(|number| tape.get(*number).is_some_and(is_whole));
-        let begin = after.or_else(|| tape.find(earliest, Way::Back, is_whole));
+        let begin = after.or_else(|| tape.find(earliest, Direction::Back, is_whole));
         Start::Whole(begin.unwrap_or(tape.first()).checked_sub(1))
     }
 
-    /// Takes the model that was left there, or none at all before a whole snapshot.
+    /// Restores a checkpoint, or resets the model before a full snapshot.
     fn begin(&mut self, model: &mut Model, tape: &Tape, start: Start) {
         self.trouble = None;
         self.left.retain(|left| left.at + 1 >= tape.first());
@@ -161,10 +162,10 @@ impl Player {
         }
     }
 
-    fn hear(&mut self, model: &mut Model, tape: &Tape, number: u64, also: Option<&Also>) {
+    fn hear(&mut self, model: &mut Model, tape: &Tape, number: u64, detail: Option<&Detail>) {
         let Some(record) = tape.get(number) else { return };
         match record.told(&mut self.known) {
-            Ok(told) => model.hear(told, record.at, also),
+            Ok(told) => model.hear(told, record.at, detail),
             Err(why) => self.trouble = Some(why.to_string()),
         }
     }
@@ -181,26 +182,28 @@ impl Player {
         self.left.push_back(Left { at, known: self.known.clone(), model: model.clone() });
     }
 
-    /// What was told last, up to here, of what is looked at beside the cluster.
-    pub fn look_up(&self, model: &mut Model, tape: &Tape, also: Option<&Also>) {
+    /// Restores the detail data of `detail` from the last matching record.
+    pub fn look_up(&self, model: &mut Model, tape: &Tape, detail: Option<&Detail>) {
         model.forget_beside();
-        let (Some(also), Some(at)) = (also, self.at) else { return };
+        let (Some(detail), Some(at)) = (detail, self.at) else { return };
         for record in told_beside(tape, at) {
             if let Ok(told) = record.told(&mut None)
-                && told.is_of(also)
+                && told.is_of(detail)
             {
-                return model.hear(told, record.at, Some(also));
+                return model.hear(told, record.at, Some(detail));
             }
         }
-        let why = || "nothing of it was kept up to here".to_owned();
+        let why = || "not recorded up to this time".to_owned();
         let now = tape.get(at).map(|record| record.at).unwrap_or_default();
-        let told = match also.clone() {
-            Also::Chain(name) => Told::Chain { name, chain: Err(why()) },
-            Also::Groups => Told::Groups(Err(why())),
-            Also::Clients => Told::Clients(Err(why())),
-            Also::Group(name) => Told::Group { name, group: Err(why()) },
+        let told = match detail.clone() {
+            Detail::Chain(name) => Update::Chain { name, chain: Err(why()) },
+            Detail::Groups => Update::Groups(Err(why())),
+            Detail::Clients => Update::Clients(Err(why())),
+            Detail::Playbooks => Update::Playbooks(Err(why())),
+            Detail::Users => Update::Users(Err(why())),
+            Detail::Group(name) => Update::Group { name, group: Err(why()) },
         };
-        model.hear(told, now, Some(also));
+        model.hear(told, now, Some(detail));
     }
 }
 
@@ -208,15 +211,15 @@ const fn is_whole(record: &Record) -> bool {
     matches!(record.kind, Kind::Whole)
 }
 
-/// What was told beside the cluster up to a record, the newest first.
+/// The detail records up to `at`, newest first.
 fn told_beside(tape: &Tape, at: u64) -> impl Iterator<Item = &Record> {
     let kept = (tape.first()..=at).rev().filter_map(|number| tape.get(number));
-    kept.filter(|record| record.kind == Kind::Also).take(LOOK_UP_MAX)
+    kept.filter(|record| record.kind == Kind::Detail).take(LOOK_UP_MAX)
 }
 
-/// The snapshot that was told last, up to a record.
+/// The last snapshot up to a record.
 fn snapshot_at(tape: &Tape, at: u64) -> Option<Arc<Snapshot>> {
-    let whole = tape.find(at + 1, Way::Back, is_whole)?;
+    let whole = tape.find(at + 1, Direction::Back, is_whole)?;
     let mut known = None;
     for record in (whole..=at).filter_map(|number| tape.get(number)) {
         if matches!(record.kind, Kind::Whole | Kind::Delta) {

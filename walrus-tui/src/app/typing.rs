@@ -1,4 +1,4 @@
-//! What is typed at the bottom: filters, commands, times, names of files.
+//! Text input in the footer: filters, commands, times and file names.
 
 use std::path::PathBuf;
 
@@ -11,24 +11,24 @@ use super::{
 };
 use crate::screen::Screen;
 
-/// The longest text that is typed.
+/// Maximum length of the text.
 const TYPED_MAX: usize = 60;
 
-/// What is being typed at the bottom.
+/// An open text input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Typing {
-    /// The filter of the present list.
+    /// The filter of the current list.
     Filter,
-    /// A command, as far as it is there.
+    /// A command after `:`.
     Command(String),
     /// A time to go to.
     Time(String),
-    /// The name of a file for the picture.
+    /// A file name for the screen.
     File(String),
 }
 
 impl App {
-    /// A key while something is typed; `None` when it is none of the typing.
+    /// Handles a key; `None` if it does not belong to the text input.
     pub(super) fn type_key(&mut self, typing: &Typing, key: &KeyEvent) -> Option<Vec<Effect>> {
         match (key.code, typing) {
             (KeyCode::Char(c), _) if !key.modifiers.contains(KeyModifiers::CONTROL) => {
@@ -75,7 +75,7 @@ impl App {
         });
     }
 
-    /// Changes what is being typed.
+    /// Changes the text.
     fn edit(&mut self, change: impl FnOnce(&mut String)) {
         match (&mut self.typing, self.places.last()) {
             (Some(Typing::Command(text) | Typing::Time(text) | Typing::File(text)), _) => {
@@ -85,6 +85,11 @@ impl App {
                 if let Some(listing) = Listing::of(*screen) {
                     change(&mut self.lists.of_mut(listing).filter);
                     self.relist();
+                }
+            }
+            (Some(Typing::Filter), Some(Place::Records(_))) => {
+                if let Some(records) = &mut self.records {
+                    records.edit_filter(change);
                 }
             }
             (Some(Typing::Filter) | None, _) => {}
@@ -99,13 +104,13 @@ impl App {
                 self.guard.unlock(self.clock());
                 self.tell(match self.guard.left_ms(self.clock()) {
                     Some(ms) => format!("unlocked for {} minutes", ms / 60_000),
-                    None => "nothing here is locked".to_owned(),
+                    None => "changes are already allowed".to_owned(),
                 });
                 Vec::new()
             }
             Goal::Shut => {
                 self.guard.shut();
-                self.tell("read-only until :rw".to_owned());
+                self.tell("the console is read-only; :rw unlocks it".to_owned());
                 Vec::new()
             }
             Goal::Do(wish) => self.begin(wish),

@@ -1,7 +1,7 @@
-//! What changed, as the console lists it.
+//! Changes of the cluster for the events screen.
 //!
-//! Nodes tell it in events; where they do not, or the cluster is made up, it is derived from
-//! snapshots by the rule of `walrus_admin::event`, which is the nodes' own.
+//! They come from the events of the nodes. Without events, and for the simulated cluster, they are
+//! derived from two snapshots by the same rules that the nodes use (`walrus_admin::event`).
 
 use walrus_admin::{
     event::{Event, EventKind, derive},
@@ -10,21 +10,19 @@ use walrus_admin::{
 };
 use walrus_types::TimestampMs;
 
-use super::PartitionName;
+use crate::data::PartitionName;
 
-/// How much somebody should care.
+/// Severity of a change.
 pub use walrus_admin::event::Severity as Level;
 
-/// What something is about.
+/// The subject of a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
     /// The cluster as a whole.
     Cluster,
-    /// A node, as people write it: `n1`.
+    /// A node, like `n1`.
     Node(String),
-    /// A topic.
     Topic(String),
-    /// A partition.
     Partition(PartitionName),
 }
 
@@ -38,16 +36,12 @@ impl std::fmt::Display for Subject {
     }
 }
 
-/// Something that changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// When it happened or was seen, by the clock of a node.
+    /// When it happened or was observed, by the clock of a node.
     pub at: TimestampMs,
-    /// How much that matters.
     pub level: Level,
-    /// What it is about.
     pub subject: Subject,
-    /// In words.
     pub text: String,
 }
 
@@ -62,21 +56,25 @@ impl From<Event> for Change {
             (None, _, EventKind::Node | EventKind::Config) if event.node.is_some() => {
                 Subject::Node(event.subject)
             }
+            // With several nodes, the subject lists all of them.
+            (None, _, EventKind::Playbook) if event.subject != "cluster" => {
+                Subject::Node(event.subject)
+            }
             _ => Subject::Cluster,
         };
         Self { at: event.at_ms, level, subject, text: event.message }
     }
 }
 
-/// All that is another than before. Of a node that `tells` events only what no version of the
-/// metadata has: the rest it tells itself.
+/// The differences between two snapshots. If the node sends events (`tells`), only differences that
+/// are not in the metadata, because events cover the rest.
 pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Change> {
     let mut events = if tells { Vec::new() } else { derive::between(before, now) };
     events.extend(derive::witnessed(before, now));
     events.into_iter().map(Change::from).collect()
 }
 
-/// The greatest of all that is another than before.
+/// The highest severity of the differences between two snapshots.
 #[must_use]
 pub fn greatest(before: &Snapshot, now: &Snapshot) -> Option<Level> {
     if before.cluster != now.cluster {
@@ -88,17 +86,24 @@ pub fn greatest(before: &Snapshot, now: &Snapshot) -> Option<Level> {
     between(before, now, false).iter().map(|change| change.level).max()
 }
 
-/// What is told first by another cluster.
+/// The highest severity of playbook events since `since`, which snapshots do not contain.
+#[must_use]
+pub fn greatest_unseen(events: &[Event], since: TimestampMs) -> Option<Level> {
+    let unseen = |event: &&Event| event.kind == EventKind::Playbook && event.at_ms >= since;
+    events.iter().filter(unseen).map(|event| event.severity).max()
+}
+
+/// The change that is shown when another cluster responds.
 pub(super) fn other_cluster(now: &Snapshot) -> Change {
     Change {
         at: now.at_ms,
         level: Level::Error,
         subject: Subject::Cluster,
-        text: format!("another cluster answers: {}", now.cluster),
+        text: format!("another cluster responds: {}", now.cluster),
     }
 }
 
-/// A node's state in a word.
+/// The name of a node's state.
 #[must_use]
 pub fn state(node: &Node) -> &'static str {
     derive::state_words(node.state, node.drains)

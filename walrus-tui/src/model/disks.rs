@@ -1,23 +1,23 @@
-//! How fast disks fill, by what was free over the last minutes.
+//! Estimates how fast disks fill, from the free space of the last minutes.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use walrus_admin::snapshot::Snapshot;
 use walrus_types::{NodeId, UptimeMs};
 
-/// Between two samples.
+/// Minimum time between two samples.
 const EVERY_MS: u64 = 5_000;
-/// Samples that are kept of a disk: five minutes.
+/// Samples per disk: five minutes.
 const SAMPLES_MAX: usize = 60;
-/// Less time tells nothing.
+/// Minimum time between the first and the last sample for an estimate.
 const LEAST_MS: u64 = 10_000;
 
-/// What was free, by node.
+/// Samples of free space by node.
 #[derive(Debug, Clone, Default)]
 pub struct Disks(BTreeMap<NodeId, VecDeque<(UptimeMs, u64)>>);
 
 impl Disks {
-    /// Takes what a snapshot of `now` tells of nodes that answer.
+    /// Adds samples from a snapshot of `now`, for nodes that respond.
     pub fn take(&mut self, snapshot: &Snapshot, now: UptimeMs) {
         for entry in snapshot.nodes.iter().filter(|entry| entry.silent.is_none()) {
             let Some(disk) = entry.vitals.as_ref().and_then(|vitals| vitals.disk) else { continue };
@@ -33,8 +33,8 @@ impl Disks {
         self.0.retain(|node, _| snapshot.nodes.iter().any(|entry| entry.node.node == *node));
     }
 
-    /// Bytes by which a disk fills each second, below zero where it empties; `None` until that is
-    /// known.
+    /// Growth of the used space in bytes per second, negative if it shrinks; `None` without enough
+    /// samples.
     #[must_use]
     pub fn grows(&self, node: NodeId) -> Option<f64> {
         let samples = self.0.get(&node)?;
@@ -46,7 +46,7 @@ impl Disks {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::snapshot::DiskVitals;
+    use walrus_admin::snapshot::DiskView;
 
     use super::*;
     use crate::source::simulated::{Simulated, Size};
@@ -57,7 +57,7 @@ mod tests {
         let mut tell = |seconds: u64, free: u64| {
             let mut snapshot = Simulated::new(1, Size { nodes: 1, partitions: 1 }).snapshot();
             let vitals = snapshot.nodes[0].vitals.as_mut().unwrap();
-            vitals.disk = Some(DiskVitals { total_bytes: 20_000, free_bytes: free });
+            vitals.disk = Some(DiskView { total_bytes: 20_000, free_bytes: free });
             disks.take(&snapshot, UptimeMs(seconds * 1_000));
             disks.grows(NodeId(1))
         };

@@ -1,12 +1,12 @@
-//! What all partitions come to, without looking at all of them each time: of a snapshot only the
-//! topics are counted that it does not share with the one before.
+//! Totals over all partitions. For each snapshot only the topics are counted that differ from the
+//! previous one.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_admin::snapshot::{PartitionEntry, Snapshot, TopicEntry, unshared};
 use walrus_types::NodeId;
 
-/// Says whether something is as it was: equal to itself and to copies of itself only.
+/// Identifies a version of some data. Only copies of the same mark are equal.
 #[derive(Debug, Clone, Default)]
 pub struct Mark(Arc<()>);
 
@@ -18,39 +18,38 @@ impl PartialEq for Mark {
 
 impl Eq for Mark {}
 
-/// Sums over all partitions of a snapshot.
+/// Totals over all partitions of a snapshot.
 #[derive(Debug, Clone, Default)]
 pub struct Figures {
-    /// How many there are.
     pub partitions: u64,
-    /// How many have no leader that serves.
+    /// Partitions without a running leader.
     pub leaderless: u64,
-    /// How many have fewer copies than their topic wants.
+    /// Under-replicated partitions.
     pub narrow: u64,
     leads: BTreeMap<NodeId, u64>,
-    /// Another one whenever anything of any partition is another.
+    /// Changes when any partition changes.
     pub changed: Mark,
-    /// Another one whenever there are other partitions, or they stand elsewhere.
+    /// Changes when partitions are added, removed or reordered.
     pub listed: Mark,
 }
 
 impl Figures {
-    /// Takes what is different in `now`; `before` is the snapshot that was taken before.
+    /// Updates the totals. `before` is the snapshot of the previous call.
     pub fn take(&mut self, before: Option<&Snapshot>, now: &Snapshot) {
         let Some(before) = before else {
             *self = Self::default();
             for topic in &now.topics {
-                self.count(topic, Way::In);
+                self.count(topic, Direction::In);
             }
             return;
         };
         let (mut is_other, mut stands) = (false, true);
         for (was, is) in unshared(before, now) {
             if let Some(was) = was {
-                self.count(was, Way::Out);
+                self.count(was, Direction::Out);
             }
             if let Some(is) = is {
-                self.count(is, Way::In);
+                self.count(is, Direction::In);
             }
             is_other = true;
             stands &= was.zip(is).is_some_and(|(was, is)| stand_alike(was, is));
@@ -63,20 +62,20 @@ impl Figures {
         }
     }
 
-    /// How many partitions a node leads.
+    /// Number of partitions that a node leads.
     #[must_use]
     pub fn leads(&self, node: NodeId) -> u64 {
         self.leads.get(&node).copied().unwrap_or(0)
     }
 
-    /// The same of each node, in the order of the snapshot's nodes.
+    /// Number of partitions that each node leads, in the order of the snapshot.
     #[must_use]
     pub fn leases(&self, snapshot: &Snapshot) -> Vec<(NodeId, u64)> {
         let nodes = snapshot.nodes.iter().map(|entry| entry.node.node);
         nodes.map(|node| (node, self.leads(node))).collect()
     }
 
-    fn count(&mut self, topic: &TopicEntry, way: Way) {
+    fn count(&mut self, topic: &TopicEntry, way: Direction) {
         for partition in &topic.partitions {
             let is_narrow = partition.members.len() < usize::from(topic.replicas_target);
             way.count(&mut self.partitions, true);
@@ -91,20 +90,20 @@ impl Figures {
     }
 }
 
-/// Whether the partitions of a topic are the same ones in the same order.
+/// Whether two versions of a topic have the same partitions in the same order.
 fn stand_alike(was: &TopicEntry, is: &TopicEntry) -> bool {
     let index_of = |one: &PartitionEntry| one.partition;
     was.partitions.iter().map(index_of).eq(is.partitions.iter().map(index_of))
 }
 
-/// Whether something comes to what is counted, or leaves it.
+/// Whether to add or to subtract.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Direction {
     In,
     Out,
 }
 
-impl Way {
+impl Direction {
     fn count(self, sum: &mut u64, counts: bool) {
         *sum = match self {
             Self::In => *sum + u64::from(counts),

@@ -1,31 +1,29 @@
-//! What is written to the busiest partitions each second, by who leads them.
+//! Write rates of the busiest partitions, by leader.
 
 use std::collections::BTreeMap;
 
 use walrus_admin::snapshot::{Busy, Snapshot};
 use walrus_types::{Epoch, NodeId};
 
-use super::PartitionName;
+use crate::data::PartitionName;
 
-/// A partition and what is written to it.
+/// A partition with its write rate.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Load {
-    /// Which one.
     pub name: PartitionName,
-    /// Bytes in each second: since the node spoke before, or, where it did not tell of this
-    /// segment then, since that was opened.
+    /// Bytes per second since the previous stats of the node, or since the segment was opened if
+    /// the previous stats did not contain it.
     pub bytes_per_s: f64,
     epoch: Epoch,
     bytes: u64,
 }
 
-/// What each node told last, the busiest first.
+/// The latest rates of each node, busiest first.
 #[derive(Debug, Clone, Default)]
 pub struct Loads(BTreeMap<NodeId, (u64, Vec<Load>)>);
 
 impl Loads {
-    /// Takes what nodes tell in a snapshot. Who says nothing new, or nothing of this, has what it
-    /// had.
+    /// Updates the rates. A node without new stats keeps its rates.
     pub fn take(&mut self, snapshot: &Snapshot) {
         for entry in &snapshot.nodes {
             let Some(vitals) = &entry.vitals else { continue };
@@ -45,13 +43,13 @@ impl Loads {
         });
     }
 
-    /// Those that a node leads, the busiest first; nothing where it tells of none.
+    /// Rates of the partitions that a node leads, busiest first.
     #[must_use]
     pub fn of(&self, node: NodeId) -> &[Load] {
         self.0.get(&node).map_or(&[], |(_, loads)| loads)
     }
 
-    /// The greatest of all.
+    /// The highest rate.
     #[must_use]
     pub fn most(&self) -> f64 {
         let all = self.0.values().filter_map(|(_, loads)| loads.first());

@@ -1,12 +1,12 @@
-//! What the console knows of the cluster: the newest snapshot, how it came to be, and what changed.
+//! Data of the cluster: the latest snapshot, rates derived from it, and changes.
 //!
-//! Pure: snapshots and times go in, facts come out. Times are the console's own, in milliseconds
-//! since it started, so a clock that jumps changes nothing.
+//! No I/O. Times are milliseconds since the start of the console, so a jump of the system clock has
+//! no effect.
 
 pub mod change;
 pub mod disks;
 pub mod figures;
-pub mod heard;
+pub mod last_stats;
 pub mod loads;
 pub mod rates;
 pub mod series;
@@ -15,81 +15,68 @@ pub mod verdict;
 
 use std::{collections::VecDeque, sync::Arc};
 
-use serde::{Deserialize, Serialize};
 use walrus_admin::{
     connection::{Client, ClientList},
     event::Event,
     group::{GroupList, GroupStatus},
     partition::Chain,
+    playbook::{PlaybookList, PlaybookRun},
+    security::UserList,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
 };
-use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
+use walrus_types::{TimestampMs, UptimeMs};
 
-use crate::source::{Also, Told};
+pub use crate::data::PartitionName;
+use crate::data::{Detail, Update};
 
 use self::{
-    change::Change, disks::Disks, figures::Figures, heard::Heard, loads::Loads, rates::Rates,
-    series::Series, terms::Terms,
+    change::Change, disks::Disks, figures::Figures, last_stats::LastStats, loads::Loads,
+    rates::Rates, series::Series, terms::Terms,
 };
 
-/// Changes that are kept; the oldest go.
+/// Maximum number of changes; the oldest are dropped.
 pub const CHANGES_MAX: usize = 2_000;
-/// A snapshot that is older than this is shown as stale.
+/// Age from which on data is shown as stale.
 pub const STALE_MS: u64 = 5_000;
-/// How long rates are kept, one a second: half an hour.
+/// Number of rates for the charts, one per second: half an hour.
 pub const SERIES_MAX: usize = 1_800;
 
-/// A partition, by what people call it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct PartitionName {
-    /// Its topic.
-    pub topic: String,
-    /// Its index.
-    pub partition: PartitionIndex,
-}
-
-impl std::fmt::Display for PartitionName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.topic, self.partition)
-    }
-}
-
-/// How the console stands to the cluster.
+/// State of the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Link {
-    /// Nobody has answered yet.
+    /// No response yet.
     Connecting,
-    /// The last question was answered.
+    /// The last request succeeded.
     Live,
-    /// The last questions were not.
+    /// The last requests failed.
     Lost {
-        /// What the last one came to.
+        /// The last error.
         why: String,
-        /// How many were not.
+        /// Number of failed requests in a row.
         tries: u32,
-        /// When the next one is asked.
+        /// Time of the next attempt.
         next_at: UptimeMs,
     },
 }
 
-/// Something that is looked at beside the cluster as a whole.
+/// Detail data of a screen.
 #[derive(Debug, Clone)]
-pub struct Seen<K, T> {
-    /// What it is of.
+pub struct Fetched<K, T> {
+    /// The subject, such as the partition.
     pub of: K,
-    /// What was told last, and when it came.
+    /// The latest data and its arrival time.
     pub newest: Option<(Arc<T>, UptimeMs)>,
-    /// Why there was nothing when it was asked for last, if so.
+    /// Why the last request failed.
     pub failed: Option<String>,
 }
 
-impl<K: PartialEq, T> Seen<K, T> {
-    /// What is known of it.
+impl<K: PartialEq, T> Fetched<K, T> {
+    /// The latest data.
     pub fn known(&self) -> Option<&T> {
         self.newest.as_ref().map(|(known, _)| &**known)
     }
 
-    /// Takes what was told; where that is why there is nothing, what is known stays.
+    /// Stores a response. After an error the previous data is kept.
     pub fn take(slot: &mut Option<Self>, of: K, told: Result<Arc<T>, String>, now: UptimeMs) {
         let before = slot.take().filter(|seen| seen.of == of);
         let known = before.and_then(|seen| seen.newest);
@@ -101,43 +88,46 @@ impl<K: PartialEq, T> Seen<K, T> {
     }
 }
 
-/// All that the console knows.
+/// All data of the cluster.
 #[derive(Debug, Clone)]
 pub struct Model {
-    /// How it stands to the cluster.
     pub link: Link,
-    /// The newest snapshot and when it came.
+    /// The latest snapshot and its arrival time.
     pub newest: Option<(Arc<Snapshot>, UptimeMs)>,
-    /// What all partitions of it come to.
+    /// Totals over its partitions.
     pub figures: Figures,
-    /// What nodes said of themselves last.
-    pub heard: Heard,
-    /// What nodes do each second, by the last two snapshots.
+    /// The latest stats of each node.
+    pub last_stats: LastStats,
+    /// Rates of each node, from the last two snapshots.
     pub rates: Rates,
-    /// What is written to the busiest partitions.
+    /// Write rates of the busiest partitions.
     pub loads: Loads,
-    /// How fast disks fill.
+    /// Growth of the used disk space.
     pub disks: Disks,
-    /// Bytes that came in and went out each second, of all nodes.
+    /// Bytes per second that all nodes received from clients.
     pub bytes_in: Series,
-    /// See [`Model::bytes_in`].
+    /// Bytes per second that all nodes sent to clients.
     pub bytes_out: Series,
-    /// What changed, the newest last.
+    /// Changes of the cluster, newest last.
     pub changes: VecDeque<Change>,
-    /// How many changes went because there was no room.
+    /// Number of dropped changes.
     pub changes_dropped: u64,
-    /// Who led the metadata group.
+    /// Past leaders of the metadata quorum.
     pub terms: Terms,
-    /// Whether the node that is asked tells what changed; else it is read off snapshots.
+    /// Whether the node sends events. Otherwise changes are derived from snapshots.
     pub tells_events: bool,
-    /// The chain that is looked at.
-    pub chain: Option<Seen<PartitionName, Chain>>,
-    /// Connections of clients.
-    pub clients: Option<Seen<(), ClientList>>,
+    /// Segments of the open partition.
+    pub chain: Option<Fetched<PartitionName, Chain>>,
+    /// Client connections.
+    pub clients: Option<Fetched<(), ClientList>>,
+    /// Playbook runs.
+    pub playbooks: Option<Fetched<(), PlaybookList>>,
+    /// Users.
+    pub users: Option<Fetched<(), UserList>>,
     /// Consumer groups.
-    pub groups: Option<Seen<(), GroupList>>,
-    /// The group that is looked at.
-    pub group: Option<Seen<String, GroupStatus>>,
+    pub groups: Option<Fetched<(), GroupList>>,
+    /// Details of the open group.
+    pub group: Option<Fetched<String, GroupStatus>>,
 }
 
 impl Default for Model {
@@ -146,7 +136,7 @@ impl Default for Model {
             link: Link::Connecting,
             newest: None,
             figures: Figures::default(),
-            heard: Heard::default(),
+            last_stats: LastStats::default(),
             rates: Rates::default(),
             loads: Loads::default(),
             disks: Disks::default(),
@@ -159,32 +149,36 @@ impl Default for Model {
             chain: None,
             groups: None,
             clients: None,
+            playbooks: None,
+            users: None,
             group: None,
         }
     }
 }
 
 impl Model {
-    /// Something was told at `now`. Of what is looked at beside the cluster only `also` is of use.
-    pub fn hear(&mut self, told: Told, now: UptimeMs, also: Option<&Also>) {
+    /// Applies new data at `now`. Segments and group details are ignored unless they match `detail`.
+    pub fn hear(&mut self, told: Update, now: UptimeMs, detail: Option<&Detail>) {
         match told {
-            Told::Snapshot(snapshot) => self.snapshot(snapshot, now),
-            Told::Events(events) => self.events(events),
-            Told::Groups(groups) => Seen::take(&mut self.groups, (), groups, now),
-            Told::Clients(clients) => Seen::take(&mut self.clients, (), clients, now),
-            told if also.is_some_and(|also| told.is_of(also)) => match told {
-                Told::Chain { name, chain } => Seen::take(&mut self.chain, name, chain, now),
-                Told::Group { name, group } => Seen::take(&mut self.group, name, group, now),
+            Update::Snapshot(snapshot) => self.snapshot(snapshot, now),
+            Update::Events(events) => self.events(events),
+            Update::Groups(groups) => Fetched::take(&mut self.groups, (), groups, now),
+            Update::Clients(clients) => Fetched::take(&mut self.clients, (), clients, now),
+            Update::Playbooks(runs) => Fetched::take(&mut self.playbooks, (), runs, now),
+            Update::Users(users) => Fetched::take(&mut self.users, (), users, now),
+            told if detail.is_some_and(|detail| told.is_of(detail)) => match told {
+                Update::Chain { name, chain } => Fetched::take(&mut self.chain, name, chain, now),
+                Update::Group { name, group } => Fetched::take(&mut self.group, name, group, now),
                 _ => {}
             },
-            Told::Lost { why, next_at } => self.lost(why, next_at),
-            // What is looked at no more, and what is about the recording.
-            Told::Chain { .. } | Told::Group { .. } | Told::Kept(_) | Told::Ended(_) => {}
+            Update::Lost { why, next_at } => self.lost(why, next_at),
+            // Data for a screen that was closed, and messages about the recording.
+            Update::Chain { .. } | Update::Group { .. } | Update::Kept(_) | Update::Ended(_) => {}
         }
     }
 
-    /// A snapshot came. One that is older than what is known, from a node that is behind, is of
-    /// use for nothing but that somebody answers.
+    /// Applies a snapshot. An older one than the current, from a node that is behind, only proves
+    /// that the connection works.
     pub fn snapshot(&mut self, mut snapshot: Arc<Snapshot>, now: UptimeMs) {
         self.link = Link::Live;
         if let Some((before, _)) = &self.newest {
@@ -197,7 +191,7 @@ impl Model {
             } else {
                 self.rates = Rates::default();
                 self.loads = Loads::default();
-                self.heard = Heard::default();
+                self.last_stats = LastStats::default();
                 self.disks = Disks::default();
                 self.terms = Terms::default();
                 self.forget_beside();
@@ -208,7 +202,7 @@ impl Model {
         self.terms.snapshot(&snapshot);
         let before = self.newest.as_ref().map(|(before, _)| &**before);
         self.figures.take(before, &snapshot);
-        self.heard.exchange(&mut snapshot, now);
+        self.last_stats.exchange(&mut snapshot, now);
         self.rates.take(&snapshot);
         self.loads.take(&snapshot);
         self.disks.take(&snapshot, now);
@@ -219,12 +213,13 @@ impl Model {
         self.newest = Some((snapshot, now));
     }
 
-    /// What was told beside the cluster as a whole is of another moment, or of another cluster.
+    /// Drops all detail data.
     pub fn forget_beside(&mut self) {
         (self.chain, self.groups, self.group, self.clients) = (None, None, None, None);
+        (self.playbooks, self.users) = (None, None);
     }
 
-    /// A node told what changed, or that it does not.
+    /// Applies events; `None` means that the node does not send events.
     pub fn events(&mut self, events: Option<Vec<Event>>) {
         self.tells_events = events.is_some();
         for event in events.into_iter().flatten() {
@@ -241,20 +236,27 @@ impl Model {
         }
     }
 
-    /// The groups, as far as they are known.
+    /// The loaded consumer groups.
     #[must_use]
     pub fn group_list(&self) -> Option<&GroupList> {
-        self.groups.as_ref().and_then(Seen::known)
+        self.groups.as_ref().and_then(Fetched::known)
     }
 
-    /// The connections of clients, as far as they are known.
+    /// The loaded client connections.
     #[must_use]
     pub fn client_list(&self) -> &[Client] {
-        let known = self.clients.as_ref().and_then(Seen::known);
+        let known = self.clients.as_ref().and_then(Fetched::known);
         known.map_or(&[], |list| list.items.as_slice())
     }
 
-    /// A question was not answered.
+    /// The loaded playbook runs, newest first.
+    #[must_use]
+    pub fn runs(&self) -> &[PlaybookRun] {
+        let known = self.playbooks.as_ref().and_then(Fetched::known);
+        known.map_or(&[], |list| list.items.as_slice())
+    }
+
+    /// Records a failed request.
     pub fn lost(&mut self, why: String, next_at: UptimeMs) {
         let tries = match &self.link {
             Link::Lost { tries, .. } => tries.saturating_add(1),
@@ -263,26 +265,26 @@ impl Model {
         self.link = Link::Lost { why, tries, next_at };
     }
 
-    /// The newest snapshot.
+    /// The latest snapshot.
     #[must_use]
     pub fn seen(&self) -> Option<&Snapshot> {
         self.newest.as_ref().map(|(snapshot, _)| &**snapshot)
     }
 
-    /// How old it is.
+    /// Age of the latest snapshot.
     #[must_use]
     pub fn age_ms(&self, now: UptimeMs) -> Option<u64> {
         self.newest.as_ref().map(|(_, at)| now.since(*at))
     }
 
-    /// Whether it is too old to act on.
+    /// Whether the latest snapshot is stale or missing.
     #[must_use]
     pub fn is_stale(&self, now: UptimeMs) -> bool {
         self.age_ms(now).is_none_or(|age| age > STALE_MS)
     }
 }
 
-/// A partition of a snapshot, if there is one of that name.
+/// Finds a partition in a snapshot.
 #[must_use]
 pub fn find<'a>(
     snapshot: &'a Snapshot,
@@ -303,5 +305,5 @@ pub fn partitions(
     topics.flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
 }
 
-/// The moment at which something is told to have happened.
+/// When something happened, by the clock of a node.
 pub type At = TimestampMs;

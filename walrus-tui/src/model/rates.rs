@@ -1,46 +1,45 @@
-//! What nodes do each second, from the totals of two snapshots.
+//! Rates of each node, from the totals of two snapshots.
 
 use std::collections::BTreeMap;
 
-use walrus_admin::snapshot::{Snapshot, Vitals};
-use walrus_types::{Incarnation, NodeId};
+use walrus_admin::snapshot::{NodeStats, Snapshot};
+use walrus_types::{BrokerEpoch, NodeId};
 
-/// What one node does each second.
+/// Rates of one node, per second.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Rate {
-    /// Records that producers send.
+    /// Records from producers.
     pub records_in: f64,
-    /// Their bytes.
+    /// Bytes from producers.
     pub bytes_in: f64,
-    /// Bytes that consumers fetch.
+    /// Bytes to consumers.
     pub bytes_out: f64,
-    /// Requests.
     pub requests: f64,
     /// Flushes of the write-ahead log.
     pub flushes: f64,
-    /// Bytes that it made durable.
+    /// Bytes written to the write-ahead log.
     pub logged_bytes: f64,
-    /// Of one core, how much it computes, if the node knows; 1 is all of it.
+    /// CPU usage in cores: 1 is one full core. `None` if the node does not report it.
     pub cores: Option<f64>,
 }
 
-/// What all nodes do each second.
+/// Rates of all nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Rates {
-    last: BTreeMap<NodeId, (Incarnation, Vitals)>,
+    last: BTreeMap<NodeId, (BrokerEpoch, NodeStats)>,
     rates: BTreeMap<NodeId, Rate>,
 }
 
 impl Rates {
-    /// Takes the totals of a snapshot. A node of another life begins anew; one that says nothing
-    /// new keeps its rate for as long as its last word is not stale.
+    /// Updates the rates. A node with a new broker epoch starts without a rate. A node without new
+    /// stats keeps its rate while it responds.
     pub fn take(&mut self, snapshot: &Snapshot) {
         let mut rates = BTreeMap::new();
         for entry in &snapshot.nodes {
             let node = entry.node.node;
             let Some(vitals) = &entry.vitals else { continue };
-            let life = entry.node.incarnation;
-            let before = self.last.get(&node).filter(|(before, _)| *before == life);
+            let epoch = entry.node.incarnation;
+            let before = self.last.get(&node).filter(|(before, _)| *before == epoch);
             let rate = match before {
                 Some((_, before)) if before.uptime_ms == vitals.uptime_ms => {
                     self.rates.get(&node).copied()
@@ -51,19 +50,19 @@ impl Rates {
             if entry.silent.is_none() {
                 rates.extend(rate.map(|rate| (node, rate)));
             }
-            self.last.insert(node, (life, vitals.clone()));
+            self.last.insert(node, (epoch, vitals.clone()));
         }
         self.last.retain(|node, _| snapshot.nodes.iter().any(|entry| entry.node.node == *node));
         self.rates = rates;
     }
 
-    /// What a node does, if that is known.
+    /// Rates of a node, if known.
     #[must_use]
     pub fn of(&self, node: NodeId) -> Option<Rate> {
         self.rates.get(&node).copied()
     }
 
-    /// What all do of whom it is known; `None` where it is known of nobody.
+    /// Sum of all known rates; `None` without any.
     #[must_use]
     pub fn total(&self) -> Option<Rate> {
         self.rates.values().copied().reduce(|sum, rate| Rate {
@@ -78,8 +77,8 @@ impl Rates {
     }
 }
 
-/// None where time or totals went back: that is another process.
-fn between(before: &Vitals, now: &Vitals) -> Option<Rate> {
+/// `None` if uptime or totals decreased, because then the process was restarted.
+fn between(before: &NodeStats, now: &NodeStats) -> Option<Rate> {
     let ms = now.uptime_ms.checked_sub(before.uptime_ms).filter(|ms| *ms > 0)?;
     let per_second = |before: u64, now: u64| {
         now.checked_sub(before).map(|grown| grown as f64 * 1000.0 / ms as f64)

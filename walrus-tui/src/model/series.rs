@@ -1,8 +1,8 @@
-//! Numbers over time, the newest last, as many as there is room for.
+//! A ring buffer of values over time.
 
 use std::collections::VecDeque;
 
-/// A ring of numbers.
+/// The latest values, newest last.
 #[derive(Debug, Clone)]
 pub struct Series {
     values: VecDeque<f32>,
@@ -10,17 +10,17 @@ pub struct Series {
 }
 
 impl Series {
-    /// Keeps so many.
+    /// Creates a buffer for `room` values.
     ///
     /// # Panics
-    /// Without room for one.
+    /// `room` is 0.
     #[must_use]
     pub fn new(room: usize) -> Self {
         assert!(room > 0, "a series keeps something");
         Self { values: VecDeque::new(), room }
     }
 
-    /// One more; the oldest goes when there is no room.
+    /// Adds a value, and drops the oldest if the buffer is full.
     #[expect(clippy::cast_possible_truncation, reason = "a picture needs no more digits")]
     pub fn push(&mut self, value: f64) {
         if self.values.len() == self.room {
@@ -29,12 +29,12 @@ impl Series {
         self.values.push_back(value as f32);
     }
 
-    /// The last `count`, the oldest first.
+    /// The last `count` values, oldest first.
     pub fn last(&self, count: usize) -> impl Iterator<Item = f32> + '_ {
         self.values.iter().copied().skip(self.values.len().saturating_sub(count))
     }
 
-    /// The greatest of the last `count`, 0 where there is none.
+    /// The maximum of the last `count` values, 0 without values.
     #[must_use]
     pub fn max_of_last(&self, count: usize) -> f32 {
         self.last(count).fold(0.0, f32::max)

@@ -1,4 +1,4 @@
-//! Who led the metadata group, and since when.
+//! Past leaders of the metadata quorum.
 
 use std::collections::VecDeque;
 
@@ -8,38 +8,36 @@ use walrus_admin::{
 };
 use walrus_types::{NodeId, TimestampMs};
 
-/// Terms that are kept; the oldest go.
+/// Maximum number of terms; the oldest are dropped.
 pub const TERMS_MAX: usize = 64;
 
-/// A term that somebody led.
+/// A term with a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Term {
-    /// Its number.
     pub term: u64,
-    /// Who led it.
     pub leader: NodeId,
-    /// Since when, or when it was first seen.
+    /// When the term started or was first observed.
     pub at: TimestampMs,
 }
 
-/// Terms by their numbers. Those that nobody led, or that nobody told of, are missing.
+/// Terms in ascending order. Terms without a known leader are missing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Terms(VecDeque<Term>);
 
 impl Terms {
-    /// They, oldest first.
+    /// All terms, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Term> {
         self.0.iter()
     }
 
-    /// An event may tell of an election.
+    /// Adds the term if the event is an election.
     pub fn event(&mut self, event: &Event) {
         if let (EventKind::Raft, Some(leader), Some(term)) = (event.kind, event.node, event.term) {
             self.note(Term { term, leader, at: event.at_ms });
         }
     }
 
-    /// A snapshot tells who leads now.
+    /// Adds the current term of a snapshot.
     pub fn snapshot(&mut self, snapshot: &Snapshot) {
         let group = &snapshot.group;
         if let Some(leader) = group.leader {
@@ -47,7 +45,7 @@ impl Terms {
         }
     }
 
-    /// Who was told of a term later knows its beginning no better.
+    /// Adds a term, or moves its start back if the new time is earlier.
     fn note(&mut self, told: Term) {
         match self.0.binary_search_by_key(&told.term, |known| known.term) {
             Ok(at) => self.0[at].at = self.0[at].at.min(told.at),

@@ -1,70 +1,76 @@
-//! Whether the cluster is well, in one word and the facts behind it.
+//! The verdict on the cluster's health, with its reasons.
 
 use walrus_admin::node::NodeState;
 use walrus_types::UptimeMs;
 
 use super::{Link, Model, change::Level, figures::Figures};
 
-/// A fact that speaks for or against the cluster.
+/// A reason for the verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fact {
-    /// How bad it is.
     pub level: Level,
-    /// In words.
     pub text: String,
 }
 
-/// What all of it comes to.
+/// Health of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
-    /// As the worst of its facts.
+    /// The highest severity of the facts.
     pub level: Level,
-    /// The worst first. Never empty.
+    /// Most severe first. Never empty.
     pub facts: Vec<Fact>,
 }
 
 impl Verdict {
-    /// In one word.
+    /// The verdict as one word.
     #[must_use]
     pub const fn word(&self) -> &'static str {
         match self.level {
-            Level::Info => "WELL",
+            Level::Info => "OK",
             Level::Warn => "DEGRADED",
-            Level::Error => "IN TROUBLE",
+            Level::Error => "FAILED",
         }
     }
 }
 
-/// Judges what is known. What nobody could be asked about is no good news.
+/// Judges the current data. Missing data counts as a warning.
 #[must_use]
 pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     let mut facts = Vec::new();
     let mut tell = |level, text: String| facts.push(Fact { level, text });
     if let Link::Lost { why, .. } = &model.link {
-        tell(Level::Error, format!("nobody answers: {why}"));
+        tell(Level::Error, format!("no node responds: {why}"));
     }
     let Some(snapshot) = model.seen() else {
         if matches!(model.link, Link::Connecting) {
-            tell(Level::Warn, "nobody has answered yet".to_owned());
+            tell(Level::Warn, "no response yet".to_owned());
         }
         return judged(facts);
     };
     if model.is_stale(now) {
-        tell(Level::Warn, "what is shown is old".to_owned());
+        tell(Level::Warn, "the data is stale".to_owned());
     }
     if snapshot.group.leader.is_none() {
-        tell(Level::Error, "nobody leads the metadata group: nothing can change".to_owned());
+        tell(
+            Level::Error,
+            "the metadata quorum has no leader: no changes and no failover".to_owned(),
+        );
     }
     for entry in &snapshot.nodes {
         let node = entry.node.node;
         match (entry.node.state, &entry.silent) {
             (NodeState::Removed, _) => {}
             (NodeState::Fenced, _) => {
-                tell(Level::Error, format!("{node} is fenced: it leads nothing"));
+                tell(Level::Error, format!("{node} is fenced and leads no partitions"));
             }
-            (_, Some(_)) => tell(Level::Warn, format!("{node} does not answer for itself")),
-            (NodeState::Draining, None) => tell(Level::Warn, format!("{node} drains")),
+            (_, Some(_)) => tell(Level::Warn, format!("{node} does not respond")),
+            (NodeState::Draining, None) => tell(Level::Warn, format!("{node} is draining")),
             (NodeState::Active, None) => {}
+        }
+        let gc = entry.vitals.as_ref().and_then(|vitals| vitals.gc.as_ref());
+        if gc.is_some_and(|gc| gc.pause.is_some()) && entry.node.state != NodeState::Removed {
+            let why = "its clock jumped ahead";
+            tell(Level::Warn, format!("{node} has paused deletion by age: {why}"));
         }
         let without = entry.vitals.as_ref().map_or(0, |vitals| vitals.leases.without_lease);
         if without > 0 && entry.silent.is_none() && entry.node.state != NodeState::Removed {
@@ -73,10 +79,10 @@ pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     }
     let Figures { leaderless, narrow, .. } = model.figures;
     if leaderless > 0 {
-        tell(Level::Error, format!("{leaderless} partitions have no leader that serves"));
+        tell(Level::Error, format!("{leaderless} partitions have no running leader"));
     }
     if narrow > 0 {
-        tell(Level::Warn, format!("{narrow} partitions have fewer copies than they should"));
+        tell(Level::Warn, format!("{narrow} partitions are under-replicated"));
     }
     judged(facts)
 }
@@ -85,7 +91,7 @@ fn judged(mut facts: Vec<Fact>) -> Verdict {
     if facts.is_empty() {
         facts.push(Fact {
             level: Level::Info,
-            text: "all nodes serve, all partitions have leaders and copies".to_owned(),
+            text: "all nodes run, all partitions have leaders and replicas".to_owned(),
         });
     }
     facts.sort_by_key(|fact| std::cmp::Reverse(fact.level));

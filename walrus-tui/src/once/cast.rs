@@ -1,5 +1,5 @@
-//! What a terminal would show over time, as an asciicast (version 2), with a clock of its own: the
-//! same command writes the same file.
+//! Writes the console as an asciicast (version 2). Times are simulated, so the same command always
+//! writes the same file.
 
 use std::{cell::RefCell, fmt::Write as _, io, rc::Rc, time::Duration};
 
@@ -13,19 +13,19 @@ use walrus_types::UptimeMs;
 use crate::{
     app::{App, Effect, Message},
     source::{
-        Told, Wanted,
+        DataRequest, Update,
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
     ui::{frame, paint::Canvas},
 };
 
-/// Pictures that are written at most: a recording may be long.
+/// Maximum number of frames, because a recording may be long.
 const FRAMES_MAX: usize = 20_000;
-/// When the first picture was drawn, for those who ask: a file that is made anew is the same.
+/// Timestamp in the header, constant so that the file is reproducible.
 const BEGAN: u64 = 1_767_268_800;
 
-/// What a terminal is sent, for whoever looks next.
+/// A buffer with the bytes that the terminal receives.
 #[derive(Debug, Clone, Default)]
 struct Sent(Rc<RefCell<Vec<u8>>>);
 
@@ -40,7 +40,7 @@ impl io::Write for Sent {
     }
 }
 
-/// A cast that is being made.
+/// An asciicast that is being written.
 #[derive(Debug)]
 pub struct Cast {
     terminal: Terminal<CrosstermBackend<Sent>>,
@@ -50,12 +50,12 @@ pub struct Cast {
 }
 
 impl Cast {
-    /// A terminal of so many columns and rows.
+    /// Starts a cast with this terminal size.
     ///
     /// # Errors
-    /// What the terminal said.
+    /// The terminal backend failed.
     pub fn new((columns, rows): (u16, u16)) -> io::Result<Self> {
-        // Whoever plays it decides about colours; this is no terminal.
+        // Standard output is not a terminal here, but the player of the cast supports colours.
         crossterm::style::force_color_output(true);
         let options = TerminalOptions { viewport: Viewport::Fixed(Rect::new(0, 0, columns, rows)) };
         let sent = Sent::default();
@@ -67,18 +67,20 @@ impl Cast {
         Ok(Self { terminal, sent, written: format!("{head}\n"), frames: 0 })
     }
 
-    /// Draws the console as it is at `ms`.
+    /// Adds a frame at `ms`.
     ///
     /// # Errors
-    /// What the terminal said, or that there are too many pictures.
+    /// The terminal backend failed, or there are more than [`FRAMES_MAX`] frames.
     pub fn draw(&mut self, app: &mut App, ms: u64) -> Result<(), String> {
         if self.frames == FRAMES_MAX {
-            return Err(format!("more than {FRAMES_MAX} pictures: play it faster"));
+            return Err(format!(
+                "the cast would have more than {FRAMES_MAX} frames: use a higher --speed"
+            ));
         }
         let theme = app.theme;
         let drawn = self.terminal.draw(|frame| {
             let area = frame.area();
-            app.fit(usize::from(area.height).saturating_sub(5));
+            app.fit((area.width, area.height));
             frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
         });
         drawn.map_err(|why| why.to_string())?;
@@ -95,14 +97,14 @@ impl Cast {
             .map_err(|why| why.to_string())
     }
 
-    /// All of it.
+    /// The asciicast file.
     #[must_use]
     pub fn written(&self) -> &str {
         &self.written
     }
 }
 
-/// A made-up cluster, so long.
+/// Records the simulated cluster for this time.
 pub fn demo(
     app: &mut App,
     simulated: &mut Simulated,
@@ -113,9 +115,9 @@ pub fn demo(
         while Duration::from_millis(ms) <= lasts {
             simulated.step();
             let now = UptimeMs(ms);
-            drop(app.update(Message::Told(Told::Snapshot(simulated.shared())), now));
-            if let Effect::Ask(Wanted { also: Some(also), .. }) = app.ask() {
-                drop(app.update(Message::Told(simulated.tell(&also)), now));
+            drop(app.update(Message::Update(Update::Snapshot(simulated.shared())), now));
+            if let Effect::Ask(DataRequest { detail: Some(detail), .. }) = app.ask() {
+                drop(app.update(Message::Update(simulated.tell(&detail)), now));
             }
             cast.draw(app, ms)?;
             ms += STEP_MS;
@@ -124,7 +126,7 @@ pub fn demo(
     }
 }
 
-/// A recording, from its beginning to its end.
+/// Records a replay from start to end.
 pub fn replay<R: io::Read>(
     app: &mut App,
     recording: &mut Replay<R>,

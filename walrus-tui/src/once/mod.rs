@@ -1,4 +1,4 @@
-//! One picture without a terminal: for scripts, tests and the README.
+//! Draws one frame without a terminal, for scripts, tests and the documentation.
 
 pub mod cast;
 pub mod svg;
@@ -13,22 +13,25 @@ use ratatui::{buffer::Buffer, layout::Rect};
 use walrus_types::UptimeMs;
 
 use crate::{
-    app::{App, Effect, Message, Place, lists::told_operations},
-    model::{Seen, change::Change},
+    app::{App, Effect, Message, Place, lists::told_operations, records::Records},
+    format::payload::whole,
+    input::keymap::Key,
+    model::{Fetched, change::Change},
     screen::Screen,
     source::{
-        Told, Wanted,
+        DataRequest, Update,
+        latest::{Item, Payload},
         record::{Recorder, file::Writer},
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
-    ui::{frame, keymap::Key, paint::Canvas},
+    ui::{frame, paint::Canvas},
 };
 
-/// How long a made-up cluster has been watched when it is written.
+/// How long the simulated cluster runs before the frame is drawn.
 pub const DEMO_SECONDS: u64 = 100;
 
-/// Draws the console as it is on so many columns and rows.
+/// Draws the console at this size.
 #[must_use]
 pub fn picture(app: &mut App, (columns, rows): (u16, u16)) -> Buffer {
     let area = Rect::new(0, 0, columns, rows);
@@ -38,7 +41,7 @@ pub fn picture(app: &mut App, (columns, rows): (u16, u16)) -> Buffer {
     buffer
 }
 
-/// A picture's signs, a line for each row, nothing at the ends of lines.
+/// The text of a frame, without spaces at the end of lines.
 #[must_use]
 pub fn text(buffer: &Buffer) -> String {
     let mut out = String::new();
@@ -53,22 +56,42 @@ pub fn text(buffer: &Buffer) -> String {
     out
 }
 
-/// What the present screen was made of.
+/// The data of the current screen.
 #[must_use]
 pub fn json(app: &App) -> serde_json::Value {
     let model = &app.model;
     let json = match app.place() {
-        Place::Partition(_) => serde_json::to_value(model.chain.as_ref().and_then(Seen::known)),
-        Place::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Seen::known)),
+        Place::Partition(_) => serde_json::to_value(model.chain.as_ref().and_then(Fetched::known)),
+        Place::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Fetched::known)),
+        Place::Records(_) => return records(app),
         Place::Screen(Screen::Groups) => serde_json::to_value(model.group_list()),
         Place::Screen(Screen::Clients) => serde_json::to_value(model.client_list()),
         Place::Screen(Screen::Operations) => serde_json::to_value(told_operations(model)),
         Place::Screen(Screen::Events) => return model.changes.iter().map(changed).collect(),
-        // None runs.
-        Place::Screen(Screen::Playbooks) => return serde_json::json!([]),
+        Place::Screen(Screen::Playbooks) => serde_json::to_value(model.runs()),
+        Place::Screen(Screen::Security) => {
+            serde_json::to_value(model.users.as_ref().and_then(Fetched::known))
+        }
         Place::Screen(_) => serde_json::to_value(model.seen()),
     };
     json.unwrap_or(serde_json::Value::Null)
+}
+
+/// Records in the current format.
+fn records(app: &App) -> serde_json::Value {
+    let shown = |payload: &Payload| whole(payload, app.format);
+    let record = |item: &Item| {
+        let headers = item.headers.iter();
+        let headers = headers.map(|(name, value)| [Some(shown(name)), value.as_ref().map(shown)]);
+        serde_json::json!({
+            "offset": item.offset,
+            "timestamp": item.timestamp,
+            "key": item.key.as_ref().map(shown),
+            "value": item.value.as_ref().map(shown),
+            "headers": headers.collect::<Vec<_>>(),
+        })
+    };
+    app.records.iter().flat_map(Records::items).map(record).collect()
 }
 
 fn changed(change: &Change) -> serde_json::Value {
@@ -80,44 +103,47 @@ fn changed(change: &Change) -> serde_json::Value {
     })
 }
 
-/// Why the present screen lacks what it is made of, if somebody said so.
+/// Why the data of the current screen is missing.
 fn failed(app: &App) -> Option<&str> {
     let model = &app.model;
     match app.place() {
         Place::Partition(_) => model.chain.as_ref()?.failed.as_deref(),
         Place::Group(_) => model.group.as_ref()?.failed.as_deref(),
+        Place::Records(_) => None,
         Place::Screen(Screen::Groups) => model.groups.as_ref()?.failed.as_deref(),
         Place::Screen(Screen::Clients) => model.clients.as_ref()?.failed.as_deref(),
+        Place::Screen(Screen::Playbooks) => model.playbooks.as_ref()?.failed.as_deref(),
+        Place::Screen(Screen::Security) => model.users.as_ref()?.failed.as_deref(),
         Place::Screen(_) => None,
     }
 }
 
-/// Waits until the source has told what the present screen needs, or why it cannot.
+/// Waits until the data of the current screen has arrived.
 ///
 /// # Errors
-/// What the source could not do.
-pub fn fill(app: &mut App, told: &Receiver<Told>, patience: Duration) -> Result<(), String> {
+/// The source failed, or the data did not arrive within `patience`.
+pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Result<(), String> {
     let began = std::time::Instant::now();
     let (mut snapshots, mut events) = (0, 0);
     loop {
         let rest = patience.saturating_sub(began.elapsed());
         let Ok(told) = told.recv_timeout(rest) else {
-            return Err("nothing came in time".to_owned());
+            return Err("no data arrived in time".to_owned());
         };
-        if let Told::Lost { why, .. } = &told {
+        if let Update::Lost { why, .. } = &told {
             return Err(why.clone());
         }
-        snapshots += u64::from(matches!(told, Told::Snapshot(_)));
+        snapshots += u64::from(matches!(told, Update::Snapshot(_)));
         match &told {
-            // What was before the console comes after the first snapshot.
-            Told::Events(Some(_)) if snapshots > 0 => events += 1,
-            Told::Events(None) if *app.place() == Place::Screen(Screen::Events) => {
-                return Err("that node keeps no list of events".to_owned());
+            // Past events arrive after the first snapshot.
+            Update::Events(Some(_)) if snapshots > 0 => events += 1,
+            Update::Events(None) if *app.place() == Place::Screen(Screen::Events) => {
+                return Err("the node does not support events".to_owned());
             }
             _ => {}
         }
         let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
-        app.update(Message::Told(told), now);
+        app.update(Message::Update(told), now);
         if let Some(why) = failed(app) {
             return Err(why.to_owned());
         }
@@ -125,11 +151,14 @@ pub fn fill(app: &mut App, told: &Receiver<Told>, patience: Duration) -> Result<
         let is_whole = match app.place() {
             Place::Partition(_) => model.chain.is_some(),
             Place::Group(_) => model.group.is_some(),
+            Place::Records(_) => true,
             Place::Screen(Screen::Groups) => model.groups.is_some(),
             Place::Screen(Screen::Clients) => model.clients.is_some() && snapshots > 1,
             Place::Screen(Screen::Events) => events > 0,
-            Place::Screen(Screen::Operations | Screen::Playbooks) => true,
-            // What nodes do each second is what is different between two.
+            Place::Screen(Screen::Playbooks) => model.playbooks.is_some(),
+            Place::Screen(Screen::Security) => model.users.is_some(),
+            Place::Screen(Screen::Operations) => true,
+            // Rates need two snapshots.
             Place::Screen(Screen::Topics | Screen::Leases | Screen::Raft) => true,
             Place::Screen(_) => snapshots > 1,
         };
@@ -139,10 +168,10 @@ pub fn fill(app: &mut App, told: &Receiver<Told>, patience: Duration) -> Result<
     }
 }
 
-/// What a made-up cluster shows after so many seconds, which `file` keeps.
+/// Runs a simulated cluster for some seconds, and records it to `file`.
 ///
 /// # Errors
-/// That there is no such partition or group, or that it cannot be kept.
+/// The partition or group does not exist, or the recording cannot be written.
 pub fn play(
     app: &mut App,
     simulated: &mut Simulated,
@@ -151,21 +180,21 @@ pub fn play(
 ) -> Result<(), String> {
     let mut now = UptimeMs(0);
     let mut recorder = Recorder::default();
-    let mut tell = |app: &mut App, told: Told, now: UptimeMs| {
+    let mut tell = |app: &mut App, told: Update, now: UptimeMs| {
         if let Some(file) = file {
             let record = recorder.take(&told, now).map_err(|why| why.to_string())?;
             file.lock().unwrap_or_else(PoisonError::into_inner).push(&record)?;
         }
-        app.update(Message::Told(told), now);
+        app.update(Message::Update(told), now);
         Ok::<(), String>(())
     };
     for _ in 0..seconds {
         simulated.step();
         now = UptimeMs(now.0 + STEP_MS);
-        tell(app, Told::Snapshot(simulated.shared()), now)?;
+        tell(app, Update::Snapshot(simulated.shared()), now)?;
     }
-    if let Effect::Ask(Wanted { also: Some(also), .. }) = app.ask() {
-        tell(app, simulated.tell(&also), now)?;
+    if let Effect::Ask(DataRequest { detail: Some(detail), .. }) = app.ask() {
+        tell(app, simulated.tell(&detail), now)?;
     }
     if let Some(why) = failed(app) {
         return Err(why.to_owned());
@@ -173,15 +202,21 @@ pub fn play(
     Ok(())
 }
 
-/// Presses keys on a console of a made-up cluster, which does what they come to.
+/// Presses keys on the console of a simulated cluster, and carries out their effects.
 pub fn press(app: &mut App, simulated: &mut Simulated, keys: &[Key]) {
     for key in keys {
         let now = app.clock();
         for effect in app.update(Message::Key(key.event()), now) {
             match effect {
-                Effect::Act(act) => drop(app.update(Message::Acted(simulated.act(&act)), now)),
-                Effect::Ask(Wanted { also: Some(also), .. }) => {
-                    drop(app.update(Message::Told(simulated.tell(&also)), now));
+                Effect::ChangeRequest(act) => {
+                    drop(app.update(Message::ChangeResponse(simulated.act(&act)), now));
+                }
+                Effect::Read(reading) => {
+                    let read = simulated.read(&reading);
+                    drop(app.update(Message::Read(reading, read), now));
+                }
+                Effect::Ask(DataRequest { detail: Some(detail), .. }) => {
+                    drop(app.update(Message::Update(simulated.tell(&detail)), now));
                 }
                 _ => {}
             }
@@ -189,18 +224,18 @@ pub fn press(app: &mut App, simulated: &mut Simulated, keys: &[Key]) {
     }
 }
 
-/// Reads all of a recording.
+/// Loads a whole recording.
 fn read<R: std::io::Read>(app: &mut App, recording: &mut Replay<R>) {
     while app.ended().is_none() {
         let told = recording.next_told();
-        drop(app.update(Message::Told(told), UptimeMs(0)));
+        drop(app.update(Message::Update(told), UptimeMs(0)));
     }
 }
 
-/// Shows a moment of a recording; its end where none is named.
+/// Shows a time of a recording, by default its end.
 ///
 /// # Errors
-/// There is nothing in it, or nothing of what is to be shown.
+/// The recording is empty, or has no data for the current screen.
 pub fn at<R: std::io::Read>(
     app: &mut App,
     recording: &mut Replay<R>,

@@ -1,4 +1,4 @@
-//! A picture as SVG, with its colours, on the dark ground of a terminal.
+//! Writes a frame as SVG with a dark background.
 
 use std::fmt::Write as _;
 
@@ -7,16 +7,16 @@ use ratatui::{
     style::{Color, Modifier},
 };
 
-/// A cell, in units of the picture.
+/// Width and height of a cell, in pixels.
 const CELL: (usize, usize) = (9, 19);
-/// Around the cells.
+/// Margin around the cells, in pixels.
 const MARGIN: usize = 10;
-/// What no cell says otherwise.
+/// Default colours.
 const GROUND: &str = "#11151c";
 const INK: &str = "#d3d9e1";
 const DIM: &str = "#7d848e";
-/// Signs of frames, and which arms each has: to the left, right, up and down. They are drawn as
-/// lines: letters of another height or width than here would leave gaps between them.
+/// Box characters with their arms: left, right, up, down. They are drawn as lines, because fonts
+/// with other metrics would leave gaps between characters.
 const FRAME: [(&str, [bool; 4]); 6] = [
     ("─", [true, true, false, false]),
     ("│", [false, false, true, true]),
@@ -26,7 +26,7 @@ const FRAME: [(&str, [bool; 4]); 6] = [
     ("┘", [true, false, true, false]),
 ];
 
-/// What a run of cells looks like.
+/// The style of a run of cells.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Look {
     ink: String,
@@ -34,7 +34,7 @@ struct Look {
     bold: bool,
 }
 
-/// Writes the picture.
+/// Formats a frame as SVG.
 #[must_use]
 pub fn svg(buffer: &Buffer) -> String {
     let (columns, rows) = (usize::from(buffer.area.width), usize::from(buffer.area.height));
@@ -52,7 +52,7 @@ pub fn svg(buffer: &Buffer) -> String {
     out
 }
 
-/// One row, in runs of one look.
+/// Writes one row, in runs of the same style.
 fn line(buffer: &Buffer, row: u16, out: &mut String) {
     let y = MARGIN + usize::from(row) * CELL.1;
     let mut column = 0;
@@ -73,16 +73,16 @@ fn line(buffer: &Buffer, row: u16, out: &mut String) {
     }
 }
 
-/// The lines of a run of one look.
+/// Box lines of a run.
 struct Frames<'a> {
     y: usize,
     ink: &'a str,
-    /// The level line that goes on: from where, and to where so far.
+    /// Start and current end of the open horizontal line.
     across: Option<(usize, usize)>,
 }
 
 impl Frames<'_> {
-    /// Takes the sign of the cell at `x`; whether it is one of a frame.
+    /// Adds the cell at `x`. Returns whether it is a box character.
     fn take(&mut self, x: usize, sign: &str, out: &mut String) -> bool {
         let arms = FRAME.iter().find(|(known, _)| *known == sign).map(|(_, arms)| *arms);
         let [left, right, up, down] = arms.unwrap_or_default();
@@ -102,7 +102,7 @@ impl Frames<'_> {
         arms.is_some()
     }
 
-    /// Draws the line that goes on no further.
+    /// Draws the open horizontal line.
     fn end(&mut self, out: &mut String) {
         if let Some((from, to)) = self.across.take() {
             bar(out, (from, self.y + CELL.1 / 2, to - from, 1), self.ink);
@@ -112,7 +112,7 @@ impl Frames<'_> {
 
 fn bar(out: &mut String, (x, y, wide, high): (usize, usize, usize, usize), ink: &str) {
     writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{ink}\"/>")
-        .expect("a String takes all");
+        .expect("writing to a String cannot fail");
 }
 
 fn run(out: &mut String, (x, y, wide): (usize, usize, usize), look: &Look, text: &str) {
@@ -131,7 +131,7 @@ fn run(out: &mut String, (x, y, wide): (usize, usize, usize), look: &Look, text:
         y + 14,
         look.ink,
     )
-    .expect("a String takes all");
+    .expect("writing to a String cannot fail");
 }
 
 fn look(cell: &Cell) -> Look {
@@ -146,7 +146,7 @@ fn look(cell: &Cell) -> Look {
     Look { ink, ground, bold }
 }
 
-/// Colours as terminals commonly show them.
+/// Converts a colour; named colours get the usual terminal palette.
 fn color(color: Color) -> Option<String> {
     let name = match color {
         Color::Rgb(red, green, blue) => return Some(format!("#{red:02x}{green:02x}{blue:02x}")),

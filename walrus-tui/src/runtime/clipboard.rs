@@ -1,8 +1,8 @@
-//! Gives a text to the desktop's clipboard, by the program that the desktop has for it.
+//! Copies text to the desktop's clipboard with a program such as `xclip`.
 //!
-//! A terminal that follows OSC 52 takes a text by itself, over SSH too, but many do not and none
-//! says so. Where the console runs on the machine with the screen, one of these programs can be
-//! asked, and it says whether it took the text.
+//! Terminals with OSC 52 can set the clipboard too, also over SSH. But many do not support it, and
+//! there is no way to detect that. On a local desktop one of these programs works and reports
+//! success.
 
 use std::{
     io::{self, Write as _},
@@ -11,14 +11,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A program that took no text for so long is ended.
+/// Timeout for the program.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Between two looks at whether it has ended.
+/// Interval for checking whether the program has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// The longest text that a program is given.
+/// Maximum length of the text.
 pub(super) const TEXT_MAX: usize = 8 << 20;
 
-/// A program, and what it is told to read its input into the clipboard.
+/// A program that copies its standard input to the clipboard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Program {
     name: &'static str,
@@ -32,8 +32,8 @@ const X11: &[Program] = &[
 ];
 const MACOS: &[Program] = &[Program { name: "pbcopy", arguments: &[] }];
 
-/// The programs to try, in their order, by what the environment says. None over SSH, where the
-/// screen that they know is not the one that is looked at.
+/// The programs to try, in this order, depending on the environment. None over SSH, because they
+/// would set the clipboard of the remote machine.
 pub(super) fn programs(is_set: impl Fn(&str) -> bool) -> Vec<Program> {
     if is_set("SSH_CONNECTION") || is_set("SSH_TTY") {
         return Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn programs(is_set: impl Fn(&str) -> bool) -> Vec<Program> {
     .concat()
 }
 
-/// Gives `text` to the first of `programs` that takes it, and says which.
+/// Copies `text` with the first program that works. Returns its name.
 pub(super) fn give(text: &str, programs: &[Program]) -> Option<&'static str> {
     let took = programs.iter().find(|program| give_to(text, program).is_ok())?;
     Some(took.name)
@@ -62,7 +62,8 @@ fn give_to(text: &str, program: &Program) -> io::Result<()> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()?;
-    // One that does not read must not hold the thread that waits for it: its end ends the writing.
+    // Writing happens on another thread, because a program that does not read would block it. The
+    // write ends when the program is killed.
     let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
     let text = text.to_owned();
     let writes = move || input.write_all(text.as_bytes());
@@ -72,7 +73,7 @@ fn give_to(text: &str, program: &Program) -> io::Result<()> {
     if ended? { Ok(()) } else { Err(io::ErrorKind::Other.into()) }
 }
 
-/// Whether the program ended well, and in time.
+/// Waits for the program, and kills it after the timeout. Returns whether it succeeded.
 fn ended(child: &mut Child) -> io::Result<bool> {
     let began = Instant::now();
     while began.elapsed() < PATIENCE {

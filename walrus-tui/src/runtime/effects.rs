@@ -1,4 +1,4 @@
-//! What the console asks for, carried out.
+//! Carries out the effects of the console.
 
 use std::{
     fs::File,
@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use walrus_admin::Endpoint;
 use walrus_types::UptimeMs;
 
@@ -19,39 +19,44 @@ use super::{
     terminal::Screen,
 };
 use crate::{
-    app::{App, Effect, Message, Sent, doing::Act, travel::Travel},
+    app::{App, Effect, Message, Target, dialog::ChangeRequest, seek::Seek},
     once::{self, svg},
-    source::{Hand, Wanted, live::Cluster},
+    source::{ClusterAccess, DataRequest, latest::Reading, live::Cluster},
 };
 
-/// The longest text that is copied: as the sequence for it most terminals take no more.
+/// Maximum length of a text for OSC 52. Most terminals ignore longer sequences.
 pub(super) const COPIED_MAX: usize = 74_994;
 
-/// What carries out what the console asks for.
-pub(super) struct Hands {
+/// Carries out effects for the current source.
+pub(super) struct Effects {
     settings: Settings,
     send: SyncSender<Item>,
-    /// The number of the source that is listened to.
+    /// Number of the current source. Data from previous sources is ignored.
     number: u64,
-    wanted: watch::Sender<Wanted>,
-    /// Who changes what is shown.
-    hand: Option<Arc<dyn Hand>>,
+    wanted: watch::Sender<DataRequest>,
+    /// Sends changes and reads records; `None` for a recording.
+    access: Option<Arc<dyn ClusterAccess>>,
+    /// Cancels the current read of records when it is dropped.
+    reading: Option<oneshot::Sender<()>>,
 }
 
-impl Hands {
-    /// Listens to a source that runs.
+impl Effects {
+    /// Starts to receive data from a source.
     pub(super) fn new(
         settings: Settings,
         send: SyncSender<Item>,
         running: Running,
     ) -> std::io::Result<Self> {
-        let Running { told, wanted, hand } = running;
-        let hands = Self { settings, send, number: 0, wanted, hand };
-        hands.listen(told)?;
-        Ok(hands)
+        let Running { told, wanted, access } = running;
+        let effects = Self { settings, send, number: 0, wanted, access, reading: None };
+        effects.listen(told)?;
+        Ok(effects)
     }
 
-    fn listen(&self, told: std::sync::mpsc::Receiver<crate::source::Told>) -> std::io::Result<()> {
+    fn listen(
+        &self,
+        told: std::sync::mpsc::Receiver<crate::source::Update>,
+    ) -> std::io::Result<()> {
         let recording = self.settings.recording.clone();
         listen::listen(told, self.number, self.settings.began, recording, self.send.clone())
     }
@@ -60,14 +65,14 @@ impl Hands {
         self.number == number
     }
 
-    /// Asks for what the console wants now.
+    /// Requests the data for the current screen.
     pub(super) fn ask(&self, app: &App) {
         if let Effect::Ask(wish) = app.ask() {
             drop(self.wanted.send_replace(wish));
         }
     }
 
-    /// Carries something out; breaks where the console is to end.
+    /// Carries out an effect. Returns `Break` to end the console.
     pub(super) fn carry_out(
         &mut self,
         effect: Effect,
@@ -85,18 +90,23 @@ impl Hands {
                 screen.mouse(takes)?;
                 None
             }
-            Effect::Act(act) => self.act(act, app),
+            Effect::ChangeRequest(act) => self.act(act, app),
+            Effect::Read(reading) => self.read(reading, app),
+            Effect::StopReading => {
+                self.reading = None;
+                None
+            }
             Effect::Copy(text) => self.copy(text, screen)?,
-            Effect::Travel(travel) => {
-                self.travel(travel, app, now);
+            Effect::Seek(seek) => {
+                self.seek(seek, app, now);
                 None
             }
             Effect::Write(path) => Some(match write(app, &path, screen.size()?) {
-                Ok(()) => format!("written to {}", path.display()),
+                Ok(()) => format!("saved to {}", path.display()),
                 Err(why) => format!("{}: {why}", path.display()),
             }),
             Effect::Switch(name) => Some(match self.switch(&name, app) {
-                Ok(()) => format!("this is {name}"),
+                Ok(()) => format!("switched to {name}"),
                 Err(why) => why,
             }),
         };
@@ -106,8 +116,8 @@ impl Hands {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Gives a text to the terminal and to the desktop, as far as they take it; says so at once
-    /// where only the terminal can be asked, which never answers.
+    /// Copies a text with the terminal and with a desktop program. Returns a message at once if
+    /// there is no desktop program, because the terminal does not report success.
     fn copy(&self, text: String, screen: &mut Screen) -> std::io::Result<Option<String>> {
         let fits = text.len() <= COPIED_MAX;
         if fits {
@@ -115,8 +125,8 @@ impl Hands {
         }
         let programs = clipboard::programs(|name| std::env::var_os(name).is_some());
         let alone = match fits {
-            true => format!("{text} is copied, if this terminal allows it (OSC 52)"),
-            false => format!("{} bytes are more than a terminal copies", text.len()),
+            true => format!("copied {text}, if the terminal supports it (OSC 52)"),
+            false => format!("cannot copy: {} bytes are too long for the terminal", text.len()),
         };
         if programs.is_empty() || text.len() > clipboard::TEXT_MAX {
             return Ok(Some(alone));
@@ -124,82 +134,103 @@ impl Hands {
         let send = self.send.clone();
         let gives = move || {
             let said = clipboard::give(&text, &programs)
-                .map_or(alone, |program| format!("{text} is copied ({program})"));
+                .map_or(alone, |program| format!("copied {text} ({program})"));
             drop(send.send(Item::Message(Message::Said(said))));
         };
         let named = thread::Builder::new().name("copy".to_owned());
-        Ok(named.spawn(gives).err().map(|why| format!("nobody can copy: {why}")))
+        Ok(named.spawn(gives).err().map(|why| format!("cannot copy: {why}")))
     }
 
-    /// Has somebody ask the cluster; says why nobody does.
-    fn act(&self, act: Act, app: &App) -> Option<String> {
-        let Some(hand) = self.hand.clone() else { return Some("there is no cluster".to_owned()) };
-        let nodes = app.model.seen().map_or(&[][..], |snapshot| &snapshot.nodes);
-        let known: Vec<Endpoint> = nodes
-            .iter()
-            .filter_map(|entry| entry.node.addresses.admin.parse().ok())
-            .filter(Endpoint::is_reachable)
-            .collect();
+    /// Sends a request to the cluster on another thread. Returns an error message.
+    fn act(&self, act: ChangeRequest, app: &App) -> Option<String> {
+        let Some(access) = self.access.clone() else {
+            return Some("not connected to a cluster".to_owned());
+        };
+        let known = known(app);
         let (send, number) = (self.send.clone(), self.number);
-        let asks = move || drop(send.send(Item::Acted(number, hand.act(act, known))));
+        let asks = move || drop(send.send(Item::ChangeResponse(number, access.act(act, known))));
         let named = thread::Builder::new().name("act".to_owned());
-        named.spawn(asks).err().map(|why| format!("nobody can ask the cluster: {why}"))
+        named.spawn(asks).err().map(|why| format!("cannot send the request: {why}"))
     }
 
-    /// Has somebody go a way; goes it here if nobody does.
-    fn travel(&self, travel: Box<Travel>, app: &mut App, now: UptimeMs) {
+    /// Reads records on another thread, and cancels the previous read. Returns an error message.
+    fn read(&mut self, reading: Reading, app: &App) -> Option<String> {
+        let Some(access) = self.access.clone() else {
+            return Some("not connected to a cluster".to_owned());
+        };
+        let (stop, stopped) = oneshot::channel();
+        self.reading = Some(stop);
+        let (send, number, known) = (self.send.clone(), self.number, known(app));
+        let reads = move || {
+            if let Some(read) = access.read(&reading, known, stopped) {
+                drop(send.send(Item::Read(number, reading, read)));
+            }
+        };
+        let named = thread::Builder::new().name("records".to_owned());
+        named.spawn(reads).err().map(|why| format!("cannot read records: {why}"))
+    }
+
+    /// Runs a long seek on another thread, or here if the thread cannot be started.
+    fn seek(&self, seek: Box<Seek>, app: &mut App, now: UptimeMs) {
         let send = self.send.clone();
-        let left = Arc::new(Mutex::new(Some(travel)));
+        let left = Arc::new(Mutex::new(Some(seek)));
         let taken = Arc::clone(&left);
-        let take = |left: &Mutex<Option<Box<Travel>>>| {
+        let take = |left: &Mutex<Option<Box<Seek>>>| {
             left.lock().unwrap_or_else(PoisonError::into_inner).take()
         };
         let goes = move || {
-            if let Some(travel) = take(&taken) {
-                let arrived = Message::Arrived(Box::new(travel.arrive()));
-                // Where nobody listens any more nobody wants to be there.
-                drop(send.send(Item::Message(arrived)));
+            if let Some(seek) = take(&taken) {
+                let seek_result = Message::SeekResult(Box::new(seek.arrive()));
+                // Fails only if the console has ended.
+                drop(send.send(Item::Message(seek_result)));
             }
         };
         let named = thread::Builder::new().name("past".to_owned());
         if named.spawn(goes).is_err()
-            && let Some(travel) = take(&left)
+            && let Some(seek) = take(&left)
         {
-            self.update(Message::Arrived(Box::new(travel.arrive())), app, now);
+            self.update(Message::SeekResult(Box::new(seek.arrive())), app, now);
         }
     }
 
-    /// Tells the console something after which nothing is to be done but a way to be gone.
+    /// Updates the console with a message whose only possible effect is a long seek.
     pub(super) fn update(&self, message: Message, app: &mut App, now: UptimeMs) {
         for effect in app.update(message, now) {
-            if let Effect::Travel(travel) = effect {
-                self.travel(travel, app, now);
+            if let Effect::Seek(seek) = effect {
+                self.seek(seek, app, now);
             }
         }
     }
 
-    /// Leaves the source that is listened to for another cluster.
+    /// Switches to the cluster of another context.
     fn switch(&mut self, name: &str, app: &mut App) -> Result<(), String> {
         let chosen = self.settings.config.named(name).map_err(|why| why.to_string())?;
-        let source = Box::new(Cluster(chosen.context.endpoints.clone()));
+        let source = Box::new(Cluster::of(&chosen).map_err(|why| why.to_string())?);
         let running = listen::start(source, self.settings.began).map_err(|why| why.to_string())?;
         self.number += 1;
-        (self.wanted, self.hand) = (running.wanted, running.hand);
+        (self.wanted, self.access, self.reading) = (running.wanted, running.access, None);
         self.listen(running.told).map_err(|why| why.to_string())?;
-        app.send_to(Sent::to(&chosen));
+        app.set_target(Target::to(&chosen));
         self.ask(app);
         Ok(())
     }
 }
 
-/// Writes what is shown to a file that is not there yet, in the form that its name says.
+/// Admin ports that the nodes advertise.
+fn known(app: &App) -> Vec<Endpoint> {
+    let nodes = app.model.seen().map_or(&[][..], |snapshot| &snapshot.nodes);
+    let named = nodes.iter().filter_map(|entry| entry.node.addresses.admin.parse().ok());
+    named.filter(Endpoint::is_reachable).collect()
+}
+
+/// Writes the screen to a new file. The extension selects the format.
 fn write(app: &mut App, path: &Path, size: (u16, u16)) -> Result<(), String> {
     let form = path.extension().and_then(|form| form.to_str());
     let written = match form {
         Some("txt") => once::text(&once::picture(app, size)),
         Some("svg") => svg::svg(&once::picture(app, size)),
         Some("json") => format!("{:#}\n", once::json(app)),
-        _ => return Err("the name is to end in .txt, .json or .svg".to_owned()),
+        _ => return Err("the file name must end in .txt, .json or .svg".to_owned()),
     };
     let file = File::options().write(true).create_new(true).open(path);
     let mut file = file.map_err(|why| why.to_string())?;

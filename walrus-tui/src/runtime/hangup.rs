@@ -1,7 +1,7 @@
-//! Ends the console when its terminal is gone.
+//! Ends the console when its terminal is closed.
 //!
-//! Neither reading keys nor drawing notices that in time, and a reader that is told "nothing" over
-//! and over takes a whole core. A thread that does nothing but wait for the hang-up does.
+//! Reading keys and drawing do not detect this in time, and a read that returns "nothing" in a loop
+//! uses a whole core. So a thread waits for the hang-up.
 
 use std::{thread, time::Duration};
 
@@ -10,13 +10,13 @@ use rustix::{
     io::Errno,
 };
 
-/// The status of a program that a hang-up ended: 128 and SIGHUP's number.
+/// Exit status after SIGHUP: 128 plus the number of the signal.
 const HUNG_UP: i32 = 129;
 
-/// Starts the guard.
+/// Starts the thread.
 ///
 /// # Errors
-/// What starting a thread said.
+/// The thread cannot be started.
 pub(super) fn guard() -> std::io::Result<()> {
     drop(thread::Builder::new().name("hangup".to_owned()).spawn(watch)?);
     Ok(())
@@ -30,7 +30,7 @@ fn watch() {
             Ok(_) => {
                 let gone = PollFlags::HUP | PollFlags::ERR | PollFlags::NVAL;
                 if watched[0].revents().intersects(gone) {
-                    // There is nothing left to restore, and nobody to tell.
+                    // The terminal is gone, so there is nothing to restore.
                     std::process::exit(HUNG_UP);
                 }
             }

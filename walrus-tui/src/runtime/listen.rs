@@ -1,5 +1,5 @@
-//! The threads of a source: the one that it runs on, and the one that hands on what it tells and
-//! keeps it.
+//! The threads of a data source: one runs it, the other forwards its data to the console and
+//! records it.
 
 use std::{
     fs::File,
@@ -18,46 +18,46 @@ use super::{Item, WAITING_MAX};
 use crate::{
     app::Message,
     source::{
-        Hand, Source, Told, Wanted,
+        ClusterAccess, DataRequest, Source, Update,
         record::{Recorder, file::Writer},
     },
 };
 
-/// A source that runs.
+/// A running source.
 pub struct Running {
-    /// What it tells.
-    pub told: Receiver<Told>,
-    /// What it is asked for.
-    pub wanted: watch::Sender<Wanted>,
-    /// Who changes what it shows.
-    pub hand: Option<Arc<dyn Hand>>,
+    /// Data from the source.
+    pub told: Receiver<Update>,
+    /// Requests to the source.
+    pub wanted: watch::Sender<DataRequest>,
+    /// Sends changes and reads records; `None` for a recording.
+    pub access: Option<Arc<dyn ClusterAccess>>,
 }
 
-/// Where what is told is kept.
+/// Where data is recorded.
 #[derive(Debug, Clone, Default)]
 pub struct Recording {
-    /// Whether it is, so that one can go back: a recording that is played is kept already.
+    /// Whether to record in memory, to look back. False while a recording is played.
     pub in_memory: bool,
-    /// The file of `--record`, whichever cluster is shown.
+    /// The file of `--record`. It stays the same when the context is switched.
     pub file: Option<Arc<Mutex<Writer<File>>>>,
 }
 
-/// Starts a source. It ends when what it tells is heard no more.
+/// Starts a source. It ends when the receiver of its data is dropped.
 ///
 /// # Errors
-/// What starting a thread said.
+/// The thread cannot be started.
 pub fn start(source: Box<dyn Source>, began: Instant) -> std::io::Result<Running> {
-    let (wanted, wishes) = watch::channel(Wanted::default());
+    let (wanted, wishes) = watch::channel(DataRequest::default());
     let (tell, told) = mpsc::sync_channel(WAITING_MAX);
-    let hand = source.hand();
+    let access = source.access();
     let named = thread::Builder::new().name("source".to_owned());
     drop(named.spawn(move || source.run(began, wishes, tell))?);
-    Ok(Running { told, wanted, hand })
+    Ok(Running { told, wanted, access })
 }
 
-/// Hands on what source `number` tells, and keeps it.
+/// Forwards the data of source `number` to the console, and records it.
 pub(super) fn listen(
-    told: Receiver<Told>,
+    told: Receiver<Update>,
     number: u64,
     began: Instant,
     recording: Recording,
@@ -69,32 +69,26 @@ pub(super) fn listen(
         let mut has_said = false;
         while let Ok(told) = told.recv() {
             let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
-            let shown = Item::Told(number, told.clone());
-            if !recording.in_memory {
-                if send.send(shown).is_err() {
-                    return;
-                }
-                continue;
-            }
-            // What is to be shown does not wait for what is kept of it, where that is much. Else
-            // both come together: to wake twice costs more than to wait.
-            let (first, later) = if recorder.takes_long(&told, now) {
-                (Some(shown), None)
-            } else {
-                (None, Some(shown))
-            };
-            if first.is_some_and(|shown| send.send(shown).is_err()) {
+            let show = || send.send(Item::Update(number, told.clone())).is_ok();
+            // If recording takes long, the data is forwarded first, so that the screen does not
+            // wait. Otherwise both messages are sent together, which causes one redraw instead of
+            // two.
+            let is_first = !recording.in_memory || recorder.takes_long(&told, now);
+            if is_first && !show() {
                 return;
             }
+            if !recording.in_memory {
+                continue;
+            }
             let kept = keep(&mut recorder, &recording, &told, now);
-            if later.is_some_and(|shown| send.send(shown).is_err()) {
+            if !is_first && !show() {
                 return;
             }
             let is_heard = kept.said.is_none_or(|why| {
                 let is_new = !std::mem::replace(&mut has_said, true);
                 !is_new || send.send(Item::Message(Message::Said(why))).is_ok()
             });
-            let kept = kept.told.is_none_or(|told| send.send(Item::Told(number, told)).is_ok());
+            let kept = kept.told.is_none_or(|told| send.send(Item::Update(number, told)).is_ok());
             if !kept || !is_heard {
                 return;
             }
@@ -103,17 +97,17 @@ pub(super) fn listen(
     Ok(())
 }
 
-/// What there is to tell of keeping something.
+/// The result of recording a message.
 struct Kept {
-    told: Option<Told>,
+    told: Option<Update>,
     said: Option<String>,
 }
 
-fn keep(recorder: &mut Recorder, recording: &Recording, told: &Told, now: UptimeMs) -> Kept {
+fn keep(recorder: &mut Recorder, recording: &Recording, told: &Update, now: UptimeMs) -> Kept {
     let record = match recorder.take(told, now) {
         Ok(record) => record,
         Err(why) => {
-            let said = Some(format!("what is told is not kept: {why}"));
+            let said = Some(format!("not recorded: {why}"));
             return Kept { told: None, said };
         }
     };
@@ -121,5 +115,5 @@ fn keep(recorder: &mut Recorder, recording: &Recording, told: &Told, now: Uptime
         .file
         .as_ref()
         .map_or(Ok(()), |file| file.lock().unwrap_or_else(PoisonError::into_inner).push(&record));
-    Kept { told: Some(Told::Kept(record)), said: written.err() }
+    Kept { told: Some(Update::Kept(record)), said: written.err() }
 }

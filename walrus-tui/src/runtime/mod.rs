@@ -1,8 +1,8 @@
-//! The terminal and what is around the console: keys, time, sources, and the way out.
+//! Runs the console: connects it with the terminal, the clock and the data source.
 //!
-//! One thread owns the console and draws; keys, the source and the guard of the terminal have
-//! threads of their own and send messages. It draws when something changed and no more than thirty
-//! times a second; ages on the screen are redrawn once a second.
+//! One thread owns the console and draws it. Keys, the source and the hang-up check have their own
+//! threads and send messages. The screen is redrawn after changes, at most 30 times per second, and
+//! otherwise once per second to update ages.
 
 mod clipboard;
 mod effects;
@@ -18,57 +18,63 @@ use std::{
 };
 
 use crossterm::event::{self, Event, KeyEventKind};
-use walrus_admin::context::Config;
+use walrus_client::context::Config;
 use walrus_types::UptimeMs;
 
-use self::{effects::Hands, terminal::Screen};
+use self::{effects::Effects, terminal::Screen};
 pub use self::{
     listen::{Recording, Running, start},
     terminal::restore,
     terse::Terse,
 };
 use crate::{
-    app::{App, Message, doing::Acted, travel},
-    source::Told,
+    app::{App, Message, dialog::ChangeResponse, seek},
+    source::{
+        Update,
+        latest::{Page, ReadError, Reading},
+    },
     ui::{frame, paint::Canvas},
 };
 
-/// The least time between two pictures, and between two for which somebody pressed a key.
+/// Minimum time between two frames.
 const PICTURE_MIN: Duration = Duration::from_millis(33);
+/// Minimum time between two frames after a key press.
 const PRESSED_MIN: Duration = Duration::from_millis(10);
-/// How late may be what comes each second before the picture is drawn without it.
+/// Data arrives once per second. The next frame waits this much longer for it.
 const LATE: Duration = Duration::from_millis(200);
-/// The longest time without a look at a picture that is held.
+/// Maximum wait for a message while paused.
 const HELD_MAX: Duration = Duration::from_secs(60);
-/// Messages that may wait for the console.
+/// Capacity of the message queue.
 const WAITING_MAX: usize = 256;
 
-/// What comes to the thread that draws.
+/// A message to the thread that draws.
 enum Item {
     /// From the terminal or from the console's own threads.
     Message(Message),
-    /// From a source, by its number: one that was left is not listened to.
-    Told(u64, Told),
-    /// From the cluster of a source, by its number.
-    Acted(u64, Acted),
+    /// Data from a source, with its number. Data from previous sources is ignored.
+    Update(u64, Update),
+    /// Response of the cluster, with the number of the source.
+    ChangeResponse(u64, ChangeResponse),
+    /// Records, with the number of the source.
+    Read(u64, Reading, Result<Page, ReadError>),
 }
 
-/// What the console runs with.
+/// Settings of a running console.
 #[derive(Debug)]
 pub struct Settings {
-    /// When its time began.
+    /// Start of the console's clock.
     pub began: Instant,
-    /// Where it keeps what is told.
+    /// Where data is recorded.
     pub recording: Recording,
-    /// The contexts that it may go to.
+    /// The configuration file, with all contexts.
     pub config: Config,
 }
 
-/// Runs the console on the terminal until somebody ends it, or the terminal is gone. `drawn_first` is
-/// called once, after the first picture.
+/// Runs the console until the user quits or the terminal is closed. `drawn_first` is called once,
+/// after the first frame.
 ///
 /// # Errors
-/// What the terminal said.
+/// The terminal failed.
 pub fn run(
     mut app: App,
     running: Running,
@@ -80,9 +86,9 @@ pub fn run(
     hangup::guard()?;
     keys(send.clone())?;
     let began = settings.began;
-    let mut hands = Hands::new(settings, send, running)?;
-    hands.ask(&app);
-    app.travels.at_once_max = travel::AT_ONCE_MAX;
+    let mut effects = Effects::new(settings, send, running)?;
+    effects.ask(&app);
+    app.seeks.at_once_max = seek::AT_ONCE_MAX;
     draw(&mut app, &mut screen)?;
     drawn_first();
     let mut drawn = Instant::now();
@@ -91,10 +97,10 @@ pub fn run(
         let wait = if is_dirty {
             gap.saturating_sub(drawn.elapsed())
         } else if app.is_held() && !has_said {
-            // Nothing of it ages.
+            // No ages are shown.
             HELD_MAX
         } else {
-            // Until the next second of what is shown as an age; what comes each second shows it too.
+            // Until ages change; new data, which arrives once per second, causes a redraw too.
             let late = if app.past.is_none() { LATE } else { Duration::ZERO };
             Duration::from_millis(app.stays_ms()) + late
         };
@@ -108,29 +114,34 @@ pub fn run(
         for item in item.into_iter().chain(items.try_iter()) {
             let message = match item {
                 Item::Message(message) => message,
-                Item::Told(number, told) if hands.listens_to(number) => Message::Told(told),
-                Item::Acted(number, acted) if hands.listens_to(number) => Message::Acted(acted),
-                Item::Told(..) | Item::Acted(..) => continue,
+                Item::Update(number, told) if effects.listens_to(number) => Message::Update(told),
+                Item::ChangeResponse(number, response) if effects.listens_to(number) => {
+                    Message::ChangeResponse(response)
+                }
+                Item::Read(number, reading, read) if effects.listens_to(number) => {
+                    Message::Read(reading, read)
+                }
+                Item::Update(..) | Item::ChangeResponse(..) | Item::Read(..) => continue,
             };
             came = true;
             is_dirty |= match &message {
-                Message::Told(told) => app.is_seen(told),
+                Message::Update(told) => app.is_seen(told),
                 _ => true,
             };
             if matches!(message, Message::Key(_) | Message::Mouse(_) | Message::Paste(_)) {
                 gap = PRESSED_MIN;
             }
             for effect in app.update(message, now) {
-                if hands.carry_out(effect, &mut app, &mut screen, now)?.is_break() {
+                if effects.carry_out(effect, &mut app, &mut screen, now)?.is_break() {
                     return Ok(());
                 }
             }
         }
         if !came && !is_dirty {
-            hands.update(Message::Tick, &mut app, now);
+            effects.update(Message::Tick, &mut app, now);
         }
         let says = app.says().is_some();
-        // Held pictures do not age: only keys change them.
+        // While paused, only keys change the screen.
         is_dirty |= (!came && !app.is_held()) || says != has_said;
         if is_dirty && drawn.elapsed() >= gap {
             draw(&mut app, &mut screen)?;
@@ -142,14 +153,14 @@ pub fn run(
 fn draw(app: &mut App, screen: &mut Screen) -> std::io::Result<()> {
     let theme = app.theme;
     screen.draw(|area, buffer| {
-        app.fit(usize::from(area.height).saturating_sub(5));
+        app.fit((area.width, area.height));
         let mut canvas = Canvas::new(buffer, area, theme);
         frame::draw(app, &mut canvas);
         app.hits = canvas.hits();
     })
 }
 
-/// Keys, pastes and sizes, from a thread that waits for them.
+/// Starts the thread that reads terminal events.
 fn keys(send: SyncSender<Item>) -> std::io::Result<()> {
     let read = move || {
         while let Ok(event) = event::read() {

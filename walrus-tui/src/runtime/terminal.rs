@@ -1,4 +1,4 @@
-//! The terminal: taken over, drawn to, and given back however this ends.
+//! The terminal: switches it to the console's mode, draws, and always restores it.
 
 use std::{
     io::{self, BufWriter, Stdout, Write as _},
@@ -20,25 +20,26 @@ use ratatui::{Terminal, buffer::Buffer, layout::Rect};
 
 use super::Terse;
 
-/// The status of a program that panicked.
+/// Exit status after a panic.
 const PANICKED: i32 = 101;
 
-/// Whether the terminal is ours, and has to be given back.
+/// Whether the terminal must be restored.
 static TAKEN: AtomicBool = AtomicBool::new(false);
 
-/// The terminal while it is ours.
+/// The terminal in the console's mode.
 pub(super) struct Screen {
     terminal: Terminal<Terse<BufWriter<Stdout>>>,
 }
 
 impl Screen {
-    /// Takes it over. A panic gives it back before it is told.
+    /// Switches the terminal to the console's mode. A panic restores it before the message is
+    /// printed.
     pub(super) fn enter() -> io::Result<Self> {
         let before = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
             restore();
             before(panic);
-            // Without one of its threads the console would show what is true no more.
+            // Without one of its threads the console would show outdated data.
             std::process::exit(PANICKED);
         }));
         TAKEN.store(true, Ordering::SeqCst);
@@ -48,7 +49,7 @@ impl Screen {
         Ok(Self { terminal: Terminal::new(backend)? })
     }
 
-    /// Draws one picture, in one piece where the terminal knows how.
+    /// Draws a frame, as one atomic update if the terminal supports that.
     pub(super) fn draw(&mut self, picture: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
         queue!(self.terminal.backend_mut(), BeginSynchronizedUpdate)?;
         self.terminal.draw(|frame| picture(frame.area(), frame.buffer_mut()))?;
@@ -58,12 +59,12 @@ impl Screen {
 }
 
 impl Screen {
-    /// Columns and rows.
+    /// Number of columns and rows.
     pub(super) fn size(&self) -> io::Result<(u16, u16)> {
         self.terminal.size().map(|size| (size.width, size.height))
     }
 
-    /// Takes the mouse, or lets it go.
+    /// Enables or disables the mouse.
     pub(super) fn mouse(&mut self, takes: bool) -> io::Result<()> {
         match takes {
             true => execute!(io::stdout(), EnableMouseCapture),
@@ -71,7 +72,7 @@ impl Screen {
         }
     }
 
-    /// Gives the terminal a text to keep for pasting.
+    /// Copies a text to the clipboard through the terminal (OSC 52).
     pub(super) fn copy(&mut self, text: &str) -> io::Result<()> {
         execute!(io::stdout(), CopyToClipboard::to_clipboard_from(text))
     }
@@ -83,12 +84,12 @@ impl Drop for Screen {
     }
 }
 
-/// Gives the terminal back, once, as far as it can be told anything.
+/// Restores the terminal. Further calls do nothing.
 pub fn restore() {
     if !TAKEN.swap(false, Ordering::SeqCst) {
         return;
     }
-    // Whatever fails, the rest is still worth trying.
+    // Continues after errors, to restore as much as possible.
     drop(execute!(
         io::stdout(),
         EndSynchronizedUpdate,

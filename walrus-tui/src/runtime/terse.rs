@@ -1,9 +1,9 @@
-//! Cells as bytes for a terminal, as few as say the same: a console is looked at over bad links.
+//! A terminal backend that sends few bytes, for slow SSH connections.
 //!
-//! Beside what ratatui's own backend does: only what is another of a style is told, and all of it at
-//! once; the colour of a blank is not told where nobody would see it; blanks one after another are
-//! erased; the cursor is moved by the shorter of the two ways. Where a sign may be as wide as the
-//! terminal likes, the cursor is told where it is.
+//! In addition to ratatui's backend, it sends only the changed attributes of a style, in one
+//! sequence; omits invisible attributes of spaces; erases runs of spaces; and uses the shorter
+//! sequence for cursor moves. After characters whose width depends on the terminal, it sets the
+//! cursor position explicitly.
 
 use std::io::{self, Write};
 
@@ -14,21 +14,20 @@ use ratatui::{
     style::{Color, Modifier},
 };
 
-/// From how many blanks on it is shorter to erase them.
+/// Minimum number of spaces for which erasing is shorter than writing.
 const ERASED_MIN: u16 = 6;
 
-/// A terminal behind `W`.
+/// The backend; `W` is the output to the terminal.
 #[derive(Debug)]
 pub struct Terse<W: Write> {
     inner: CrosstermBackend<W>,
-    /// Whether the cursor was hidden: that is not told with each picture.
+    /// Whether the cursor is hidden, so that this is sent only once.
     is_hidden: bool,
-    /// The bytes of one picture.
+    /// Buffer for one frame.
     bytes: Vec<u8>,
 }
 
 impl<W: Write> Terse<W> {
-    /// What is written to `out`.
     pub const fn new(out: W) -> Self {
         Self { inner: CrosstermBackend::new(out), is_hidden: false, bytes: Vec::new() }
     }
@@ -102,7 +101,7 @@ impl<W: Write> Backend for Terse<W> {
     }
 }
 
-/// How a cell looks.
+/// The style of a cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Look {
     ink: Color,
@@ -116,13 +115,13 @@ impl Default for Look {
     }
 }
 
-/// What the terminal knows while a picture is written. Each picture begins with a plain look.
+/// The state of the terminal while a frame is written. Each frame starts with the default style.
 #[derive(Debug, Default)]
 struct Pen {
     look: Look,
-    /// Where the cursor is, and whether that is certain.
+    /// Position of the cursor, and whether it is certain.
     at: Option<((u16, u16), bool)>,
-    /// Blanks without a look that are not written yet: where they begin, and how many.
+    /// Pending spaces with the default style: position and count.
     blanks: Option<((u16, u16), u16)>,
 }
 
@@ -143,7 +142,7 @@ impl Pen {
         }
         self.blanks(out);
         if is_blank && look.modifier.difference(UNSEEN).is_empty() {
-            // A blank shows its paper only.
+            // Of a space only the background is visible.
             (look.ink, look.modifier) = (self.look.ink, self.look.modifier & UNSEEN);
         }
         self.go(out, at);
@@ -157,7 +156,7 @@ impl Pen {
         self.at = self.at.map(|((x, y), certain)| ((x + 1, y), certain && is_plain));
     }
 
-    /// Writes the blanks that wait.
+    /// Writes the pending spaces.
     fn blanks(&mut self, out: &mut Vec<u8>) {
         let Some((at, count)) = self.blanks.take() else { return };
         self.go(out, at);
@@ -196,7 +195,8 @@ impl Pen {
         if self.look == look {
             return;
         }
-        // From what there is, or anew: whichever is shorter.
+        // Chooses the shorter sequence: the difference to the current style, or a reset and the
+        // full style.
         let begin = out.len();
         out.extend_from_slice(b"\x1b[");
         difference(self.look, look, out);
@@ -207,7 +207,7 @@ impl Pen {
             out.drain(begin..begin + changed);
         } else {
             out.truncate(begin + changed);
-            // The first parameter has none before it.
+            // Removes the leading semicolon.
             out.remove(begin + 2);
         }
         if look == Look::default() {
@@ -218,10 +218,10 @@ impl Pen {
     }
 }
 
-/// What nobody sees of a blank.
+/// Attributes that are invisible on a space.
 const UNSEEN: Modifier = Modifier::BOLD.union(Modifier::DIM).union(Modifier::ITALIC);
 
-/// Modifiers, how they are told, and how it is told that they are not.
+/// Modifiers with the codes that switch them on and off.
 const MODIFIERS: [(Modifier, u8, u8); 9] = [
     (Modifier::BOLD, 1, 22),
     (Modifier::DIM, 2, 22),
@@ -234,13 +234,13 @@ const MODIFIERS: [(Modifier, u8, u8); 9] = [
     (Modifier::CROSSED_OUT, 9, 29),
 ];
 
-/// Parameters that make one look of another, each after a semicolon.
+/// Writes the parameters that change one style to another, each after a semicolon.
 fn difference(before: Look, now: Look, out: &mut Vec<u8>) {
     let mut has = before.modifier;
     for (modifier, _, off) in MODIFIERS {
         if has.contains(modifier) && !now.modifier.contains(modifier) {
             number(out, b";", off.into(), b"");
-            // Two may end by one word.
+            // One code can switch off two modifiers.
             let ended = MODIFIERS.iter().filter(|(.., other)| *other == off);
             ended.for_each(|(modifier, ..)| has.remove(*modifier));
         }
@@ -258,7 +258,7 @@ fn difference(before: Look, now: Look, out: &mut Vec<u8>) {
     }
 }
 
-/// A colour's parameters; `base` is 30 for ink and 40 for paper.
+/// Writes the parameters of a colour; `base` is 30 for foreground and 40 for background.
 fn color(color: Color, base: u16, out: &mut Vec<u8>) {
     let of_sixteen = match color {
         Color::Reset => 9,
@@ -292,7 +292,7 @@ fn color(color: Color, base: u16, out: &mut Vec<u8>) {
     number(out, b";", base + of_sixteen, b"");
 }
 
-/// A number between what stands before and after it.
+/// Writes a number between two strings.
 fn number(out: &mut Vec<u8>, before: &[u8], number: u16, after: &[u8]) {
     out.extend_from_slice(before);
     let mut unit = [10_000, 1_000, 100, 10].into_iter().find(|unit| number >= *unit).unwrap_or(1);

@@ -1,12 +1,13 @@
-//! A cluster, followed by the stream of one of its nodes.
+//! Follows a cluster through the event stream of one node.
 //!
-//! One task follows whoever told something last; when that node is gone the next one is asked at
-//! once: those of the command line and those that the cluster itself named. A node of before, which
-//! has no stream, is asked once a second for what changed. When nobody answers it is tried again
-//! after a while that grows, with chance in it; whoever presses a key for news is answered at once.
-//! Nothing is lost by a slow console: a node skips for it what was in between.
+//! When the node fails, the next address is tried at once: first those of the command line, then
+//! those that the nodes advertise. A node of an older version without a stream is polled once per
+//! second. If no node responds, the pause between attempts grows, with random jitter; the reload
+//! key skips the pause. A slow console loses no state, because nodes merge changes for it.
 
+mod access;
 mod beside;
+mod records;
 
 use std::{
     sync::{Arc, mpsc::SyncSender},
@@ -19,71 +20,77 @@ use tokio::{
 };
 use walrus_admin::{
     Code, Endpoint,
-    client::{Client, ClientError, actor},
     event::{Event, EventList, Repeats},
-    operation::{CancelRequest, Operation},
-    plan::{Plan, RunRequest},
+    node::Addresses,
     snapshot::Snapshot,
+};
+use walrus_client::{
+    Client, ClientError, Credentials, CredentialsError,
+    context::Chosen,
     stream::{Following, News},
 };
 use walrus_types::{UptimeMs, chance::Chance};
 
-use self::beside::{Asking, Beside};
-use super::{Also, Hand, Source, Told, Wanted};
-use crate::{
-    app::doing::{Act, Acted, unreachable},
-    model::find,
+use self::{
+    access::LiveAccess,
+    beside::{Asking, Beside},
 };
+use super::{ClusterAccess, DataRequest, Detail, Source, Update};
+use crate::model::find;
 
-/// Between two questions, and between two signs of life that a stream is asked for.
+/// Interval for polling, and for heartbeats of the stream.
 const EVERY: Duration = Duration::from_secs(1);
-/// A node that answers no sooner is asked no more.
+/// Timeout for a response.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
-/// The first pause after a question that nobody answered, and the longest.
+/// First and longest pause after all nodes failed.
 const AGAIN_MS: (u64, u64) = (250, 4_000);
-/// Addresses that are tried, beside those of the command line.
+/// Maximum number of advertised addresses to try.
 const LEARNED_MAX: usize = 32;
-/// What a stream is asked for.
+/// Parameters of the stream.
 const WANTED: &str = "kinds=snapshot,event,vitals&every_ms=1000";
-/// Events of before the console began.
+/// Request for events from before the start of the console.
 const PAST: &str = "/v1/events?limit=500";
 
-/// Nobody listens any more.
+/// The receiver of the data was dropped.
 #[derive(Debug)]
 struct Unheard;
 
-/// How it ended with one node.
+/// Why a node is no longer followed.
 #[derive(Debug)]
 enum Ended {
-    /// It told nothing.
+    /// It sent no data.
     Nothing(String),
-    /// It told something, and then no more.
-    Heard,
+    /// It sent data, and then failed.
+    Failed,
 }
 
-/// Whom to ask.
+/// State of the connection to the cluster.
 struct Asked {
     client: Client,
-    /// Whoever is asked now comes first.
+    /// Addresses to try. The first is in use.
     order: Vec<Endpoint>,
-    /// The cluster as it was told last.
+    /// The last snapshot, which deltas build on.
     known: Option<Arc<Snapshot>>,
-    /// Events that were told.
+    /// Filters events that were received before.
     repeats: Repeats,
-    /// Whether events of before the console were told.
+    /// Whether events from before the start of the console were received.
     has_past: bool,
-    wanted: watch::Receiver<Wanted>,
-    tell: SyncSender<Told>,
+    wanted: watch::Receiver<DataRequest>,
+    tell: SyncSender<Update>,
     asking: Option<Asking>,
-    /// Whether whoever is followed tells lists in a stream, as far as is known.
+    /// Whether the current node sends lists through a stream. True until proven otherwise.
     tells_lists: bool,
     asked_at: Option<Instant>,
 }
 
 impl Asked {
-    fn new(given: Vec<Endpoint>, wanted: watch::Receiver<Wanted>, tell: SyncSender<Told>) -> Self {
+    fn new(
+        Cluster { endpoints: given, credentials }: Cluster,
+        wanted: watch::Receiver<DataRequest>,
+        tell: SyncSender<Update>,
+    ) -> Self {
         Self {
-            client: Client::new(given.clone(), ANSWER_MAX),
+            client: Client::new(given.clone(), ANSWER_MAX).with_credentials(credentials),
             order: given,
             known: None,
             repeats: Repeats::default(),
@@ -96,20 +103,27 @@ impl Asked {
         }
     }
 
-    fn tell(&self, told: Told) -> Result<(), Unheard> {
+    fn tell(&self, told: Update) -> Result<(), Unheard> {
         self.tell.send(told).map_err(|_gone| Unheard)
     }
 
-    /// Stays with the first of the order until it tells no more.
+    /// Follows the first address until it fails.
     async fn stay(&mut self) -> Result<Ended, Unheard> {
         let Some(at) = self.order.first().cloned() else {
-            return Ok(Ended::Nothing("there is nobody to ask".to_owned()));
+            return Ok(Ended::Nothing("there are no addresses to connect to".to_owned()));
         };
         let after = self.known.as_ref().map(|known| known.metadata_version);
         self.tells_lists = true;
-        match Following::begin(&at, WANTED, after, (ANSWER_MAX, ANSWER_MAX)).await {
+        match Following::begin(
+            (self.client.credentials(), &at),
+            WANTED,
+            after,
+            (ANSWER_MAX, ANSWER_MAX),
+        )
+        .await
+        {
             Ok(following) => self.follow(&at, following).await,
-            // It has no stream, or has no place left.
+            // The node does not support streams, or has reached its limit.
             Err(why)
                 if why
                     .refusal()
@@ -122,7 +136,7 @@ impl Asked {
     }
 
     async fn follow(&mut self, at: &Endpoint, mut following: Following) -> Result<Ended, Unheard> {
-        let mut heard = false;
+        let mut has_data = false;
         loop {
             let news = tokio::select! {
                 news = following.next() => news,
@@ -140,11 +154,13 @@ impl Asked {
             let snapshot = match news {
                 Ok(News::Snapshot(told)) => match self.put_together(*told) {
                     Some(snapshot) => snapshot,
-                    // It is of another version than was said: all is asked for, once.
-                    None if self.known.take().is_some() => return Ok(Ended::Heard),
-                    None => return Ok(Ended::Nothing(format!("{at} tells changes of nothing"))),
+                    // The delta does not match the last snapshot: requests a full one, once.
+                    None if self.known.take().is_some() => return Ok(Ended::Failed),
+                    None => {
+                        return Ok(Ended::Nothing(format!("{at} sent a delta without a snapshot")));
+                    }
                 },
-                Ok(News::Vitals(told)) => match &self.known {
+                Ok(News::NodeStats(told)) => match &self.known {
                     Some(known) => Snapshot::clone(known).with(told),
                     None => continue,
                 },
@@ -153,15 +169,15 @@ impl Asked {
                     self.tell_events(list)?;
                     continue;
                 }
-                Err(_) if heard => return Ok(Ended::Heard),
+                Err(_) if has_data => return Ok(Ended::Failed),
                 Err(why) => return Ok(Ended::Nothing(why.to_string())),
             };
-            if !heard && self.is_strange(at, &snapshot) {
-                return Ok(Ended::Nothing(format!("{at} is of another cluster")));
+            if !has_data && self.is_strange(at, &snapshot) {
+                return Ok(Ended::Nothing(format!("{at} belongs to another cluster")));
             }
-            if !heard {
-                heard = true;
-                self.tell(Told::Events(Some(Vec::new())))?;
+            if !has_data {
+                has_data = true;
+                self.tell(Update::Events(Some(Vec::new())))?;
             }
             self.take(at, snapshot)?;
             if !self.has_past {
@@ -173,28 +189,28 @@ impl Asked {
         }
     }
 
-    /// Asks a node that has no stream, again and again.
+    /// Polls a node without a stream.
     async fn poll(&mut self, at: &Endpoint) -> Result<Ended, Unheard> {
-        let mut heard = false;
+        let mut has_data = false;
         self.tells_lists = false;
-        self.tell(Told::Events(None))?;
+        self.tell(Update::Events(None))?;
         loop {
             let began = Instant::now();
             let snapshot = match self.ask(at).await {
                 Ok(snapshot) => snapshot,
-                Err(_) if heard => return Ok(Ended::Heard),
+                Err(_) if has_data => return Ok(Ended::Failed),
                 Err(why) => return Ok(Ended::Nothing(why.to_string())),
             };
             if self.is_strange(at, &snapshot) {
-                return Ok(Ended::Nothing(format!("{at} is of another cluster")));
+                return Ok(Ended::Nothing(format!("{at} belongs to another cluster")));
             }
-            heard = true;
+            has_data = true;
             self.take(at, snapshot)?;
             if let Some(asking) = self.asking.take() {
                 let beside = asking.await;
                 self.take_beside(at, beside)?;
             }
-            // Another wish ends the pause; its end of the wish ends the console.
+            // A new request ends the pause. If the sender was dropped, the console has ended.
             let pause = EVERY.saturating_sub(began.elapsed());
             if let Ok(Err(_)) = timeout(pause, self.wanted.changed()).await {
                 return Err(Unheard);
@@ -203,7 +219,7 @@ impl Asked {
         }
     }
 
-    /// Asks for what changed, or for all where nothing is known that this goes with.
+    /// Requests the changes since the last snapshot, or a full snapshot.
     async fn ask(&self, at: &Endpoint) -> Result<Snapshot, ClientError> {
         const ALL: &str = "/v1/snapshot";
         if let Some(known) = &self.known {
@@ -223,30 +239,26 @@ impl Asked {
         }
     }
 
-    /// Tells a snapshot, and asks for what else is wanted.
+    /// Forwards a snapshot, and requests detail data if it is due.
     fn take(&mut self, at: &Endpoint, snapshot: Snapshot) -> Result<(), Unheard> {
         let snapshot = Arc::new(snapshot);
         let before = self.known.replace(Arc::clone(&snapshot));
-        let is_known = |before: &Snapshot| {
-            let both = before.nodes.iter().zip(&snapshot.nodes);
-            before.nodes.len() == snapshot.nodes.len()
-                && both.into_iter().all(|(was, is)| was.node.addresses == is.node.addresses)
-        };
+        let is_known = |before: &Snapshot| addresses(before).eq(addresses(&snapshot));
         if !before.as_deref().is_some_and(is_known) {
             self.learn(&snapshot);
         }
-        // A little less than the time between two, which is never quite even.
+        // Slightly less than the interval, because snapshots are not exactly periodic.
         let is_due = self.asked_at.is_none_or(|asked| asked.elapsed() >= EVERY * 9 / 10);
         if (is_due && self.asking.is_none()) || self.is_another(before.as_deref(), &snapshot) {
             self.ask_also(at);
         }
-        self.tell(Told::Snapshot(snapshot))
+        self.tell(Update::Snapshot(snapshot))
     }
 
-    /// Whether the partition whose chain is wanted is another than it was: then the chain is asked
-    /// for at once, and what is asked for already is out of date.
+    /// Whether the open partition has changed. Then its segments are requested at once, and a
+    /// pending response is outdated.
     fn is_another(&self, before: Option<&Snapshot>, now: &Snapshot) -> bool {
-        let Some(Also::Chain(name)) = &self.wanted.borrow().also else { return false };
+        let Some(Detail::Chain(name)) = &self.wanted.borrow().detail else { return false };
         let told = |of| find(of, name).map(|(_, partition)| partition);
         before.is_some_and(|before| told(before) != told(now))
     }
@@ -254,14 +266,14 @@ impl Asked {
     fn ask_also(&mut self, at: &Endpoint) {
         let wish = self.wanted.borrow_and_update().clone();
         self.asked_at = Some(Instant::now());
-        if let Some(wish) = wish.also {
+        if let Some(wish) = wish.detail {
             let tells_lists = self.tells_lists;
             let beside = beside::begin(self.client.clone(), at.clone(), wish, tells_lists);
             self.asking = Some(Box::pin(beside));
         }
     }
 
-    /// Tells what came, and waits for what comes after it where it is followed.
+    /// Forwards detail data, and waits for the next if it comes from a stream.
     fn take_beside(&mut self, at: &Endpoint, beside: Beside) -> Result<(), Unheard> {
         let Beside { told, following, tells_lists } = beside;
         self.tells_lists = tells_lists;
@@ -275,17 +287,17 @@ impl Asked {
     fn tell_events(&mut self, list: EventList) -> Result<(), Unheard> {
         let new: Vec<Event> =
             list.items.into_iter().filter(|event| self.repeats.is_new(event)).collect();
-        self.tell(Told::Events(Some(new)))
+        self.tell(Update::Events(Some(new)))
     }
 
-    /// Whether that is another cluster, at an address that nobody gave us: what nodes registered
-    /// for each other may be somebody else's here.
+    /// Whether an advertised address leads to another cluster. This can happen because such an
+    /// address may belong to another machine in this network.
     fn is_strange(&self, at: &Endpoint, snapshot: &Snapshot) -> bool {
         let is_other = self.known.as_ref().is_some_and(|known| known.cluster != snapshot.cluster);
         is_other && !self.client.endpoints().contains(at)
     }
 
-    /// Takes up the addresses that nodes registered for this.
+    /// Adds the admin ports that the nodes advertise.
     fn learn(&mut self, snapshot: &Snapshot) {
         for entry in &snapshot.nodes {
             let Ok(at) = entry.node.addresses.admin.parse::<Endpoint>() else { continue };
@@ -297,101 +309,78 @@ impl Asked {
     }
 }
 
-/// A cluster, by the admin ports of some of its nodes.
-#[derive(Debug)]
-pub struct Cluster(pub Vec<Endpoint>);
-
-/// Changes a cluster.
-#[derive(Debug)]
-struct ClusterHand(Vec<Endpoint>);
-
-/// How long a node may take to answer what it was told.
-const ACT_MAX: Duration = Duration::from_secs(15);
-
-impl ClusterHand {
-    async fn ask(&self, act: Act, known: Vec<Endpoint>) -> Acted {
-        let mut endpoints = self.0.clone();
-        endpoints.extend(known.into_iter().filter(|at| !self.0.contains(at)));
-        let client = Client::new(endpoints, ACT_MAX);
-        let refused = |why: ClientError| match why.refusal() {
-            Some(error) => error.clone(),
-            None => unreachable(why.to_string()),
-        };
-        match act {
-            Act::Plan(wanted) => {
-                let plan = client.send::<Plan>("/v1/plans", &wanted).await;
-                Acted::Planned(plan.map(Box::new).map_err(refused))
-            }
-            Act::Run { plan, confirm } => {
-                let request = RunRequest { actor: actor(), reason: String::new(), confirm };
-                let path = format!("/v1/plans/{plan}/run");
-                let begun = client.send::<Operation>(&path, &request).await;
-                Acted::Begun(begun.map(Box::new).map_err(refused))
-            }
-            Act::Cancel(id) => {
-                let request = CancelRequest { actor: actor() };
-                let path = format!("/v1/operations/{id}/cancel");
-                let told = client.send::<Operation>(&path, &request).await;
-                Acted::Begun(told.map(Box::new).map_err(refused))
-            }
-        }
-    }
+/// Addresses of all nodes.
+fn addresses(snapshot: &Snapshot) -> impl Iterator<Item = &Addresses> {
+    snapshot.nodes.iter().map(|entry| &entry.node.addresses)
 }
 
-impl Hand for ClusterHand {
-    fn act(&self, act: Act, known: Vec<Endpoint>) -> Acted {
-        match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            Ok(runtime) => runtime.block_on(self.ask(act, known)),
-            Err(why) => act.failed(unreachable(why.to_string())),
-        }
+/// A cluster, with the admin ports of some of its nodes.
+#[derive(Debug)]
+pub struct Cluster {
+    pub endpoints: Vec<Endpoint>,
+    pub credentials: Credentials,
+}
+
+impl Cluster {
+    /// The cluster of a context, with its login.
+    ///
+    /// # Errors
+    /// A file of the login cannot be used.
+    pub fn of(chosen: &Chosen) -> Result<Self, CredentialsError> {
+        let credentials = Credentials::load(&chosen.context.login)?;
+        Ok(Self { endpoints: chosen.context.endpoints.clone(), credentials })
     }
 }
 
 impl Source for Cluster {
-    fn hand(&self) -> Option<Arc<dyn Hand>> {
-        Some(Arc::new(ClusterHand(self.0.clone())))
+    fn access(&self) -> Option<Arc<dyn ClusterAccess>> {
+        Some(Arc::new(LiveAccess {
+            endpoints: self.endpoints.clone(),
+            credentials: self.credentials.clone(),
+        }))
     }
 
     fn run(
         self: Box<Self>,
         began: Instant,
-        wanted: watch::Receiver<Wanted>,
-        tell: SyncSender<Told>,
+        wanted: watch::Receiver<DataRequest>,
+        tell: SyncSender<Update>,
     ) {
         match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            Ok(runtime) => runtime.block_on(run(self.0, began, wanted, tell)),
+            Ok(runtime) => runtime.block_on(run(*self, began, wanted, tell)),
             Err(why) => {
-                let why = format!("nothing can be asked: {why}");
-                drop(tell.send(Told::Lost { why, next_at: UptimeMs(u64::MAX) }));
+                let why = format!("cannot start: {why}");
+                drop(tell.send(Update::Lost { why, next_at: UptimeMs(u64::MAX) }));
             }
         }
     }
 }
 
-/// Follows `endpoints` until nobody listens any more. `began` is when the console's time began.
+/// Follows the cluster until the receiver is dropped. `began` is the start of the console's clock.
 async fn run(
-    endpoints: Vec<Endpoint>,
+    cluster: Cluster,
     began: Instant,
-    wanted: watch::Receiver<Wanted>,
-    tell: SyncSender<Told>,
+    wanted: watch::Receiver<DataRequest>,
+    tell: SyncSender<Update>,
 ) {
-    let mut asked = Asked::new(endpoints, wanted, tell);
-    // What ends it is that nobody listens.
+    let mut asked = Asked::new(cluster, wanted, tell);
+    // Ends only when the receiver is dropped.
     drop(follow(&mut asked, began).await);
 }
 
 async fn follow(asked: &mut Asked, began: Instant) -> Result<(), Unheard> {
     let mut chance = Chance::seeded(u64::from(std::process::id()));
-    // Nodes that told nothing, one after another, and why the first of them did not.
+    // Number of nodes that failed in a row, and the first error.
     let (mut silent, mut first) = (0, None);
     let mut failures = 0_u32;
     loop {
         let began_asking = Instant::now();
         match asked.stay().await? {
-            Ended::Heard => {
+            Ended::Failed => {
                 (silent, failures, first) = (0, 0, None);
                 asked.asking = None;
-                // One that tells all and goes at once is not asked more often than others.
+                // Limits the rate of reconnects to a node that accepts connections and fails at
+                // once.
                 sleep(EVERY.saturating_sub(began_asking.elapsed())).await;
             }
             Ended::Nothing(why) => {
@@ -410,9 +399,9 @@ async fn follow(asked: &mut Asked, began: Instant) -> Result<(), Unheard> {
         let pause = Duration::from_millis(chance.between(AGAIN_MS.0, most.max(AGAIN_MS.0)));
         let next_at = began.elapsed() + pause;
         let next_at = UptimeMs(u64::try_from(next_at.as_millis()).unwrap_or(u64::MAX));
-        asked.tell(Told::Lost { why: first.take().unwrap_or_default(), next_at })?;
+        asked.tell(Update::Lost { why: first.take().unwrap_or_default(), next_at })?;
         silent = 0;
-        // Another wish ends the pause; its end of the wish ends the console.
+        // A new request ends the pause. If the sender was dropped, the console has ended.
         if let Ok(Err(_)) = timeout(pause, asked.wanted.changed()).await {
             return Err(Unheard);
         }

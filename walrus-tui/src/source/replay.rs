@@ -1,5 +1,4 @@
-//! A recording as a source: it tells all records of a file, and how the file ends. When each is
-//! shown is the console's affair.
+//! A recording as a data source. It sends all records at once, and the console plays them.
 
 use std::{
     fs::File,
@@ -12,22 +11,22 @@ use std::{
 use tokio::sync::watch;
 
 use super::{
-    Source, Told, Wanted,
+    DataRequest, Source, Update,
     record::{
         format::{Broken, Reader},
         tape::Ended,
     },
 };
 
-/// A recording.
+/// An open recording.
 #[derive(Debug)]
 pub struct Replay<R>(Reader<R>);
 
 impl Replay<BufReader<File>> {
-    /// Opens one.
+    /// Opens a recording.
     ///
     /// # Errors
-    /// That it cannot be opened, is none, or is one of a later version; in words.
+    /// The file cannot be opened, is not a recording, or has a newer version.
     pub fn open(path: &Path) -> Result<Self, String> {
         let named = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
         let file = File::open(path).map_err(|why| named(&why))?;
@@ -37,29 +36,34 @@ impl Replay<BufReader<File>> {
 }
 
 impl<R: Read> Replay<R> {
-    /// What is read from `file`.
+    /// Reads a recording from `file`.
     ///
     /// # Errors
-    /// That it is no recording, or one of a later version.
+    /// The file is not a recording, or has a newer version.
     pub fn new(file: R) -> Result<Self, Broken> {
         Reader::new(file).map(Self)
     }
 
-    /// What it tells next; the last is how it ends.
-    pub fn next_told(&mut self) -> Told {
+    /// The next message. The last one is [`Update::Ended`].
+    pub fn next_told(&mut self) -> Update {
         match self.0.next_record() {
-            Ok(Some(record)) => Told::Kept(record),
-            Ok(None) => Told::Ended(Ended::Whole),
-            Err(why) => Told::Ended(Ended::Short(why.to_string())),
+            Ok(Some(record)) => Update::Kept(record),
+            Ok(None) => Update::Ended(Ended::Whole),
+            Err(why) => Update::Ended(Ended::Short(why.to_string())),
         }
     }
 }
 
 impl<R: Read + Send> Source for Replay<R> {
-    fn run(mut self: Box<Self>, _: Instant, _: watch::Receiver<Wanted>, tell: SyncSender<Told>) {
+    fn run(
+        mut self: Box<Self>,
+        _: Instant,
+        _: watch::Receiver<DataRequest>,
+        tell: SyncSender<Update>,
+    ) {
         loop {
             let told = self.next_told();
-            let is_last = matches!(told, Told::Ended(_));
+            let is_last = matches!(told, Update::Ended(_));
             if tell.send(told).is_err() || is_last {
                 return;
             }

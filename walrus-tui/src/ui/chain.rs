@@ -1,18 +1,18 @@
-//! A partition's chain on a line of offsets: a bar for each segment, in the colour of its leader,
-//! and below it who has copies.
+//! Draws the segments of a partition along the offsets: a bar per segment in the colour of its
+//! leader, and below it a line per replica.
 
 use walrus_admin::{partition::Segment, snapshot::Snapshot};
 use walrus_types::NodeId;
 
 use super::paint::Canvas;
 
-/// Cells that a segment takes at least.
+/// Minimum width of a segment, in cells.
 const LEAST: usize = 3;
 
-/// Shares `width` cells by weight, each at least `least` of them; all of the width is used.
+/// Divides `width` cells by weight, with at least `least` cells each. The sum is always `width`.
 ///
-/// Where there is no room for all, those at the front are left out: the answer is for the last
-/// ones, and may be shorter than `weights`.
+/// If there is not enough room, the first weights are left out, so the result can be shorter than
+/// `weights` and belongs to its last elements.
 #[must_use]
 pub fn share(weights: &[u64], width: usize, least: usize) -> Vec<usize> {
     let room = width / least.max(1);
@@ -22,7 +22,7 @@ pub fn share(weights: &[u64], width: usize, least: usize) -> Vec<usize> {
     let (mut used, mut weighed) = (0, 0);
     let shares = weights.iter().map(|weight| {
         weighed += u128::from(*weight);
-        // The sum of all shares so far is rounded, so that nothing is lost.
+        // Rounds the running sum instead of each share, so that the shares add up to `width`.
         let upto = (free * weighed).checked_div(total).unwrap_or(0);
         let more = usize::try_from(upto - used).unwrap_or(0);
         used = upto;
@@ -36,7 +36,7 @@ pub fn share(weights: &[u64], width: usize, least: usize) -> Vec<usize> {
     shares
 }
 
-/// Where a node stands in the list of nodes, for its colour.
+/// Index of a node in the list of nodes, which selects its colour.
 #[must_use]
 pub fn place_of(snapshot: Option<&Snapshot>, node: NodeId) -> usize {
     let place = snapshot
@@ -44,7 +44,7 @@ pub fn place_of(snapshot: Option<&Snapshot>, node: NodeId) -> usize {
     place.unwrap_or_else(|| usize::try_from(node.0).unwrap_or(0).saturating_sub(1))
 }
 
-/// Draws the chain. `chosen` counts from the first of `segments`.
+/// Draws the segments. `chosen` is an index into `segments`.
 pub fn draw(
     canvas: &mut Canvas<'_>,
     segments: &[Segment],
@@ -90,7 +90,7 @@ pub fn draw(
     }
 }
 
-/// Records of a segment, as far as its end is known.
+/// Length of a segment in offsets, 0 if its end is unknown.
 fn length(segment: &Segment) -> u64 {
     let end = segment.end.unwrap_or(segment.base);
     u64::try_from(end.0.saturating_sub(segment.base.0)).unwrap_or(0)

@@ -1,11 +1,11 @@
-//! The line at the bottom: what is being typed, what the console says, or the keys.
+//! The footer: text input, a message, or the keys.
 
 use super::{
     keymap::{Action, IN_FOOTER},
     paint::Canvas,
     text,
 };
-use crate::app::{App, Typing, command};
+use crate::app::{App, Place, Typing, command};
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
@@ -20,18 +20,30 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     keys(app, canvas);
 }
 
-/// What is of use in the past, with what it is called there.
+/// Keys that are shown while the past is shown.
 const IN_PAST: [(Action, &str); 10] = [
     (Action::SampleBack, "step back"),
-    (Action::SampleOn, "on"),
-    (Action::EventBack, "event back"),
-    (Action::EventOn, "on"),
+    (Action::SampleOn, "forward"),
+    (Action::EventBack, "previous event"),
+    (Action::EventOn, "next"),
     (Action::Time, "time"),
     (Action::Live, "now"),
     (Action::Slower, "slower"),
     (Action::Faster, "faster"),
     (Action::Help, "help"),
     (Action::Open, "open"),
+];
+
+/// Keys that are shown on the records screen.
+const IN_RECORDS: [(Action, &str); 8] = [
+    (Action::Back, "back"),
+    (Action::Open, "whole record"),
+    (Action::Format, "text, JSON, hex"),
+    (Action::Filter, "filter"),
+    (Action::Refresh, "reload"),
+    (Action::Copy, "copy the value"),
+    (Action::Write, "write to a file"),
+    (Action::Help, "help"),
 ];
 
 fn keys(app: &App, canvas: &mut Canvas<'_>) {
@@ -42,10 +54,10 @@ fn keys(app: &App, canvas: &mut Canvas<'_>) {
         let x = canvas.put(x, 0, key, theme.strong());
         canvas.put(x + 1, 0, what, theme.dim()) + 2
     };
-    // Whatever else there is room for, the way out is shown, and who has the mouse.
+    // The quit key and the state of the mouse are always shown.
     let mut last = vec![hint(Action::Quit, "quit")];
     if app.mouse {
-        last.insert(0, hint(Action::Mouse, "MOUSE ON, shift selects"));
+        last.insert(0, hint(Action::Mouse, "MOUSE ON, shift selects text"));
     }
     let needed: usize = last.iter().map(|hint| wide(hint) + 2).sum();
     let room = width.saturating_sub(needed);
@@ -61,13 +73,16 @@ fn keys(app: &App, canvas: &mut Canvas<'_>) {
     }
 }
 
-/// The keys that are of use now, what is used most first.
+/// The keys for the current screen, the most useful first.
 fn first(app: &App) -> Vec<(String, &'static str)> {
     let hint = |action: Action, what: &'static str| (app.keys.key_of(action), what);
     if app.past.is_some() {
-        let freeze = if app.is_held() { "go on" } else { "hold" };
+        let freeze = if app.is_held() { "play" } else { "pause" };
         let past = IN_PAST.into_iter().map(|(action, what)| hint(action, what));
         return std::iter::once(hint(Action::Freeze, freeze)).chain(past).collect();
+    }
+    if let Place::Records(_) = app.place() {
+        return IN_RECORDS.into_iter().map(|(action, what)| hint(action, what)).collect();
     }
     let usual = app.keys.bound().iter().take(IN_FOOTER);
     let usual = usual.filter(|bound| bound.action != Action::Mouse || !app.mouse);
@@ -75,16 +90,29 @@ fn first(app: &App) -> Vec<(String, &'static str)> {
         Action::Mouse => hint(Action::Mouse, "mouse off"),
         action => hint(action, bound.what),
     });
-    std::iter::once(("1-0".to_owned(), "screens")).chain(usual).collect()
+    let screens = std::iter::once(("1-0".to_owned(), "screens"));
+    if let Place::Partition(_) = app.place() {
+        // The segments of a partition cannot be filtered or sorted.
+        let is_of_lists = |what: &str| matches!(what, "open" | "filter" | "sort");
+        let records = std::iter::once(hint(Action::Records, "latest records"));
+        return screens
+            .chain(records)
+            .chain(usual.filter(|(_, what)| !is_of_lists(what)))
+            .collect();
+    }
+    screens.chain(usual).collect()
 }
 
-/// What is being typed, and what it may mean.
+/// Draws the text input with suggestions.
 fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
-    let filter = app.listing().map(|listing| app.lists.of(listing).filter.as_str());
+    let filter = match &app.records {
+        Some(records) => Some(records.filter.as_str()),
+        None => app.listing().map(|listing| app.lists.of(listing).filter.as_str()),
+    };
     let (what, text) = match typing {
         Typing::Filter => ("filter: ", filter.unwrap_or_default()),
-        Typing::Command(text) => ("go to: ", text.as_str()),
+        Typing::Command(text) => ("command: ", text.as_str()),
         Typing::Time(text) => ("time: ", text.as_str()),
         Typing::File(text) => ("write to: ", text.as_str()),
     };
@@ -94,13 +122,13 @@ fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
     let hint = match typing {
         Typing::Filter => String::new(),
         Typing::Time(_) => "12:03, 12:03:07, -90s, +5m".to_owned(),
-        Typing::File(_) => "a name that ends in .txt, .json or .svg".to_owned(),
+        Typing::File(_) => "file name ending in .txt, .json or .svg".to_owned(),
         Typing::Command(text) => match command::offers(&app.model, &app.contexts, text) {
             offers if !offers.is_empty() => offers.join("  "),
             _ if command::goal(&app.model, &app.contexts, text).is_some() => {
-                "enter goes there".to_owned()
+                "press enter".to_owned()
             }
-            _ => "there is nothing of that name".to_owned(),
+            _ => "no match".to_owned(),
         },
     };
     canvas.put(end + 2, 0, &hint, theme.dim());

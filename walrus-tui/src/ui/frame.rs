@@ -1,4 +1,4 @@
-//! The whole picture: the line at the top, the present screen, the keys at the bottom.
+//! Draws a frame: header, current screen, footer.
 
 use super::{footer, overlay, paint::Canvas, screens, scrubber, text};
 use crate::{
@@ -9,11 +9,10 @@ use crate::{
     model::{Link, STALE_MS, change::Level, verdict},
 };
 
-/// Below this there is no room for tables.
+/// Below this size, only the verdict is shown.
 const TABLES_WIDTH: usize = 60;
 const TABLES_HEIGHT: usize = 16;
 
-/// Draws all of it.
 pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let (width, height) = (canvas.width(), canvas.height());
     if width < 20 || height < 4 {
@@ -23,7 +22,7 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
     }
     header(app, &mut canvas.part(0, 0, width, 1));
     footer::draw(app, &mut canvas.part(0, height - 1, width, 1));
-    let top = if app.sent.is_production && height > TABLES_HEIGHT { 2 } else { 1 };
+    let top = if app.target.is_production && height > TABLES_HEIGHT { 2 } else { 1 };
     if top > 1 {
         production(app, &mut canvas.part(0, 1, width, 1));
     }
@@ -40,10 +39,11 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
         Place::Screen(screen) => screens::draw(app, *screen, &mut body),
         Place::Partition(name) => screens::partition::draw(app, name, &mut body),
         Place::Group(name) => screens::group::draw(app, name, &mut body),
+        Place::Records(name) => screens::records::draw(app, name, &mut body),
     }
     body.old_ms = None;
-    if let Some(doing) = &app.doing {
-        return super::doing::draw(app, doing, &mut body);
+    if let Some(dialog) = &app.dialog {
+        return super::dialog::draw(app, dialog, &mut body);
     }
     match app.overlay {
         Some(Overlay::Help) => overlay::help(app, &mut body),
@@ -51,14 +51,14 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
     }
 }
 
-/// How old what is shown is, if it is not of now.
+/// Age of the data, if it is stale.
 fn old(app: &App) -> Option<u64> {
     let age = app.model.age_ms(app.now)?;
     let is_lost = matches!(app.model.link, Link::Lost { .. });
     (is_lost || age > STALE_MS).then_some(age)
 }
 
-/// How old what is shown is, in a few words.
+/// State of the connection and age of the data, for the header.
 fn age(app: &App) -> (Level, String) {
     let theme = app.theme;
     let (full, half, none) = (theme.glyph("●", "*"), theme.glyph("◐", "!"), theme.glyph("○", "o"));
@@ -69,7 +69,7 @@ fn age(app: &App) -> (Level, String) {
         (Link::Connecting, _) => (Level::Warn, format!("{none} CONNECTING")),
         (Link::Lost { tries, next_at, .. }, _) => {
             let wait = text::span(next_at.since(app.now));
-            (Level::Error, format!("{none} DISCONNECTED, again in {wait} ({tries})"))
+            (Level::Error, format!("{none} DISCONNECTED, retry in {wait} ({tries})"))
         }
         (Link::Live, Some(age)) if age > STALE_MS => {
             (Level::Warn, format!("{half} STALE {}", text::span(age)))
@@ -78,13 +78,13 @@ fn age(app: &App) -> (Level, String) {
     }
 }
 
-/// What is shown instead of what is now.
+/// Describes the time that is shown instead of the present.
 fn past_in_words(app: &App, past: &Past) -> String {
     let theme = app.theme;
     let at = app.wall().map_or_else(String::new, |wall| format!(" {}", text::clock(wall)));
-    let waits = if past.arrived > 0 { format!(" (+{} came)", past.arrived) } else { String::new() };
-    if let Some(to) = past.going.and_then(|going| app.tape.get(going.to)) {
-        let way = if to.at < app.now { "BACK" } else { "ON" };
+    let waits = if past.arrived > 0 { format!(" (+{} new)", past.arrived) } else { String::new() };
+    if let Some(to) = past.pending_seek.and_then(|pending_seek| app.tape.get(pending_seek.to)) {
+        let way = if to.at < app.now { "BACK" } else { "FORWARD" };
         let to = to.wall.map_or_else(String::new, |wall| format!(" to {}", text::clock(wall)));
         return format!("{} GOING {way}{to}{waits}", theme.glyph("⟲", "<"));
     }
@@ -97,35 +97,35 @@ fn past_in_words(app: &App, past: &Past) -> String {
     }
 }
 
-/// What a cluster in production is called, in its colour, over the whole width.
+/// Draws the warning line of a production cluster.
 fn production(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
     let style = bar(app);
     canvas.put(0, 0, &" ".repeat(canvas.width()), style);
-    let name = app.sent.context.as_deref().unwrap_or("this cluster");
+    let name = app.target.context.as_deref().unwrap_or("this cluster");
     let lock = match app.guard.left_ms(app.clock()) {
-        Some(ms) => format!("changes are let through for {} more", minutes(ms)),
-        None if app.guard.is_shut(app.clock()) => "read-only, :rw unlocks it".to_owned(),
-        None => "changes are let through".to_owned(),
+        Some(ms) => format!("changes are allowed for {}", minutes(ms)),
+        None if app.guard.is_shut(app.clock()) => "read-only, unlock with :rw".to_owned(),
+        None => "changes are allowed".to_owned(),
     };
     let dash = theme.glyph("—", "-");
     canvas.put(1, 0, &format!("PRODUCTION {dash} {name} {dash} {lock}"), style);
 }
 
-/// Minutes and seconds.
+/// Formats a time like `9:59`.
 fn minutes(ms: u64) -> String {
     let seconds = ms.div_ceil(1_000);
     format!("{}:{:02}", seconds / 60, seconds % 60)
 }
 
 fn bar(app: &App) -> ratatui::style::Style {
-    app.sent.colour.map_or_else(|| app.theme.bar(), |colour| app.theme.bar_of(colour))
+    app.target.colour.map_or_else(|| app.theme.bar(), |colour| app.theme.bar_of(colour))
 }
 
-/// The context, and whether it may be changed.
-fn sent(app: &App, bar: &str) -> String {
+/// The context, and whether changes are allowed.
+fn target(app: &App, bar: &str) -> String {
     let name =
-        app.sent.context.as_ref().map_or_else(String::new, |name| {
+        app.target.context.as_ref().map_or_else(String::new, |name| {
             format!(" {bar}{}", text::cut(name, 16, app.theme.ascii))
         });
     let lock = match app.guard.left_ms(app.clock()) {
@@ -144,7 +144,7 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
     let bar = theme.glyph("▏", "|");
     let way: Vec<String> = app.places.iter().map(Place::title).collect();
     let way = way.join(theme.glyph(" › ", " > "));
-    let mut left = format!(" walrus{}", sent(app, bar));
+    let mut left = format!(" walrus{}", target(app, bar));
     let mut right = Vec::new();
     let (_, age) = age(app);
     right.push(age);
@@ -159,12 +159,12 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
             .iter()
             .filter(|entry| entry.node.state != walrus_admin::node::NodeState::Removed);
         let leads = snapshot.group.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        right.push(format!("{leads} leads, term {}", snapshot.group.term));
+        right.push(format!("controller {leads}, term {}", snapshot.group.term));
         right.push(format!("{}/{} nodes", serve.count(), known.count()));
     }
     right.extend(app.wall_now().map(text::clock));
     left.push_str(&format!(" {bar}{way}"));
-    // What matters least goes first where there is no room: the clock, then the nodes.
+    // If there is not enough room, the clock is dropped first, then the number of nodes.
     while right.len() > 1 && text::width(&left) + joined(&right, bar).1 + 2 > width {
         right.pop();
     }
@@ -181,7 +181,7 @@ fn joined(parts: &[String], bar: &str) -> (String, usize) {
     (line, wide)
 }
 
-/// Where there is no room for tables: the worst that is to be said.
+/// Draws the verdict alone, for small terminals.
 fn card(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
     let verdict = verdict::verdict(&app.model, app.now);
@@ -191,6 +191,6 @@ fn card(app: &App, canvas: &mut Canvas<'_>) {
         let line = format!("{} {}", theme.sign(fact.level), fact.text);
         canvas.put(1, row + 1, &line, theme.level(fact.level));
     }
-    let why = format!("tables need {TABLES_WIDTH}x{TABLES_HEIGHT}");
+    let why = format!("enlarge the terminal to {TABLES_WIDTH}x{TABLES_HEIGHT} for tables");
     canvas.put(1, canvas.height().saturating_sub(1), &why, theme.dim());
 }

@@ -1,26 +1,25 @@
-//! The heat map of load: a row for each node, a field for each of its busiest partitions, as hot
-//! and as high as what is written to it beside the busiest of all.
+//! The heat map of write load: a row per node with a field for each of its busiest partitions.
+//! Colour and height show the rate relative to the busiest partition of the cluster.
 
 use walrus_admin::snapshot::Snapshot;
 
 use super::{paint::Canvas, text};
 use crate::{app::App, model::loads::Load};
 
-/// Cells of a node's name and of what is written to all of its partitions.
+/// Width of the node's name, and of its total write rate, in cells.
 const NODE: usize = 5;
 const SUM: usize = 11;
-/// Cells of a partition that is named.
+/// Width of a partition with name and rate, in cells.
 const NAMED: usize = 26;
-/// Partitions that are named at most.
+/// Maximum number of partitions with names.
 const NAMED_MAX: usize = 3;
 
-/// Draws it.
 pub(super) fn draw(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let most = app.model.loads.most();
     let title = if most > 0.0 {
-        format!("Load: the busiest partitions of each node, the hottest {}/s", text::bytes(most))
+        format!("Write load: busiest partitions of each node, maximum {}/s", text::bytes(most))
     } else {
-        "Load: nothing is written, or nobody tells".to_owned()
+        "Write load: no writes".to_owned()
     };
     let mut inside = canvas.framed(&title);
     let theme = inside.theme;

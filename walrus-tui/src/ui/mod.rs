@@ -1,12 +1,10 @@
-//! How the console looks: pure functions from what is known to cells of a frame.
+//! Draws the console: functions from the state to the cells of a frame, without I/O.
 
 pub mod chain;
-mod doing;
+mod dialog;
 mod footer;
 pub mod frame;
 mod heat;
-pub mod hits;
-pub mod keymap;
 mod overlay;
 pub mod paint;
 pub mod screens;
@@ -14,5 +12,9 @@ pub mod scrubber;
 pub mod spark;
 pub mod table;
 mod terms;
-pub mod text;
-pub mod theme;
+
+pub use crate::{
+    format::{payload, text},
+    input::{hits, keymap},
+    theme,
+};

@@ -1,14 +1,14 @@
-//! What is shown above everything else.
+//! Boxes over the current screen.
 
 use super::{keymap::Action, paint::Canvas};
 use crate::app::App;
 
-/// Cells of a key and what it does.
+/// Width of a key with its description, in cells.
 const CELL: usize = 37;
-/// Cells of a screen and its key.
+/// Width of a screen with its key, in cells.
 const SCREEN: usize = 18;
 
-/// A box in the middle, empty, with a title; answers what is within.
+/// Draws an empty box with a title in the middle, and calls `inside` for its content.
 pub(super) fn boxed(
     canvas: &mut Canvas<'_>,
     title: &str,
@@ -22,7 +22,7 @@ pub(super) fn boxed(
     inside(&mut popup.framed(title));
 }
 
-/// What keys do.
+/// Draws the keymap.
 pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
     let all = app.keys.bound();
     let goes = |action| matches!(action, Action::Go(_));
@@ -55,7 +55,8 @@ pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
             let end = cell.put(0, 0, &keys(bound), theme.strong());
             cell.put((end + 1).max(14), 0, bound.what, theme.text());
         }
-        let last = "no key alone changes the cluster; the file of contexts may name others";
+        let last =
+            "changes always need a confirmation; [keys] in the configuration file changes keys";
         inside.put(1, below + rows, last, theme.dim());
     });
 }

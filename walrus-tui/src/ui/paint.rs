@@ -1,4 +1,4 @@
-//! Cells of a frame, written with bounds: what lies outside is left out, whatever the size.
+//! Writes text to a frame. Everything outside of the given area is clipped.
 
 use std::{cell::RefCell, rc::Rc};
 
@@ -11,38 +11,36 @@ use super::{
 };
 use crate::model::change::Level;
 
-/// A part of a frame to draw in. Columns and rows count from its upper left corner.
+/// An area of a frame. Columns and rows count from its upper left corner.
 #[derive(Debug)]
 pub struct Canvas<'a> {
     buffer: &'a mut Buffer,
     area: Rect,
-    /// How it is to look.
+    /// Colours and characters.
     pub theme: Theme,
-    /// How old what is shown here is, where that has to be said: frames do.
+    /// Age of the data, if it is stale. Boxes show it in their title.
     pub old_ms: Option<u64>,
     hits: Rc<RefCell<Hits>>,
 }
 
 impl<'a> Canvas<'a> {
-    /// All of `area` that is in the frame.
+    /// Clips `area` to the frame.
     pub fn new(buffer: &'a mut Buffer, area: Rect, theme: Theme) -> Self {
         let area = area.intersection(buffer.area);
         Self { buffer, area, theme, old_ms: None, hits: Rc::default() }
     }
 
-    /// Columns.
     #[must_use]
     pub const fn width(&self) -> usize {
         self.area.width as usize
     }
 
-    /// Rows.
     #[must_use]
     pub const fn height(&self) -> usize {
         self.area.height as usize
     }
 
-    /// A part of it: from column `x` and row `y`, so wide and so high, as far as there is room.
+    /// The area at column `x` and row `y` with this size, clipped to this canvas.
     pub fn part(&mut self, x: usize, y: usize, width: usize, height: usize) -> Canvas<'_> {
         let (x, y) = (x.min(self.width()), y.min(self.height()));
         let area = Rect {
@@ -55,24 +53,24 @@ impl<'a> Canvas<'a> {
         Canvas { buffer: self.buffer, area, theme: self.theme, old_ms: self.old_ms, hits }
     }
 
-    /// The area of the frame that this is.
+    /// Position and size in the frame.
     #[must_use]
     pub const fn area(&self) -> Rect {
         self.area
     }
 
-    /// A table is drawn here whose rows can be chosen.
+    /// Registers a table for mouse clicks.
     pub fn hit(&self, table: TableHit) {
         self.hits.borrow_mut().0.push(table);
     }
 
-    /// What was drawn that the mouse can point at.
+    /// All tables that were registered with [`Self::hit`].
     #[must_use]
     pub fn hits(&self) -> Hits {
         self.hits.borrow().clone()
     }
 
-    /// Takes away what is there, its colours and weights too: what is written later adds to those.
+    /// Clears text and styles. Styles must go too, because later styles are added to existing ones.
     pub fn wipe(&mut self) {
         for row in self.area.rows() {
             for cell in row.columns() {
@@ -82,7 +80,7 @@ impl<'a> Canvas<'a> {
         self.buffer.set_style(self.area, self.theme.text());
     }
 
-    /// Writes a text, cut where the room ends; answers the column after it.
+    /// Writes a text, truncated to the area. Returns the column after it.
     pub fn put(&mut self, x: usize, y: usize, text: &str, style: Style) -> usize {
         if y >= self.height() || x >= self.width() {
             return x;
@@ -97,7 +95,7 @@ impl<'a> Canvas<'a> {
         x + text::width(&text)
     }
 
-    /// The same of a text of which each byte takes a cell.
+    /// The fast path for printable ASCII, where each byte is one cell.
     fn put_plain(
         &mut self,
         (x, y): (usize, usize),
@@ -125,20 +123,20 @@ impl<'a> Canvas<'a> {
         }
     }
 
-    /// Writes one sign that takes one cell.
+    /// Writes a character that is one cell wide.
     pub fn sign(&mut self, x: usize, y: usize, sign: &'static str, style: Style) {
         if x < self.width() && y < self.height() {
             self.cell((self.area.x + cells(x), self.area.y + cells(y)), sign, style);
         }
     }
 
-    /// Writes a text that ends before column `end`.
+    /// Writes a right-aligned text that ends before column `end`.
     pub fn put_right(&mut self, end: usize, y: usize, text: &str, style: Style) {
         let wide = text::width_cleaned(text);
         self.put(end.saturating_sub(wide), y, text, style);
     }
 
-    /// Gives the cells of a row another style, as they are written.
+    /// Changes the style of a row.
     pub fn restyle(&mut self, y: usize, style: Style) {
         if y < self.height() {
             let row = Rect { y: self.area.y + cells(y), height: 1, ..self.area };
@@ -146,7 +144,7 @@ impl<'a> Canvas<'a> {
         }
     }
 
-    /// Draws a frame with a title, and answers what is within.
+    /// Draws a box with a title, and returns its inner area.
     pub fn framed(&mut self, title: &str) -> Canvas<'_> {
         let (width, height) = (self.width(), self.height());
         if width < 2 || height < 2 {
@@ -179,7 +177,7 @@ impl<'a> Canvas<'a> {
     }
 }
 
-/// A length of a screen is far below that.
+/// Converts a length. Screens are far smaller than `u16::MAX`.
 fn cells(length: usize) -> u16 {
     u16::try_from(length).unwrap_or(u16::MAX)
 }

@@ -1,4 +1,4 @@
-//! The line of time: where in what is kept the picture is, and where something happened.
+//! The timeline: the position in the recorded time, with marks for events.
 
 use super::{paint::Canvas, text};
 use crate::{
@@ -7,13 +7,13 @@ use crate::{
     source::record::tape::Ended,
 };
 
-/// Draws it; without a past there is none.
+/// Draws the timeline while the past is shown.
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
     let Some(past) = &app.past else { return };
     let records = || app.tape.records();
     let (Some(first), Some(last)) = (records().next(), records().next_back()) else {
-        canvas.put(1, 0, "nothing is kept yet", theme.dim());
+        canvas.put(1, 0, "nothing is recorded yet", theme.dim());
         return;
     };
     let clock = |wall: Option<_>| wall.map_or_else(|| "--:--:--".to_owned(), text::clock);
@@ -47,7 +47,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     canvas.put(x + room + 2, 0, &right, theme.dim());
 }
 
-/// The greatest of what happened in each cell.
+/// The highest severity in each cell.
 fn marks(
     app: &App,
     room: usize,
@@ -62,13 +62,13 @@ fn marks(
     marks.into_iter().enumerate().filter_map(|(at, mark)| Some((at, mark?)))
 }
 
-/// What there is to say of the recording.
+/// Notes on an incomplete recording.
 fn end(app: &App, trouble: Option<&str>) -> String {
     match (trouble, app.ended()) {
         (Some(why), _) => format!("  {why}"),
         (None, Some(Ended::Short(why))) => format!("  {why}"),
         (None, Some(Ended::Whole)) => String::new(),
-        (None, None) if app.is_replay() => "  still read".to_owned(),
+        (None, None) if app.is_replay() => "  loading".to_owned(),
         (None, None) => String::new(),
     }
 }

@@ -1,11 +1,11 @@
-//! Numbers over time as a row of bars.
+//! Draws values over time as a row of bars.
 
 use super::{paint::Canvas, theme::Theme};
 use crate::model::series::Series;
 use ratatui::style::Style;
 
-/// Draws the last values over `width` cells, the newest at the right; the highest bar is the
-/// greatest of them, or `least_max` if that is more.
+/// Draws the last `width` values, the newest at the right. The full height is the maximum of them,
+/// but at least `least_max`.
 pub fn draw(
     canvas: &mut Canvas<'_>,
     (x, y, width): (usize, usize, usize),

@@ -1,46 +1,42 @@
-//! A table of which only the rows that are seen are made.
+//! Draws tables. Only visible rows are formatted.
 
 use ratatui::style::Style;
 
 use super::{hits::TableHit, paint::Canvas};
+pub use crate::app::window::Window;
 
-/// On which side the text of a column stands.
+/// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// Words.
+    /// For text.
     Left,
-    /// Numbers.
+    /// For numbers.
     Right,
 }
 
-/// A column.
 #[derive(Debug, Clone, Copy)]
 pub struct Column {
-    /// Its title.
     pub title: &'static str,
-    /// Cells that it takes.
+    /// Width in cells.
     pub width: usize,
-    /// On which side its text stands.
     pub side: Side,
-    /// Where there is little room, columns of a higher number go first.
+    /// Columns with a higher rank are dropped first if there is not enough room.
     pub rank: u8,
-    /// Whether it takes the room that is left.
+    /// Whether the column takes the remaining width.
     pub grows: bool,
 }
 
-/// A column of words.
 #[must_use]
 pub const fn words(title: &'static str, width: usize, rank: u8) -> Column {
     Column { title, width, side: Side::Left, rank, grows: false }
 }
 
-/// A column of numbers.
 #[must_use]
 pub const fn numbers(title: &'static str, width: usize, rank: u8) -> Column {
     Column { title, width, side: Side::Right, rank, grows: false }
 }
 
-/// A column of words that takes the room that is left; `width` at least.
+/// A text column that takes the remaining width, at least `width`.
 #[must_use]
 pub const fn rest(title: &'static str, width: usize, rank: u8) -> Column {
     Column { title, width, side: Side::Left, rank, grows: true }
@@ -49,14 +45,11 @@ pub const fn rest(title: &'static str, width: usize, rank: u8) -> Column {
 /// A text with its style.
 #[derive(Debug, Clone)]
 pub struct Cell {
-    /// What it says.
     pub text: String,
-    /// How.
     pub style: Style,
 }
 
 impl Cell {
-    /// A text.
     pub fn new(text: impl Into<String>, style: Style) -> Self {
         Self { text: text.into(), style }
     }
@@ -68,27 +61,7 @@ impl From<String> for Cell {
     }
 }
 
-/// Which rows of a table are seen, and which is chosen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Window {
-    /// The first that is seen.
-    pub top: usize,
-    /// The chosen one.
-    pub chosen: usize,
-}
-
-impl Window {
-    /// Brought to where the chosen one is seen, with `rows` of which `seen` fit.
-    #[must_use]
-    pub fn fitted(self, rows: usize, seen: usize) -> Self {
-        let chosen = self.chosen.min(rows.saturating_sub(1));
-        let last_top = rows.saturating_sub(seen);
-        let lowest = chosen.saturating_sub(seen.saturating_sub(1));
-        Self { top: self.top.clamp(lowest.min(last_top), chosen.max(lowest)).min(last_top), chosen }
-    }
-}
-
-/// The columns that fit: those of the highest rank go first.
+/// Indexes of the columns that fit into `width`.
 #[must_use]
 pub fn fitting(columns: &[Column], width: usize) -> Vec<usize> {
     let mut kept: Vec<usize> = (0..columns.len()).collect();
@@ -100,7 +73,7 @@ pub fn fitting(columns: &[Column], width: usize) -> Vec<usize> {
     kept
 }
 
-/// The columns, with what is left of the room given to the first that takes it.
+/// Gives the remaining width to the first column that grows.
 fn grown(columns: &[Column], kept: &[usize], width: usize) -> Vec<Column> {
     let mut columns = columns.to_vec();
     let needed: usize = kept.iter().map(|at| columns[*at].width + 1).sum();
@@ -110,7 +83,7 @@ fn grown(columns: &[Column], kept: &[usize], width: usize) -> Vec<Column> {
     columns
 }
 
-/// Draws titles and the rows from `window.top` on. `row` makes one row, a cell for each column.
+/// Draws the titles and the rows from `window.top` on. `row` returns a cell for each column.
 pub fn draw(
     canvas: &mut Canvas<'_>,
     columns: &[Column],
@@ -151,7 +124,7 @@ pub fn draw(
 }
 
 impl Column {
-    /// Writes a cell into its room.
+    /// Draws a cell with the column's alignment.
     fn put(&self, part: &mut Canvas<'_>, cell: &Cell) {
         match self.side {
             Side::Left => {
@@ -165,25 +138,6 @@ impl Column {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_chosen_row_is_always_seen() {
-        // (top, chosen, rows, seen) to (top, chosen)
-        let cases = [
-            ((0, 0, 0, 5), (0, 0)),
-            ((0, 7, 20, 5), (3, 7)),
-            ((9, 7, 20, 5), (7, 7)),
-            ((5, 7, 20, 5), (5, 7)),
-            ((18, 19, 20, 5), (15, 19)),
-            ((3, 40, 10, 5), (5, 9)),
-            ((3, 4, 3, 5), (0, 2)),
-            ((0, 3, 9, 0), (3, 3)),
-        ];
-        for ((top, chosen, rows, seen), expected) in cases {
-            let window = Window { top, chosen }.fitted(rows, seen);
-            assert_eq!((window.top, window.chosen), expected, "{top} {chosen} {rows} {seen}");
-        }
-    }
 
     #[test]
     fn columns_of_the_highest_rank_go_first() {

@@ -1,4 +1,4 @@
-//! Who led the metadata group, on a line of time: a bar for each term, in the colour of its leader.
+//! Draws the leaders of the metadata quorum over time: a bar per term in the colour of its leader.
 
 use walrus_admin::snapshot::Snapshot;
 
@@ -9,13 +9,13 @@ use super::{
 };
 use crate::model::terms::{Term, Terms};
 
-/// Rows that it takes with its frame.
+/// Height with the box.
 pub(super) const ROWS: usize = 5;
-/// Cells that a term takes at least: a bar, and what parts it from the next.
+/// Minimum width of a term with its gap, in cells.
 const LEAST: usize = 3;
 
-/// Draws the terms up to now. How long a term was is as wide as that, as far as there is room; where
-/// there is none for all, the oldest are left out.
+/// Draws the terms up to the snapshot. The width shows how long a term lasted. If there is not
+/// enough room, the oldest terms are left out.
 pub(super) fn draw(canvas: &mut Canvas<'_>, terms: &Terms, snapshot: &Snapshot) {
     let theme = canvas.theme;
     let known: Vec<&Term> = terms.iter().collect();
@@ -25,7 +25,7 @@ pub(super) fn draw(canvas: &mut Canvas<'_>, terms: &Terms, snapshot: &Snapshot) 
         .zip(ends)
         .map(|(term, end)| u64::try_from(end.0.saturating_sub(term.at.0)).unwrap_or(0))
         .collect();
-    let mut inside = canvas.framed("Who led it");
+    let mut inside = canvas.framed("Leaders over time");
     let shares = share(&lengths, inside.width().saturating_sub(1), LEAST);
     let mut x = 1;
     for (term, wide) in known[known.len() - shares.len()..].iter().zip(&shares) {
@@ -37,14 +37,14 @@ pub(super) fn draw(canvas: &mut Canvas<'_>, terms: &Terms, snapshot: &Snapshot) 
         bar.put(0, 0, &name, theme.strong());
         bar.put(0, 1, &theme.glyph("█", "#").repeat(bar.width()), style);
         let clock = text::clock(term.at);
-        // Half a time is another time.
+        // A truncated time would be misleading.
         if text::width(&clock) <= bar.width() {
             bar.put(0, 2, &clock, theme.dim());
         }
         x += wide;
     }
     if known.is_empty() {
-        inside.put(1, 0, "nobody, as far as this console was told", theme.dim());
+        inside.put(1, 0, "no leader is known yet", theme.dim());
     }
 }
 
@@ -95,7 +95,7 @@ mod tests {
             // Without room for all of it the leaders are left, and then the newest of them.
             (20, &three, " n1     n3   n2\n ###### #### ####\n\n"),
             (10, &three, " n3 n2\n ## ###\n\n"),
-            (30, &[], " nobody, as far as this con~\n\n\n"),
+            (30, &[], " no leader is known yet\n\n\n"),
         ] {
             assert_eq!(drawn(columns, told), expected, "{columns} columns");
         }

@@ -1,5 +1,5 @@
-//! The list of partitions, which is long: it is made anew only where it would be another, and
-//! ordered from where it stood.
+//! The list of partitions. It can be long, so it is rebuilt only when its inputs change, and sorted
+//! starting from the previous order.
 
 use std::{cmp::Reverse, fmt::Write as _};
 
@@ -9,22 +9,22 @@ use walrus_types::NodeId;
 use super::Listed;
 use crate::model::{Model, PartitionName, figures::Mark};
 
-/// Topic's and partition's places in a snapshot.
+/// Indexes of topic and partition in a snapshot.
 type Row = (usize, usize);
 
-/// What a list was made of: of the same there is no other.
+/// The inputs of a list. Equal inputs give an equal list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Made {
-    /// Which partitions there were.
+    /// Changes when partitions are added or removed.
     listed: Mark,
-    /// How they were, where that matters.
+    /// Changes with any partition; only set if filter or order depend on it.
     changed: Option<Mark>,
     order: usize,
     reversed: bool,
     filter: String,
 }
 
-/// Makes it as it is to be now.
+/// Rebuilds the list if its inputs have changed.
 pub(super) fn refresh(listed: &mut Listed, model: &Model) {
     let Some(snapshot) = model.seen() else {
         (listed.rows, listed.made) = (Vec::new(), None);
@@ -58,7 +58,7 @@ pub(super) fn refresh(listed: &mut Listed, model: &Model) {
     (listed.rows, listed.made) = (rows, Some(made));
 }
 
-/// Where a partition stands in the list.
+/// Finds the row of a partition.
 pub(super) fn position(listed: &Listed, model: &Model, name: &PartitionName) -> Option<usize> {
     let topics = &model.seen()?.topics;
     let topic = topics.binary_search_by(|topic| topic.topic.as_str().cmp(&name.topic)).ok()?;
@@ -71,7 +71,7 @@ pub(super) fn position(listed: &Listed, model: &Model, name: &PartitionName) -> 
     listed.rows.iter().position(|row| *row == (topic, at))
 }
 
-/// Those that the filter leaves, as the snapshot has them.
+/// The partitions that match the filter, in the order of the snapshot.
 fn kept(snapshot: &Snapshot, made: &Made) -> Vec<Row> {
     let filter = made.filter.as_str();
     let (wanted, text) = filter.strip_prefix('!').map_or((true, filter), |text| (false, text));
@@ -94,14 +94,14 @@ fn kept(snapshot: &Snapshot, made: &Made) -> Vec<Row> {
     rows
 }
 
-/// By what is wanted, then as the snapshot has them. What is in order almost is so soon.
+/// Sorts the rows; equal rows keep the order of the snapshot. Almost sorted input is fast.
 fn order(rows: &mut [Row], snapshot: &Snapshot, order: usize) {
     let entry = |row: &Row| -> &PartitionEntry { &snapshot.topics[row.0].partitions[row.1] };
     match order {
         1 => rows.sort_by_key(|row| (entry(row).leader, *row)),
         2 => rows.sort_by_key(|row| (Reverse(entry(row).segments), *row)),
         3 => rows.sort_by_key(|row| (Reverse(entry(row).sealed_bytes), *row)),
-        // The cluster's own topics are not what people look for first.
+        // Internal topics come last.
         _ => {
             let is_own: Vec<bool> =
                 snapshot.topics.iter().map(|topic| topic.topic.starts_with("__")).collect();

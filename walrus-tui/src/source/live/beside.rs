@@ -1,34 +1,33 @@
-//! What is looked at beside the cluster as a whole: a chain or a group, asked for each second, or a
-//! list, which a node tells by a stream for as long as somebody looks at it.
+//! Loads the detail data of the current screen. Segments and group details are polled once per
+//! second. Lists of groups and clients come through a stream while their screen is open.
 
 use std::{future::pending, pin::Pin, sync::Arc};
 
 use serde::de::DeserializeOwned;
-use walrus_admin::{
-    Endpoint, Kind,
-    client::Client,
-    escape,
+use walrus_admin::{Endpoint, Kind, escape};
+use walrus_client::{
+    Client,
     stream::{Following, News, SILENT_MAX},
 };
 
 use super::{
-    super::{Also, CHAIN_LINKS, Told},
+    super::{CHAIN_LINKS, Detail, Update},
     ANSWER_MAX,
 };
 use crate::model::PartitionName;
 
-/// What is being asked for.
+/// A pending request.
 pub(super) type Asking = Pin<Box<dyn Future<Output = Beside>>>;
 
-/// What was told, and who goes on telling it.
+/// A response, and the stream for the next ones.
 pub(super) struct Beside {
-    pub(super) told: Told,
-    pub(super) following: Option<(Also, Following)>,
-    /// Whether the node tells lists by a stream, as far as is known.
+    pub(super) told: Update,
+    pub(super) following: Option<(Detail, Following)>,
+    /// Whether the node sends lists through a stream.
     pub(super) tells_lists: bool,
 }
 
-/// What is being asked for, or for ever.
+/// Waits for the pending request; for ever if there is none.
 pub(super) async fn asking(asking: &mut Option<Asking>) -> Beside {
     match asking {
         Some(asking) => asking.await,
@@ -36,38 +35,40 @@ pub(super) async fn asking(asking: &mut Option<Asking>) -> Beside {
     }
 }
 
-/// The first of what is wished for.
-pub(super) async fn begin(client: Client, at: Endpoint, wish: Also, tells_lists: bool) -> Beside {
+/// Requests detail data.
+pub(super) async fn begin(client: Client, at: Endpoint, wish: Detail, tells_lists: bool) -> Beside {
     let kinds = match &wish {
-        Also::Groups => Some("kinds=group"),
-        Also::Clients => Some("kinds=client"),
-        Also::Chain(_) | Also::Group(_) => None,
+        Detail::Groups => Some("kinds=group"),
+        Detail::Clients => Some("kinds=client"),
+        Detail::Chain(_) | Detail::Group(_) | Detail::Playbooks | Detail::Users => None,
     };
     let mut tells_lists = tells_lists;
     if let Some(kinds) = kinds.filter(|_| tells_lists) {
-        match Following::begin(&at, kinds, None, (ANSWER_MAX, SILENT_MAX)).await {
+        match Following::begin((client.credentials(), &at), kinds, None, (ANSWER_MAX, SILENT_MAX))
+            .await
+        {
             Ok(following) => return next(client, at, wish, following).await,
-            // It is of an older version, or has no place left: it is asked each second.
+            // An older version, or the limit of streams is reached: polls instead.
             Err(_) => tells_lists = false,
         }
     }
     Beside { told: ask(client, at, wish).await, following: None, tells_lists }
 }
 
-/// The next of a list that is followed. Where that ends the node is asked, and followed again with
-/// the next wish.
+/// Waits for the next list from a stream. If the stream ends, the list is requested once, and the
+/// next request starts a new stream.
 pub(super) async fn next(
     client: Client,
     at: Endpoint,
-    wish: Also,
+    wish: Detail,
     mut following: Following,
 ) -> Beside {
     let tells_lists = true;
     loop {
         let told = match following.next().await {
-            Ok(News::Groups(groups)) => Told::Groups(Ok(Arc::new(groups))),
-            Ok(News::Clients(clients)) => Told::Clients(Ok(Arc::new(clients))),
-            Ok(News::Snapshot(_) | News::Events(_) | News::Vitals(_)) => continue,
+            Ok(News::Groups(groups)) => Update::Groups(Ok(Arc::new(groups))),
+            Ok(News::Clients(clients)) => Update::Clients(Ok(Arc::new(clients))),
+            Ok(News::Snapshot(_) | News::Events(_) | News::NodeStats(_)) => continue,
             Err(_) => {
                 return Beside { told: ask(client, at, wish).await, following: None, tells_lists };
             }
@@ -76,20 +77,22 @@ pub(super) async fn next(
     }
 }
 
-async fn ask(client: Client, at: Endpoint, wish: Also) -> Told {
+async fn ask(client: Client, at: Endpoint, wish: Detail) -> Update {
     match wish {
-        Also::Chain(name) => {
+        Detail::Chain(name) => {
             let PartitionName { topic, partition } = &name;
             let path =
                 format!("/v1/topics/{topic}/partitions/{partition}/segments?limit={CHAIN_LINKS}");
             let chain = get(&client, &at, &path).await;
-            Told::Chain { name, chain }
+            Update::Chain { name, chain }
         }
-        Also::Groups => Told::Groups(get(&client, &at, "/v1/groups").await),
-        Also::Clients => Told::Clients(get(&client, &at, "/v1/clients").await),
-        Also::Group(name) => {
+        Detail::Groups => Update::Groups(get(&client, &at, "/v1/groups").await),
+        Detail::Clients => Update::Clients(get(&client, &at, "/v1/clients").await),
+        Detail::Playbooks => Update::Playbooks(get(&client, &at, "/v1/playbooks").await),
+        Detail::Users => Update::Users(get(&client, &at, "/v1/users").await),
+        Detail::Group(name) => {
             let group = get(&client, &at, &format!("/v1/groups/{}", escape(&name))).await;
-            Told::Group { name, group }
+            Update::Group { name, group }
         }
     }
 }

@@ -50,23 +50,24 @@ fn snapshot(version: u64) -> String {
     serde_json::to_string(&Document::of(&snapshot)).unwrap()
 }
 
-fn follow(endpoints: Vec<Endpoint>) -> (Receiver<Told>, watch::Sender<Wanted>) {
-    let (wanted, wishes) = watch::channel(Wanted::default());
+fn follow(endpoints: Vec<Endpoint>) -> (Receiver<Update>, watch::Sender<DataRequest>) {
+    let (wanted, wishes) = watch::channel(DataRequest::default());
     let (tell, told) = sync_channel(16);
     drop(thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(run(endpoints, Instant::now(), wishes, tell));
+        let cluster = Cluster { endpoints, credentials: Credentials::default() };
+        runtime.block_on(run(cluster, Instant::now(), wishes, tell));
     }));
     (told, wanted)
 }
 
 /// Versions of snapshots as they come, and what else: e for events, - for none to come, l for lost.
-fn words(told: &Receiver<Told>, count: usize) -> Vec<String> {
+fn words(told: &Receiver<Update>, count: usize) -> Vec<String> {
     let word = |_| match told.recv_timeout(PATIENCE).unwrap() {
-        Told::Snapshot(snapshot) => snapshot.metadata_version.to_string(),
-        Told::Events(Some(_)) => "e".to_owned(),
-        Told::Events(None) => "-".to_owned(),
-        Told::Lost { why, .. } => format!("l {why}"),
+        Update::Snapshot(snapshot) => snapshot.metadata_version.to_string(),
+        Update::Events(Some(_)) => "e".to_owned(),
+        Update::Events(None) => "-".to_owned(),
+        Update::Lost { why, .. } => format!("l {why}"),
         other => format!("{other:?}"),
     };
     (0..count).map(word).collect()
@@ -158,7 +159,7 @@ fn the_chain_that_is_shown_is_asked_for_as_soon_as_it_is_another() {
         }
     }));
     let (told, wanted) = follow(vec![at]);
-    wanted.send(Wanted { also: Some(Also::Chain(name)), refreshes: 0 }).unwrap();
+    wanted.send(DataRequest { detail: Some(Detail::Chain(name)), refreshes: 0 }).unwrap();
     for expected in [1, 2] {
         assert_eq!(chains.recv_timeout(PATIENCE), Ok(expected));
     }
@@ -197,18 +198,18 @@ fn a_list_is_followed_where_the_node_tells_it_and_asked_for_where_it_does_not() 
         });
         let client = Client::new(vec![at.clone()], ANSWER_MAX);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let name = |told: &Told| match told {
-            Told::Groups(Ok(groups)) => groups.items[0].group.clone(),
+        let name = |told: &Update| match told {
+            Update::Groups(Ok(groups)) => groups.items[0].group.clone(),
             other => format!("{other:?}"),
         };
         runtime.block_on(async {
-            let told = beside::begin(client.clone(), at.clone(), Also::Groups, true).await;
+            let told = beside::begin(client.clone(), at.clone(), Detail::Groups, true).await;
             assert_eq!((name(&told.told), told.tells_lists), (expected[0].to_owned(), tells_lists));
             let again = match told.following {
                 Some((wish, following)) => {
                     beside::next(client.clone(), at.clone(), wish, following).await
                 }
-                None => beside::begin(client.clone(), at.clone(), Also::Groups, false).await,
+                None => beside::begin(client.clone(), at.clone(), Detail::Groups, false).await,
             };
             assert_eq!(name(&again.told), expected[1]);
             // When the stream ends the node is asked once more.

@@ -1,5 +1,5 @@
-//! What is in a record: JSON, compressed with zstd. JSON because the documents of the admin API
-//! are; what later versions add is passed over.
+//! The body of a record: JSON like the documents of the admin API, compressed with zstd. Unknown
+//! fields of later versions are ignored.
 
 use std::{
     borrow::Cow,
@@ -14,52 +14,52 @@ use walrus_admin::{
     event::Event,
     group::{GroupList, GroupStatus},
     partition::Chain,
+    playbook::PlaybookList,
+    security::UserList,
     snapshot::Snapshot,
 };
 use walrus_types::UptimeMs;
 use zstd::zstd_safe::{CCtx, CParameter, ResetDirective, get_error_name};
 
-use super::super::Told;
-use crate::model::PartitionName;
+use crate::data::{PartitionName, Update};
 
-/// The longest body of a record, compressed.
+/// Maximum size of a compressed body.
 pub const BODY_MAX: usize = 16 << 20;
-/// The longest body, as it is when it is not.
+/// Maximum size of an uncompressed body.
 pub const PLAIN_MAX: usize = 64 << 20;
-/// The largest window of zstd, as a power of two: a level of 1 needs no more.
+/// Maximum window size of zstd, as a power of two. Enough for [`LEVEL`].
 const WINDOW_LOG_MAX: u32 = 23;
-/// Records are made each second, on a machine that has other things to do.
+/// Compression level: the fastest, because a record is written every second.
 const LEVEL: i32 = 1;
 
-/// Why something is not kept.
+/// Why a message cannot be recorded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Unkept {
-    /// It is too large.
-    #[error("it is more than {} MiB, which no record holds", PLAIN_MAX >> 20)]
+pub enum EncodeError {
+    #[error("the data exceeds the limit of {} MiB per record", PLAIN_MAX >> 20)]
     TooLarge,
-    /// It cannot be written.
-    #[error("it cannot be written: {0}")]
+    /// Encoding failed.
+    #[error("the data cannot be encoded: {0}")]
     Failed(String),
 }
 
-/// Why a record shows nothing.
+/// Why a record cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Unread {
-    /// Its bytes are not those of a record.
-    #[error("a record cannot be read: {0}")]
+pub enum DecodeError {
+    /// The bytes are not a valid body.
+    #[error("a record is damaged: {0}")]
     Damaged(String),
-    /// It would be larger than any that is written.
-    #[error("a record is more than {} MiB when it is unpacked", PLAIN_MAX >> 20)]
+    /// The uncompressed body exceeds [`PLAIN_MAX`].
+    #[error("a record exceeds the limit of {} MiB", PLAIN_MAX >> 20)]
     TooLarge,
-    /// The snapshot before it, on which it builds, is not there.
-    #[error("the snapshot that a record builds on is missing")]
+    /// The previous snapshot is missing.
+    #[error("a record depends on a snapshot that is missing")]
     Alone,
 }
 
-/// A message as it is kept.
+/// A message in the file. The names of variants and fields are part of the file format.
 #[derive(Debug, Serialize, Deserialize)]
 enum Kept<'a> {
-    /// A snapshot: all of it, or what changed since the one before.
+    /// A full snapshot, or a delta to the previous one.
     Snapshot(Cow<'a, Snapshot>),
     Events(Option<Cow<'a, [Event]>>),
     Chain {
@@ -68,6 +68,8 @@ enum Kept<'a> {
     },
     Groups(Result<Cow<'a, GroupList>, Cow<'a, str>>),
     Clients(Result<Cow<'a, ClientList>, Cow<'a, str>>),
+    Playbooks(Result<Cow<'a, PlaybookList>, Cow<'a, str>>),
+    Users(Result<Cow<'a, UserList>, Cow<'a, str>>),
     Group {
         name: Cow<'a, str>,
         group: Result<Cow<'a, GroupStatus>, Cow<'a, str>>,
@@ -76,11 +78,11 @@ enum Kept<'a> {
         why: Cow<'a, str>,
         next_at_ms: u64,
     },
-    /// A message that is about the recording itself; never written.
+    /// A message about the recording itself. Never written.
     Nothing,
 }
 
-/// Makes bodies. Kept from one to the next: what zstd needs is more than most of them are.
+/// Encodes bodies. It is reused, because the state of zstd is larger than most bodies.
 #[derive(Default)]
 pub(super) struct Packer(CCtx<'static>);
 
@@ -91,28 +93,28 @@ impl std::fmt::Debug for Packer {
 }
 
 impl Packer {
-    /// A snapshot's body.
-    pub(super) fn snapshot(&mut self, snapshot: &Snapshot) -> Result<Vec<u8>, Unkept> {
+    /// Encodes a snapshot.
+    pub(super) fn snapshot(&mut self, snapshot: &Snapshot) -> Result<Vec<u8>, EncodeError> {
         self.pack(&Kept::Snapshot(Cow::Borrowed(snapshot)))
     }
 
-    /// The body of any other message.
-    pub(super) fn plain(&mut self, told: &Told) -> Result<Vec<u8>, Unkept> {
+    /// Encodes any other message.
+    pub(super) fn plain(&mut self, told: &Update) -> Result<Vec<u8>, EncodeError> {
         self.pack(&plain(told))
     }
 
-    fn pack(&mut self, kept: &Kept<'_>) -> Result<Vec<u8>, Unkept> {
+    fn pack(&mut self, kept: &Kept<'_>) -> Result<Vec<u8>, EncodeError> {
         let failed = |why: io::Error| match why.kind() {
-            io::ErrorKind::FileTooLarge => Unkept::TooLarge,
-            _ => Unkept::Failed(why.to_string()),
+            io::ErrorKind::FileTooLarge => EncodeError::TooLarge,
+            _ => EncodeError::Failed(why.to_string()),
         };
-        let refused = |code| Unkept::Failed(get_error_name(code).to_owned());
-        // The one before may have ended half way.
+        let refused = |code| EncodeError::Failed(get_error_name(code).to_owned());
+        // The previous encoding may have been aborted.
         self.0.reset(ResetDirective::SessionOnly).map_err(refused)?;
         self.0.set_parameter(CParameter::CompressionLevel(LEVEL)).map_err(refused)?;
         let out = Capped { inner: Vec::new(), room: BODY_MAX };
         let encoder = zstd::stream::write::Encoder::with_context(out, &mut self.0);
-        // JSON comes in small pieces.
+        // The JSON encoder writes small pieces.
         let mut plain =
             io::BufWriter::with_capacity(16 << 10, Capped { inner: encoder, room: PLAIN_MAX });
         serde_json::to_writer(&mut plain, kept).map_err(|why| failed(why.into()))?;
@@ -123,7 +125,7 @@ impl Packer {
     }
 }
 
-fn plain(told: &Told) -> Kept<'_> {
+fn plain(told: &Update) -> Kept<'_> {
     fn lent<T: Clone>(told: &Result<Arc<T>, String>) -> Result<Cow<'_, T>, Cow<'_, str>> {
         match told {
             Ok(told) => Ok(Cow::Borrowed(&**told)),
@@ -131,25 +133,27 @@ fn plain(told: &Told) -> Kept<'_> {
         }
     }
     match told {
-        Told::Snapshot(snapshot) => Kept::Snapshot(Cow::Borrowed(&**snapshot)),
-        Told::Chain { name, chain } => {
+        Update::Snapshot(snapshot) => Kept::Snapshot(Cow::Borrowed(&**snapshot)),
+        Update::Chain { name, chain } => {
             Kept::Chain { name: Cow::Borrowed(name), chain: lent(chain) }
         }
-        Told::Events(events) => Kept::Events(events.as_deref().map(Cow::Borrowed)),
-        Told::Groups(groups) => Kept::Groups(lent(groups)),
-        Told::Clients(clients) => Kept::Clients(lent(clients)),
-        Told::Group { name, group } => {
+        Update::Events(events) => Kept::Events(events.as_deref().map(Cow::Borrowed)),
+        Update::Groups(groups) => Kept::Groups(lent(groups)),
+        Update::Clients(clients) => Kept::Clients(lent(clients)),
+        Update::Playbooks(runs) => Kept::Playbooks(lent(runs)),
+        Update::Users(users) => Kept::Users(lent(users)),
+        Update::Group { name, group } => {
             Kept::Group { name: Cow::Borrowed(name), group: lent(group) }
         }
-        Told::Lost { why, next_at } => {
+        Update::Lost { why, next_at } => {
             Kept::Lost { why: Cow::Borrowed(why), next_at_ms: next_at.0 }
         }
-        Told::Kept(_) | Told::Ended(_) => Kept::Nothing,
+        Update::Kept(_) | Update::Ended(_) => Kept::Nothing,
     }
 }
 
-/// The message that a body holds.
-pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Told, Unread> {
+/// Decodes a body.
+pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Update, DecodeError> {
     fn owned<T: Clone>(told: Result<Cow<'_, T>, Cow<'_, str>>) -> Result<Arc<T>, String> {
         told.map(|told| Arc::new(told.into_owned())).map_err(Cow::into_owned)
     }
@@ -161,23 +165,29 @@ pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Tol
                 (None, None) => Some(snapshot),
                 (Some(_), None) => None,
             };
-            let whole = Arc::new(whole.ok_or(Unread::Alone)?);
+            let whole = Arc::new(whole.ok_or(DecodeError::Alone)?);
             *known = Some(Arc::clone(&whole));
-            Told::Snapshot(whole)
+            Update::Snapshot(whole)
         }
-        Kept::Chain { name, chain } => Told::Chain { name: name.into_owned(), chain: owned(chain) },
-        Kept::Events(events) => Told::Events(events.map(Cow::into_owned)),
-        Kept::Groups(groups) => Told::Groups(owned(groups)),
-        Kept::Clients(clients) => Told::Clients(owned(clients)),
-        Kept::Group { name, group } => Told::Group { name: name.into_owned(), group: owned(group) },
+        Kept::Chain { name, chain } => {
+            Update::Chain { name: name.into_owned(), chain: owned(chain) }
+        }
+        Kept::Events(events) => Update::Events(events.map(Cow::into_owned)),
+        Kept::Groups(groups) => Update::Groups(owned(groups)),
+        Kept::Clients(clients) => Update::Clients(owned(clients)),
+        Kept::Playbooks(runs) => Update::Playbooks(owned(runs)),
+        Kept::Users(users) => Update::Users(owned(users)),
+        Kept::Group { name, group } => {
+            Update::Group { name: name.into_owned(), group: owned(group) }
+        }
         Kept::Lost { why, next_at_ms } => {
-            Told::Lost { why: why.into_owned(), next_at: UptimeMs(next_at_ms) }
+            Update::Lost { why: why.into_owned(), next_at: UptimeMs(next_at_ms) }
         }
-        Kept::Nothing => return Err(Unread::Damaged("it says nothing".to_owned())),
+        Kept::Nothing => return Err(DecodeError::Damaged("the record is empty".to_owned())),
     })
 }
 
-/// Counts what goes through, and stops at what no reader would take.
+/// Fails after `room` bytes, because no reader would accept more.
 struct Capped<W> {
     inner: W,
     room: usize,
@@ -195,8 +205,8 @@ impl<W: Write> Write for Capped<W> {
     }
 }
 
-fn unpack(body: &[u8]) -> Result<Kept<'static>, Unread> {
-    let damaged = |why: &dyn std::fmt::Display| Unread::Damaged(why.to_string());
+fn unpack(body: &[u8]) -> Result<Kept<'static>, DecodeError> {
+    let damaged = |why: &dyn std::fmt::Display| DecodeError::Damaged(why.to_string());
     let mut decoder =
         zstd::stream::read::Decoder::with_buffer(body).map_err(|why| damaged(&why))?;
     decoder.window_log_max(WINDOW_LOG_MAX).map_err(|why| damaged(&why))?;
@@ -204,7 +214,7 @@ fn unpack(body: &[u8]) -> Result<Kept<'static>, Unread> {
     let one_more = u64::try_from(PLAIN_MAX).unwrap_or(u64::MAX).saturating_add(1);
     decoder.take(one_more).read_to_end(&mut plain).map_err(|why| damaged(&why))?;
     if plain.len() > PLAIN_MAX {
-        return Err(Unread::TooLarge);
+        return Err(DecodeError::TooLarge);
     }
     serde_json::from_slice(&plain).map_err(|why| damaged(&why))
 }
@@ -217,14 +227,14 @@ mod tests {
     fn what_unpacks_to_more_than_any_record_is_refused() {
         let bomb = zstd::stream::encode_all(&vec![b' '; PLAIN_MAX + 1][..], 1).unwrap();
         assert!(bomb.len() < 100_000, "{} bytes", bomb.len());
-        assert_eq!(told(&bomb, &mut None).unwrap_err(), Unread::TooLarge);
+        assert_eq!(told(&bomb, &mut None).unwrap_err(), DecodeError::TooLarge);
     }
 
     #[test]
     fn a_body_that_is_none_is_damaged() {
         let nothing = zstd::stream::encode_all(&b"\"Nothing\""[..], 1).unwrap();
         for body in [&b""[..], b"{}", &nothing] {
-            assert!(matches!(told(body, &mut None), Err(Unread::Damaged(_))), "{body:?}");
+            assert!(matches!(told(body, &mut None), Err(DecodeError::Damaged(_))), "{body:?}");
         }
     }
 }

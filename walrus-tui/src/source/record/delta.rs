@@ -1,14 +1,16 @@
-//! What of a snapshot is different from the one before, as `Snapshot::onto` puts it back.
+//! Computes the delta between two snapshots, which `Snapshot::onto` applies.
 
 use std::sync::Arc;
 
-use walrus_admin::snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry, unshared};
+use walrus_admin::snapshot::{
+    NodeEntry, NodeStats, PartitionEntry, Snapshot, TopicEntry, unshared,
+};
 
-/// What changed from `before` to `now`, to be put onto that again; `None` where that cannot be said.
+/// The delta from `before` to `now`; `None` if a delta cannot express it.
 pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
     let is_next = before.cluster == now.cluster && before.metadata_version <= now.metadata_version;
     let is_plain = before.since.is_none() && now.since.is_none() && now.gone.is_empty();
-    // Nothing says that there were operations and are none any more.
+    // A delta cannot express that the list of operations was removed.
     let is_known = now.operations.is_some() || before.operations.is_none();
     if !is_next || !is_plain || !is_known || !has_order(before) || !has_order(now) {
         return None;
@@ -22,7 +24,7 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
             (Some(was), Some(is)) if is == was => {}
             (Some(was), Some(is)) if is_sorted(was) && is_sorted(is) => match changed(was, is) {
                 Some(changed) => topics.push(Arc::new(changed)),
-                // It was made anew.
+                // The topic was deleted and created again.
                 None => {
                     gone.push(was.topic.clone());
                     topics.push(Arc::clone(is));
@@ -39,27 +41,31 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
         gone,
         at_ms: now.at_ms,
         group: now.group.clone(),
-        nodes: now.nodes.iter().map(|entry| node(before, entry)).collect(),
+        nodes: now.nodes.iter().map(|entry| node(before, entry)).collect::<Option<_>>()?,
         topics,
         operations: now.operations.clone().filter(|_| now.operations != before.operations),
     })
 }
 
-/// A node without what it said before of its files, where it says the same.
-fn node(before: &Snapshot, now: &NodeEntry) -> NodeEntry {
-    let mut told = now.clone();
+/// A node without unchanged GC data; `None` if the GC data was removed, which a delta cannot
+/// express.
+fn node(before: &Snapshot, now: &NodeEntry) -> Option<NodeEntry> {
     let known = before.nodes.iter().find(|known| known.node.node == now.node.node);
-    if let Some((vitals, known)) =
-        told.vitals.as_mut().zip(known.and_then(|one| one.vitals.as_ref()))
-        && known.uptime_ms <= vitals.uptime_ms
-        && known.gc == vitals.gc
-    {
-        vitals.gc = None;
+    let mut told = now.clone();
+    if let Some(mut vitals) = told.vitals.take() {
+        let gc = vitals.gc.take();
+        let same = vitals.after(known.and_then(|known| known.vitals.as_ref()));
+        let gc = match gc {
+            gc if gc == same.gc => None,
+            None => return None,
+            gc => gc,
+        };
+        told.vitals = Some(NodeStats { gc, ..same });
     }
-    told
+    Some(told)
 }
 
-/// The partitions that are others now; `None` where one is there no more.
+/// The changed partitions; `None` if a partition was removed.
 fn changed(was: &TopicEntry, is: &TopicEntry) -> Option<TopicEntry> {
     let find = |one: &PartitionEntry, of: &TopicEntry| {
         of.partitions.binary_search_by_key(&one.partition, |other| other.partition).ok()
@@ -79,12 +85,12 @@ fn changed(was: &TopicEntry, is: &TopicEntry) -> Option<TopicEntry> {
     })
 }
 
-/// Whether topics stand in their order, once each: who puts a change back searches.
+/// Whether topics are sorted and unique, as `Snapshot::onto` requires.
 fn has_order(snapshot: &Snapshot) -> bool {
     snapshot.topics.is_sorted_by(|one, other| one.topic < other.topic)
 }
 
-/// Whether partitions do.
+/// The same for the partitions of a topic.
 fn is_sorted(topic: &TopicEntry) -> bool {
     topic.partitions.is_sorted_by(|one, other| one.partition < other.partition)
 }

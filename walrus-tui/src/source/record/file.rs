@@ -1,4 +1,4 @@
-//! The file of `--record`: what was told goes to its end, until it cannot.
+//! Writes the file of `--record`.
 
 use std::{
     fs::File,
@@ -6,9 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{Record, format};
+use super::format;
+use crate::data::Record;
 
-/// A recording that is being written.
+/// An open recording. `file` is `None` after an error.
 #[derive(Debug)]
 pub struct Writer<W> {
     file: Option<W>,
@@ -16,10 +17,10 @@ pub struct Writer<W> {
 }
 
 impl Writer<File> {
-    /// Begins a recording. A file that is there already is left alone.
+    /// Creates a recording.
     ///
     /// # Errors
-    /// What the system said.
+    /// The file exists already, or cannot be created.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::options().write(true).create_new(true).open(path)?;
         Self::new(file, path.to_owned())
@@ -27,26 +28,26 @@ impl Writer<File> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins a recording in `file`, which is called `path`.
+    /// Starts a recording in an open file. `path` is for error messages.
     ///
     /// # Errors
-    /// What the file said.
+    /// The header cannot be written.
     pub fn new(mut file: W, path: PathBuf) -> io::Result<Self> {
         file.write_all(&format::file_head())?;
         Ok(Self { file: Some(file), path })
     }
 
-    /// One more. After an error nothing is written any more: what is there is good up to the
-    /// record before.
+    /// Appends a record. After an error nothing more is written, so that the file stays valid up to
+    /// the previous record.
     ///
     /// # Errors
-    /// Once, why the recording ends here, in words.
+    /// The first write error. Further calls succeed and do nothing.
     pub fn push(&mut self, record: &Record) -> Result<(), String> {
         let Some(file) = &mut self.file else { return Ok(()) };
         let written = format::write(record, file).and_then(|()| file.flush());
         written.map_err(|why| {
             self.file = None;
-            format!("the recording {} ends here: {why}", self.path.display())
+            format!("recording to {} has stopped: {why}", self.path.display())
         })
     }
 }
@@ -57,7 +58,7 @@ mod tests {
 
     use super::*;
     use crate::source::{
-        Told,
+        Update,
         record::{Recorder, format::Reader},
     };
 
@@ -84,7 +85,7 @@ mod tests {
     fn a_full_disk_ends_the_recording_once_and_what_is_written_plays() {
         let mut recorder = Recorder::default();
         let mut record = |at| {
-            let told = Told::Lost { why: "gone".into(), next_at: UptimeMs(at + 1) };
+            let told = Update::Lost { why: "gone".into(), next_at: UptimeMs(at + 1) };
             recorder.take(&told, UptimeMs(at)).unwrap()
         };
         let mut disk = Disk(Vec::new(), 14 + 250);

@@ -1,21 +1,21 @@
-//! A recording as bytes. All numbers are little-endian; checksums are CRC-32C.
+//! The file format of recordings. All numbers are little-endian; checksums are CRC-32C.
 //!
 //! ```text
 //!  file     | "WALRUSRC" 8 | version u16 | checksum of those ten u32 | record | record | ...
 //!
 //!  record   | length u32 | checksum u32 | kind u8 | mark u8 | at u64 | wall i64 | body ...
-//!                                       '--- length bytes, which the checksum is of ------'
+//!                                       '--- length bytes, covered by the checksum -------'
 //!
-//!  kind     1 a whole snapshot, 2 what changed since the one before, 3 a chain or groups,
-//!           4 that nobody answered
-//!  mark     0 nothing happened, 1 something did, 2 somebody should look, 3 should look now
-//!  at       milliseconds since the console began that recorded
-//!  wall     the cluster's time, milliseconds since 1970; the least number where it is not known
-//!  body     JSON in one frame of zstd
+//!  kind     1 full snapshot, 2 delta to the previous snapshot, 3 detail data and events,
+//!           4 no node responded
+//!  mark     severity of what happened: 0 nothing, 1 info, 2 warning, 3 error
+//!  at       milliseconds since the start of the console that recorded
+//!  wall     the cluster's time, milliseconds since 1970; the minimum of i64 if unknown
+//!  body     JSON in one zstd frame
 //! ```
 //!
-//! A file is only ever written to at its end. One that ends within a record was cut off there, and
-//! is good up to that record.
+//! Records are only appended. A file that ends within a record was truncated, and is valid up to
+//! that record.
 
 use std::io::{self, Read, Write};
 
@@ -23,57 +23,57 @@ use crc_fast::crc32_iscsi;
 use thiserror::Error;
 use walrus_types::{TimestampMs, UptimeMs};
 
-use super::{BODY_MAX, Kind, Record};
-use crate::model::change::Level;
+use super::BODY_MAX;
+use crate::{
+    data::{Kind, Record},
+    model::change::Level,
+};
 
 const MAGIC: [u8; 8] = *b"WALRUSRC";
-/// What is written, and the newest that is read.
+/// The version that is written, and the newest that can be read.
 pub const VERSION: u16 = 1;
 const FILE_HEAD: usize = 14;
-/// Kind, mark and both times.
+/// Size of kind, mark and both times.
 const RECORD_HEAD: usize = 18;
-/// Where the cluster's time is not known.
+/// The value for an unknown time.
 const NO_WALL: i64 = i64::MIN;
 
-/// Why a recording goes no further.
+/// Why a recording cannot be read any further.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Broken {
-    /// It does not begin as a recording does.
-    #[error("this is no recording of walrus-tui")]
+    /// The file does not start with [`MAGIC`].
+    #[error("not a recording of walrus-tui")]
     NoRecording,
-    /// A later program wrote it.
+    /// A newer version wrote the file.
     #[error(
-        "this recording has version {found}, and this walrus-tui reads up to {VERSION}: a newer one plays it"
+        "the recording has format version {found}, but this walrus-tui supports only {VERSION}: \
+         use a newer one"
     )]
-    Newer {
-        /// Its version.
-        found: u16,
-    },
-    /// It ends within a record.
-    #[error("it is cut off at byte {at}")]
+    Newer { found: u16 },
+    /// The file ends within a record.
+    #[error("the recording is truncated at byte {at}")]
     CutOff {
-        /// Where the record begins that is not whole.
+        /// Start of the incomplete record.
         at: u64,
     },
-    /// A record is not what was written.
-    #[error("it is damaged at byte {at}: {what}")]
+    /// A record is damaged.
+    #[error("the recording is damaged at byte {at}: {what}")]
     Damaged {
-        /// Where the record begins.
+        /// Start of the record.
         at: u64,
-        /// In which way.
+        /// The kind of damage.
         what: &'static str,
     },
     /// The file cannot be read.
-    #[error("it cannot be read at byte {at}: {why}")]
+    #[error("the recording cannot be read at byte {at}: {why}")]
     Failed {
-        /// Where the record begins.
+        /// Start of the record.
         at: u64,
-        /// What the system said.
+        /// The error of the operating system.
         why: String,
     },
 }
 
-/// The beginning of a file.
 #[must_use]
 pub fn file_head() -> [u8; FILE_HEAD] {
     let mut head = [0; FILE_HEAD];
@@ -87,7 +87,7 @@ pub fn file_head() -> [u8; FILE_HEAD] {
 /// Writes a record.
 ///
 /// # Errors
-/// What the file said. Then it may hold a part of the record.
+/// The write failed. The file may then end with a part of the record.
 pub fn write(record: &Record, file: &mut impl Write) -> io::Result<()> {
     let mut bytes = Vec::with_capacity(8 + RECORD_HEAD + record.body.len());
     bytes.extend([0; 8]);
@@ -103,7 +103,7 @@ pub fn write(record: &Record, file: &mut impl Write) -> io::Result<()> {
     file.write_all(&bytes)
 }
 
-/// Reads a recording, a record after the other.
+/// Reads the records of a file in order.
 #[derive(Debug)]
 pub struct Reader<R> {
     file: R,
@@ -111,10 +111,10 @@ pub struct Reader<R> {
 }
 
 impl<R: Read> Reader<R> {
-    /// A recording, up to its first record.
+    /// Reads the header.
     ///
     /// # Errors
-    /// That it is none, or one of a later version.
+    /// The file is not a recording, or has a newer version.
     pub fn new(mut file: R) -> Result<Self, Broken> {
         let mut head = [0; FILE_HEAD];
         let read = fill(&mut file, &mut head)
@@ -125,7 +125,7 @@ impl<R: Read> Reader<R> {
         let number = |at: usize| u16::from_le_bytes([head[at], head[at + 1]]);
         let checksum = u32::from_le_bytes([head[10], head[11], head[12], head[13]]);
         if checksum != crc32_iscsi(&head[..10]) {
-            return Err(Broken::Damaged { at: 0, what: "its head is not what was written" });
+            return Err(Broken::Damaged { at: 0, what: "wrong checksum of the header" });
         }
         match number(8) {
             0 => Err(Broken::NoRecording),
@@ -137,7 +137,7 @@ impl<R: Read> Reader<R> {
     /// The next record; `None` after the last.
     ///
     /// # Errors
-    /// Why there is no further one, though the file goes on.
+    /// The rest of the file cannot be read.
     pub fn next_record(&mut self) -> Result<Option<Record>, Broken> {
         let at = self.at;
         let failed = |why: io::Error| Broken::Failed { at, why: why.to_string() };
@@ -152,9 +152,9 @@ impl<R: Read> Reader<R> {
             |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let length = usize::try_from(number(0)).unwrap_or(usize::MAX);
         if !(RECORD_HEAD..=RECORD_HEAD + BODY_MAX).contains(&length) {
-            return Err(damaged("a record has no such length"));
+            return Err(damaged("invalid length of a record"));
         }
-        // It grows with what is there, whatever length it claims.
+        // The buffer grows with the bytes that are read, not with the claimed length.
         let mut bytes = Vec::new();
         let most = u64::from(number(0));
         (&mut self.file).take(most).read_to_end(&mut bytes).map_err(failed)?;
@@ -162,10 +162,10 @@ impl<R: Read> Reader<R> {
             return Err(Broken::CutOff { at });
         }
         if crc32_iscsi(&bytes) != number(4) {
-            return Err(damaged("its checksum is another"));
+            return Err(damaged("wrong checksum of a record"));
         }
         self.at += 8 + most;
-        record(&bytes).map(Some).ok_or_else(|| damaged("a record is of no kind"))
+        record(&bytes).map(Some).ok_or_else(|| damaged("unknown kind of record"))
     }
 }
 
@@ -183,7 +183,7 @@ fn record(bytes: &[u8]) -> Option<Record> {
     })
 }
 
-/// As much as there is, up to all of `bytes`.
+/// Reads until `bytes` is full or the file ends.
 fn fill(file: &mut impl Read, bytes: &mut [u8]) -> io::Result<usize> {
     let mut filled = 0;
     while filled < bytes.len() {
@@ -201,7 +201,7 @@ const fn kind_byte(kind: Kind) -> u8 {
     match kind {
         Kind::Whole => 1,
         Kind::Delta => 2,
-        Kind::Also => 3,
+        Kind::Detail => 3,
         Kind::Lost => 4,
     }
 }
@@ -210,7 +210,7 @@ const fn kind_of(byte: u8) -> Option<Kind> {
     Some(match byte {
         1 => Kind::Whole,
         2 => Kind::Delta,
-        3 => Kind::Also,
+        3 => Kind::Detail,
         4 => Kind::Lost,
         _ => return None,
     })

@@ -1,9 +1,9 @@
-//! What a source told, kept so that it can be shown again.
+//! Records the messages of a source, in memory and for `--record`.
 //!
-//! Each message becomes a [`Record`] with its time. A snapshot is kept whole once in
-//! [`WHOLE_EVERY_MS`], more seldom where it is large and little changes, else as what is different
-//! from the one before: whoever goes back in time begins at one that is whole. Bytes: [`format`](self::format). Pure: times come in as
-//! parameters, and nothing here knows of files.
+//! Each message becomes a [`Record`] with its time. Most snapshots are stored as a delta to the
+//! previous one. A full snapshot, where playback can start, follows every [`WHOLE_EVERY_MS`], or
+//! less often if it is large and little changes. The file format is in [`format`](self::format). No
+//! clock and no files are used here.
 
 mod body;
 mod delta;
@@ -18,76 +18,40 @@ use walrus_types::{TimestampMs, UptimeMs};
 
 use self::body::Packer;
 pub use self::{
-    body::{BODY_MAX, PLAIN_MAX, Unkept, Unread},
+    body::{BODY_MAX, DecodeError, EncodeError, PLAIN_MAX},
     delta::between,
     tape::{RING_BYTES_MAX, RING_SPAN_MS, Tape},
 };
-use super::Told;
-use crate::model::change::{self, Level};
+pub use crate::data::{Kind, Record};
+use crate::{
+    data::Update,
+    model::change::{self, Level},
+};
 
-/// So long from one whole snapshot to the next, and at most so long from one that is larger than
-/// all that follows it.
+/// Time between two full snapshots.
 pub const WHOLE_EVERY_MS: u64 = 60_000;
+/// The same, if the full snapshot is larger than all records after it.
 const LARGE_EVERY_MS: u64 = 600_000;
-/// What follows a whole snapshot may be so long before the next, however small that was.
+/// An older event does not mark the time when it arrived.
+const RECENT_MS: i64 = 10_000;
+/// Minimum size of the records after a full snapshot before size triggers the next one.
 const AFTER_WHOLE_MIN: usize = 64 << 10;
 
-/// What a record is of, as far as that matters without looking into it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// A whole snapshot.
-    Whole,
-    /// What is different from the snapshot before.
-    Delta,
-    /// A chain, groups, or one of them.
-    Also,
-    /// That nobody answered.
-    Lost,
-}
-
-/// One message, kept.
-#[derive(Debug, Clone)]
-pub struct Record {
-    /// What it is of.
-    pub kind: Kind,
-    /// Whether something happened by it, and how much that mattered.
-    pub mark: Option<Level>,
-    /// When it came, by the time of the console that kept it.
-    pub at: UptimeMs,
-    /// The cluster's time then, if that was known.
-    pub wall: Option<TimestampMs>,
-    body: Arc<[u8]>,
-}
-
 impl Record {
-    /// Whether it shows the cluster at a moment, or that it could not be seen: a step in time goes
-    /// from one such record to the next.
-    #[must_use]
-    pub const fn is_sample(&self) -> bool {
-        !matches!(self.kind, Kind::Also)
-    }
-
-    /// What it takes in memory.
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        size_of::<Self>() + self.body.len()
-    }
-
-    /// The message. `known` is the snapshot that was told before it, and then the one that this
-    /// tells, if it is one.
+    /// Decodes the message. `known` is the previous snapshot; a new snapshot replaces it.
     ///
     /// # Errors
-    /// What is wrong with its bytes, or that the snapshot that it builds on is not there.
-    pub fn told(&self, known: &mut Option<Arc<Snapshot>>) -> Result<Told, Unread> {
+    /// The record is damaged, or its previous snapshot is missing.
+    pub fn told(&self, known: &mut Option<Arc<Snapshot>>) -> Result<Update, DecodeError> {
         body::told(&self.body, known)
     }
 }
 
-/// Makes records of what a source tells.
+/// Converts messages to records.
 #[derive(Debug, Default)]
 pub struct Recorder {
     before: Option<Arc<Snapshot>>,
-    /// When the last whole snapshot came, and what it takes.
+    /// Time and size of the last full snapshot.
     whole: Option<(UptimeMs, usize)>,
     after_whole: usize,
     is_lost: bool,
@@ -95,33 +59,44 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// The record of what was told at `now`.
+    /// Records a message that arrived at `now`.
     ///
     /// # Errors
-    /// That it is too large to be kept. What is told next is kept as if this had not been told.
-    pub fn take(&mut self, told: &Told, now: UptimeMs) -> Result<Record, Unkept> {
+    /// The message is too large. It is then skipped, and the next delta builds on the one before
+    /// it.
+    pub fn take(&mut self, told: &Update, now: UptimeMs) -> Result<Record, EncodeError> {
         match told {
-            Told::Snapshot(snapshot) => self.snapshot(snapshot, now),
-            Told::Lost { .. } => {
+            Update::Snapshot(snapshot) => self.snapshot(snapshot, now),
+            Update::Lost { .. } => {
                 let mark = (!self.is_lost).then_some(Level::Error);
                 self.is_lost = true;
                 let body = self.packer.plain(told)?;
                 self.record(Kind::Lost, mark, now, body)
             }
-            Told::Events(_)
-            | Told::Chain { .. }
-            | Told::Groups(_)
-            | Told::Clients(_)
-            | Told::Group { .. }
-            | Told::Kept(_)
-            | Told::Ended(_) => {
+            Update::Events(events) => {
+                // Events from before the start of the console arrive at its start.
+                let since = self.before.as_ref().map(|snapshot| snapshot.at_ms.0 - RECENT_MS);
+                let mark = since.and_then(|since| {
+                    change::greatest_unseen(events.as_deref()?, TimestampMs(since))
+                });
                 let body = self.packer.plain(told)?;
-                self.record(Kind::Also, None, now, body)
+                self.record(Kind::Detail, mark, now, body)
+            }
+            Update::Chain { .. }
+            | Update::Groups(_)
+            | Update::Clients(_)
+            | Update::Playbooks(_)
+            | Update::Users(_)
+            | Update::Group { .. }
+            | Update::Kept(_)
+            | Update::Ended(_) => {
+                let body = self.packer.plain(told)?;
+                self.record(Kind::Detail, None, now, body)
             }
         }
     }
 
-    fn snapshot(&mut self, now_told: &Arc<Snapshot>, now: UptimeMs) -> Result<Record, Unkept> {
+    fn snapshot(&mut self, now_told: &Arc<Snapshot>, now: UptimeMs) -> Result<Record, EncodeError> {
         let before = self.before.as_deref();
         let mark = before.and_then(|before| change::greatest(before, now_told));
         let delta = before.filter(|_| !self.is_whole_due(now));
@@ -138,10 +113,10 @@ impl Recorder {
         self.record(kind, mark, now, body)
     }
 
-    /// Whether the record of it is one of a whole snapshot.
+    /// Whether the message will be stored as a full snapshot.
     #[must_use]
-    pub fn takes_long(&self, told: &Told, now: UptimeMs) -> bool {
-        matches!(told, Told::Snapshot(_)) && self.is_whole_due(now)
+    pub fn takes_long(&self, told: &Update, now: UptimeMs) -> bool {
+        matches!(told, Update::Snapshot(_)) && self.is_whole_due(now)
     }
 
     fn is_whole_due(&self, now: UptimeMs) -> bool {
@@ -158,7 +133,7 @@ impl Recorder {
         mark: Option<Level>,
         at: UptimeMs,
         body: Vec<u8>,
-    ) -> Result<Record, Unkept> {
+    ) -> Result<Record, EncodeError> {
         if kind != Kind::Whole {
             self.after_whole += body.len();
         }

@@ -1,12 +1,14 @@
-//! Clients of the made-up cluster: producers and members of its groups, some on each node, in
-//! several languages.
+//! Clients of the simulated cluster: producers, consumers and others with several libraries.
 
-use walrus_admin::connection::{Activity, Client, ClientList, Protocol};
+use walrus_admin::{
+    connection::{Activity, Client, ClientList, Protocol},
+    security::{User, UserList},
+};
 
 use super::{Simulated, node_id};
 
-/// A client: its name, its library and that's version, what it does, with which request, and how
-/// much of its node's traffic is its.
+/// Client ID, library, version, main activity, last request, and share of the node's traffic in
+/// percent.
 const CLIENTS: [(&str, &str, &str, Activity, &str, u64); 8] = [
     ("checkout-1", "librdkafka", "2.12.1", Activity::Produce, "Produce", 30),
     ("billing-1", "apache-kafka-java", "4.1.0", Activity::Fetch, "Fetch", 20),
@@ -19,7 +21,7 @@ const CLIENTS: [(&str, &str, &str, Activity, &str, u64); 8] = [
 ];
 
 impl Simulated {
-    /// Everybody who is connected.
+    /// All client connections.
     #[must_use]
     pub fn clients(&self) -> ClientList {
         let up = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_none());
@@ -51,6 +53,8 @@ impl Simulated {
             node: node_id(at),
             connection: number * 7 + 3,
             address: format!("10.0.4.{}:{}", 11 + one, 40_000 + 311 * (one + 1) + at),
+            user: Some(if name.is_empty() { "User:ANONYMOUS" } else { "User:orders" }.to_owned()),
+            tls: Some(!name.is_empty()),
             client_id: said(name),
             software: said(software),
             software_version: said(version),
@@ -65,4 +69,21 @@ impl Simulated {
             mostly: Some(mostly),
         }
     }
+}
+
+/// The users of the simulated cluster.
+pub(super) fn users() -> UserList {
+    let both = ["SCRAM-SHA-256", "SCRAM-SHA-512"];
+    let user = |(name, mechanisms, role): (&str, &[&str], &str)| User {
+        user: name.to_owned(),
+        mechanisms: mechanisms.iter().map(ToString::to_string).collect(),
+        role: (!role.is_empty()).then(|| role.to_owned()),
+    };
+    let all = [
+        ("CN=backup,O=Example", &[][..], "operator"),
+        ("billing", &both, ""),
+        ("grafana", &both, "viewer"),
+        ("orders", &both[..1], ""),
+    ];
+    UserList { items: all.map(user).to_vec() }
 }

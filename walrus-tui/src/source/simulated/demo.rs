@@ -1,25 +1,29 @@
-//! A made-up cluster as a source: a second of it every second, and operators change it.
+//! The simulated cluster as a data source. It runs in real time and accepts changes.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc::SyncSender},
     time::{Duration, Instant},
 };
 
-use tokio::{sync::watch, time::timeout_at};
+use tokio::{
+    sync::{oneshot, watch},
+    time::timeout_at,
+};
+use walrus_admin::Endpoint;
 use walrus_types::UptimeMs;
 
 use super::{STEP_MS, Simulated};
-use crate::{
-    app::doing::{Act, Acted},
-    source::{Hand, Source, Told, Wanted},
+use crate::source::{
+    ClusterAccess, DataRequest, Source, Update,
+    change::{ChangeRequest, ChangeResponse},
+    latest::{Page, ReadError, Reading},
 };
 
-/// A made-up cluster that goes on by itself.
+/// A simulated cluster, shared by the source and the changes.
 #[derive(Debug, Clone)]
 pub struct Demo(Arc<Mutex<Simulated>>);
 
 impl Demo {
-    /// Of one.
     #[must_use]
     pub fn of(simulated: Simulated) -> Self {
         Self(Arc::new(Mutex::new(simulated)))
@@ -30,47 +34,61 @@ impl Demo {
     }
 }
 
-impl Hand for Demo {
-    fn act(&self, act: Act, _known: Vec<walrus_admin::Endpoint>) -> Acted {
+impl ClusterAccess for Demo {
+    fn act(&self, act: ChangeRequest, _known: Vec<Endpoint>) -> ChangeResponse {
         self.made().act(&act)
+    }
+
+    fn read(
+        &self,
+        reading: &Reading,
+        _known: Vec<Endpoint>,
+        _stop: oneshot::Receiver<()>,
+    ) -> Option<Result<Page, ReadError>> {
+        Some(self.made().read(reading))
     }
 }
 
 impl Source for Demo {
-    fn hand(&self) -> Option<Arc<dyn Hand>> {
+    fn access(&self) -> Option<Arc<dyn ClusterAccess>> {
         Some(Arc::new(self.clone()))
     }
 
-    fn run(self: Box<Self>, _: Instant, wanted: watch::Receiver<Wanted>, tell: SyncSender<Told>) {
+    fn run(
+        self: Box<Self>,
+        _: Instant,
+        wanted: watch::Receiver<DataRequest>,
+        tell: SyncSender<Update>,
+    ) {
         match tokio::runtime::Builder::new_current_thread().enable_time().build() {
             Ok(runtime) => runtime.block_on(seconds(&self, wanted, &tell)),
             Err(why) => {
-                let why = format!("nothing can be made up: {why}");
-                drop(tell.send(Told::Lost { why, next_at: UptimeMs(u64::MAX) }));
+                let why = format!("cannot start: {why}");
+                drop(tell.send(Update::Lost { why, next_at: UptimeMs(u64::MAX) }));
             }
         }
     }
 }
 
-/// Tells a second after the other, and what else is wanted as soon as it is.
-async fn seconds(demo: &Demo, mut wanted: watch::Receiver<Wanted>, tell: &SyncSender<Told>) {
+/// Sends a snapshot every second, and detail data as soon as it is requested.
+async fn seconds(demo: &Demo, mut wanted: watch::Receiver<DataRequest>, tell: &SyncSender<Update>) {
     let mut next = tokio::time::Instant::now();
     loop {
         let is_due = tokio::time::Instant::now() >= next;
         if is_due {
             demo.made().step();
             next += Duration::from_millis(STEP_MS);
-            if tell.send(Told::Snapshot(demo.made().shared())).is_err() {
+            if tell.send(Update::Snapshot(demo.made().shared())).is_err() {
                 return;
             }
         }
         let wish = wanted.borrow_and_update().clone();
-        if let Some(also) = &wish.also
-            && tell.send(demo.made().tell(also)).is_err()
+        if let Some(detail) = &wish.detail
+            && tell.send(demo.made().tell(detail)).is_err()
         {
             return;
         }
-        // Another wish ends the pause; its end of the wish ends the console.
+        // A new request ends the pause. If the sender was dropped, the console has ended.
         if let Ok(Err(_)) = timeout_at(next, wanted.changed()).await {
             return;
         }

@@ -1,44 +1,46 @@
-//! Consumer groups of the made-up cluster: one that keeps up, one that is slow, one that stopped.
+//! Consumer groups of the simulated cluster: one without lag, a slow one and a stopped one.
 
-use walrus_admin::group::{Group, GroupList, GroupStatus, Member, PartitionLag, ReadState, Risk};
+use walrus_admin::group::{
+    GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk,
+};
 use walrus_types::{Offset, TimestampMs};
 
 use super::{Log, Simulated, node_id};
 
-/// A group: its name, the topic that it reads, how many seconds it is behind, and how many more it
-/// is each hour.
+/// Group ID, topic, lag in seconds, and growth of the lag in seconds per hour.
 const GROUPS: [(&str, &str, u64, u64); 3] = [
     ("billing", "orders", 0, 0),
     ("search-index", "clicks", 40, 30),
     ("archive", "audit", 900, 3_600),
 ];
-/// Members of a group that runs.
+/// Number of members of a running group.
 const MEMBERS: usize = 2;
-/// How long the made-up topics keep records.
+/// Retention time of the simulated topics.
 const KEEPS_MS: u64 = 7_200_000;
 
 impl Simulated {
-    /// All groups.
+    /// All consumer groups.
     #[must_use]
     pub fn groups(&self) -> GroupList {
         let statuses = GROUPS.iter().filter_map(|(name, ..)| self.group(name).ok());
-        let mut items: Vec<Group> = statuses.map(|status| status.group).collect();
+        let mut items: Vec<GroupSummary> = statuses.map(|status| status.group).collect();
         items.sort_by(|one, other| one.group.cmp(&other.group));
         GroupList { items, next: None, missing: Vec::new() }
     }
 
-    /// One of them.
+    /// Details of a group.
     ///
     /// # Errors
-    /// That there is no such group.
+    /// The group does not exist.
     pub fn group(&self, name: &str) -> Result<GroupStatus, String> {
         let found = GROUPS.iter().find(|(group, ..)| *group == name);
-        let (name, topic, behind, slower) = found.ok_or_else(|| format!("no group {name}"))?;
+        let (name, topic, behind, slower) =
+            found.ok_or_else(|| format!("group {name} does not exist"))?;
         let behind = behind + slower * self.now_ms / 3_600_000;
         let runs = *slower < 3_600;
         let logs = self.logs.iter().filter(|log| log.name.topic == *topic);
         let items: Vec<PartitionLag> = logs.map(|log| self.lag(log, behind, runs)).collect();
-        let member = |at: usize| Member {
+        let member = |at: usize| GroupMember {
             member: member(name, at),
             instance: None,
             client_id: (*name).to_owned(),
@@ -48,9 +50,9 @@ impl Simulated {
                 .filter(|one| one.partition.0 % 2 == i32::from(at == 1))
                 .fold(0, |sum, _| sum + 1),
         };
-        let members: Vec<Member> =
+        let members: Vec<GroupMember> =
             if runs { (0..MEMBERS).map(member).collect() } else { Vec::new() };
-        let group = Group {
+        let group = GroupSummary {
             group: (*name).to_owned(),
             state: if runs { "Stable" } else { "Empty" }.to_owned(),
             protocol_type: "consumer".to_owned(),
@@ -116,7 +118,7 @@ fn member(group: &str, at: usize) -> String {
     format!("{group}-{}", at + 1)
 }
 
-/// A pace is a small number.
+/// The numbers are small enough for an exact conversion.
 fn per_second(pace: u64) -> f64 {
     pace as f64
 }

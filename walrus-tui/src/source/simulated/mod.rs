@@ -1,12 +1,12 @@
-//! A cluster that is made up from a seed: for demos, pictures and tests.
+//! A simulated cluster for demos, documentation and tests.
 //!
-//! The same seed and the same times give the same cluster. It writes, rolls, prunes; now and then
-//! a node dies, is fenced, comes back. Pure: time goes in, documents come out.
+//! The same seed and the same steps always give the same cluster. Records are written, segments are
+//! rolled and deleted; now and then a node fails and restarts. No clock and no I/O are used.
 
 use std::sync::Arc;
 
 use walrus_admin::{
-    cluster::Group,
+    cluster::MetadataQuorum,
     node::NodeState,
     partition::{Chain, Segment},
     snapshot::{Keeps, PartitionEntry, Snapshot, TopicEntry, Traffic},
@@ -14,31 +14,32 @@ use walrus_admin::{
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs, chance::Chance};
 
 pub use self::demo::Demo;
-use super::{Also, CHAIN_LINKS, Told};
+use super::{CHAIN_LINKS, Detail, Update};
 use crate::model::PartitionName;
 
 mod clients;
+mod deletions;
 mod demo;
-mod going;
 mod groups;
 mod nodes;
 mod operations;
+mod playbooks;
+mod records;
 
-/// Topics are called so, one after another, and then with numbers.
+/// Names of topics; further ones get a number.
 const TOPICS: [&str; 6] = ["audit", "clicks", "invoices", "orders", "payments", "sessions"];
-/// Between two steps.
+/// Simulated time per step.
 pub const STEP_MS: u64 = 1_000;
-/// Links of a chain that are kept whole; older ones are pruned.
+/// Maximum number of sealed segments per partition.
 const SEGMENTS_MAX: usize = 40;
-/// When the first step is, in milliseconds since 1970: 2026-01-01 12:00 UTC.
+/// Time of the first step, in milliseconds since 1970: 2026-01-01 12:00 UTC.
 const BEGAN: i64 = 1_767_268_800_000;
 
-/// How large a cluster is made up.
+/// Size of the simulated cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
-    /// Nodes.
     pub nodes: usize,
-    /// Partitions, of all topics.
+    /// Number of partitions over all topics.
     pub partitions: usize,
 }
 
@@ -49,7 +50,7 @@ impl Default for Size {
 }
 
 #[derive(Debug)]
-struct Life {
+struct SimulatedNode {
     state: NodeState,
     drains: bool,
     incarnation: u64,
@@ -58,14 +59,14 @@ struct Life {
     flushes: u64,
     cpu_ms: u64,
     flush_p99_us: u64,
-    /// When it comes back, if it is down.
+    /// Time of the restart, if the node is down.
     back_at_ms: Option<u64>,
 }
 
 #[derive(Debug)]
 struct Log {
     name: PartitionName,
-    /// Sealed links, the oldest first.
+    /// Sealed segments, oldest first.
     sealed: Vec<Segment>,
     epoch: u64,
     base: i64,
@@ -74,11 +75,11 @@ struct Log {
     reason: &'static str,
     /// When the open segment was opened.
     opened_ms: u64,
-    /// Records each second.
+    /// Records per second.
     pace: u64,
 }
 
-/// A made-up cluster.
+/// State of the simulated cluster.
 #[derive(Debug)]
 pub struct Simulated {
     chance: Chance,
@@ -86,18 +87,20 @@ pub struct Simulated {
     version: u64,
     term: u64,
     controller: usize,
-    nodes: Vec<Life>,
+    nodes: Vec<SimulatedNode>,
     logs: Vec<Log>,
     operators: operations::Operators,
+    /// Number and stop time of the playbook run that was stopped.
+    stopped: Option<(u64, u64)>,
     is_calm: bool,
-    /// As a snapshot tells them: those that are as they were are those of the one before.
+    /// Topics for the next snapshot. Unchanged topics are shared with the previous one.
     topics: Vec<Arc<TopicEntry>>,
-    /// Places in `logs` whose entries in `topics` are not of now.
+    /// Indexes in `logs` whose entries in `topics` are outdated.
     changed: Vec<usize>,
 }
 
 impl Simulated {
-    /// The cluster of a seed, a moment after it began.
+    /// Creates a cluster with 40 minutes of history.
     #[must_use]
     pub fn new(seed: u64, size: Size) -> Self {
         let mut chance = Chance::seeded(seed);
@@ -126,7 +129,7 @@ impl Simulated {
             })
             .collect();
         logs.sort_by(|a, b| a.name.cmp(&b.name));
-        let life = |_| Life {
+        let life = |_| SimulatedNode {
             state: NodeState::Active,
             drains: false,
             incarnation: 1,
@@ -147,11 +150,12 @@ impl Simulated {
             nodes,
             logs,
             operators: operations::Operators::default(),
+            stopped: None,
             is_calm: false,
             topics: Vec::new(),
             changed: Vec::new(),
         };
-        // A history, so that there is something to look at.
+        // Creates the history.
         for _ in 0..4 {
             made.now_ms += 600_000;
             for at in 0..made.logs.len() {
@@ -166,13 +170,13 @@ impl Simulated {
         made
     }
 
-    /// The same, of which no node dies by itself.
+    /// Disables random failures of nodes.
     #[must_use]
     pub fn calm(self) -> Self {
         Self { is_calm: true, ..self }
     }
 
-    /// A second later.
+    /// Simulates one second.
     pub fn step(&mut self) {
         self.now_ms += STEP_MS;
         self.come_back();
@@ -183,7 +187,7 @@ impl Simulated {
         for at in 0..self.logs.len() {
             self.write(at, 1);
         }
-        // As many rolls as there would be by size, whatever the number of partitions.
+        // The number of rolls grows with the number of partitions.
         for _ in 0..=self.logs.len() / 200 {
             let at = self.chance.index(self.logs.len());
             if !self.logs.is_empty() && self.chance.one_in(3) {
@@ -206,7 +210,7 @@ impl Simulated {
         let now = self.now_ms;
         for life in &mut self.nodes {
             if life.back_at_ms.is_some_and(|at| at <= now) {
-                *life = Life {
+                *life = SimulatedNode {
                     state: NodeState::Active,
                     drains: false,
                     incarnation: life.incarnation + 1,
@@ -223,7 +227,7 @@ impl Simulated {
         }
     }
 
-    /// A node dies; what it led goes on elsewhere. Only where a majority stays.
+    /// Stops a random node and moves its partitions, if a majority of nodes keeps running.
     fn kill(&mut self) {
         let down = self.nodes.iter().filter(|life| life.back_at_ms.is_some()).count();
         if (down + 1) * 2 >= self.nodes.len() {
@@ -301,7 +305,7 @@ impl Simulated {
         self.changed.push(at);
     }
 
-    /// Three nodes from the leader on.
+    /// Three replicas, starting with the leader.
     fn members(&self, leader: usize) -> Vec<NodeId> {
         let nodes = self.nodes.len();
         (0..nodes.min(3)).map(|step| node_id((leader + step) % nodes)).collect()
@@ -311,7 +315,7 @@ impl Simulated {
         TimestampMs(BEGAN + i64::try_from(self.now_ms).unwrap_or(0))
     }
 
-    /// The cluster as it is now.
+    /// The current snapshot.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         let voters = self.voters();
@@ -323,7 +327,7 @@ impl Simulated {
             gone: Vec::new(),
             operations: Some(self.operations()),
             at_ms: self.now(),
-            group: Group {
+            group: MetadataQuorum {
                 leader: Some(node_id(self.controller)),
                 term: self.term,
                 voters,
@@ -345,7 +349,7 @@ impl Simulated {
         of.map(topic).map(Arc::new).collect()
     }
 
-    /// What changed since is in the next snapshot.
+    /// Updates `topics` for the next snapshot.
     pub(super) fn tell_changed(&mut self) {
         for at in std::mem::take(&mut self.changed) {
             let (name, entry) = (&self.logs[at].name, self.partition(&self.logs[at]));
@@ -377,13 +381,13 @@ impl Simulated {
         }
     }
 
-    /// The newest `links` of a chain, the oldest first.
+    /// The newest `links` segments of a partition, oldest first.
     ///
     /// # Errors
-    /// That there is no such partition.
+    /// The partition does not exist.
     pub fn chain(&self, name: &PartitionName, links: usize) -> Result<Chain, String> {
         let log = self.logs.iter().find(|log| log.name == *name);
-        let log = log.ok_or_else(|| format!("there is no partition {name}"))?;
+        let log = log.ok_or_else(|| format!("partition {name} does not exist"))?;
         let partition = self.partition(log);
         let records = u64::try_from(log.end - log.base).unwrap_or(0);
         let open = Segment {
@@ -413,23 +417,25 @@ impl Simulated {
         })
     }
 
-    /// What is asked for beside the cluster as a whole.
+    /// Returns the requested detail data.
     #[must_use]
-    pub fn tell(&self, also: &Also) -> Told {
-        match also {
-            Also::Chain(name) => {
+    pub fn tell(&self, detail: &Detail) -> Update {
+        match detail {
+            Detail::Chain(name) => {
                 let chain = self.chain(name, CHAIN_LINKS).map(Arc::new);
-                Told::Chain { name: name.clone(), chain }
+                Update::Chain { name: name.clone(), chain }
             }
-            Also::Groups => Told::Groups(Ok(Arc::new(self.groups()))),
-            Also::Clients => Told::Clients(Ok(Arc::new(self.clients()))),
-            Also::Group(name) => {
-                Told::Group { name: name.clone(), group: self.group(name).map(Arc::new) }
+            Detail::Groups => Update::Groups(Ok(Arc::new(self.groups()))),
+            Detail::Clients => Update::Clients(Ok(Arc::new(self.clients()))),
+            Detail::Playbooks => Update::Playbooks(Ok(Arc::new(self.playbooks()))),
+            Detail::Users => Update::Users(Ok(Arc::new(clients::users()))),
+            Detail::Group(name) => {
+                Update::Group { name: name.clone(), group: self.group(name).map(Arc::new) }
             }
         }
     }
 
-    /// The same, shared.
+    /// The current snapshot, for messages.
     #[must_use]
     pub fn shared(&self) -> Arc<Snapshot> {
         Arc::new(self.snapshot())

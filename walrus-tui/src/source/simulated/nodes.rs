@@ -1,18 +1,27 @@
-//! The nodes of a made-up cluster, and what they say of themselves.
+//! The nodes of the simulated cluster with their stats.
 
 use walrus_admin::{
     node::{Addresses, Holding, Node, RaftPart},
     snapshot::{
-        BUSIEST_MAX, Busy, DiskVitals, LeaseView, NodeEntry, RaftView, StoreVitals, Vitals,
-        WalVitals,
+        BUSIEST_MAX, Busy, DiskView, LeaseView, NodeEntry, NodeStats, RaftView, SecurityView,
+        StoreView, WalView,
     },
 };
-use walrus_types::{Epoch, Incarnation, StorageId};
+use walrus_types::{BrokerEpoch, Epoch, StorageId};
 
-use super::{Life, Simulated, node_id};
+use super::{Simulated, SimulatedNode, node_id};
 
 impl Simulated {
-    /// What is written to the partitions that a node leads.
+    fn security(&self, at: usize) -> SecurityView {
+        SecurityView {
+            certificate_days: Some(if at == 1 { 12 } else { 340 }),
+            handshakes_failed: self.now_ms / 90_000,
+            logins_failed: u64::from(at == 0) * 3,
+            requests_denied: self.now_ms / 40_000 * u64::from(at == 2),
+        }
+    }
+
+    /// Write load of the busiest partitions that a node leads.
     fn busiest(&self, at: usize) -> Vec<Busy> {
         let led = self.logs.iter().filter(|log| log.leader == at && log.end > log.base);
         let busy = led.map(|log| Busy {
@@ -36,7 +45,7 @@ impl Simulated {
         let stored: u64 =
             self.logs.iter().flat_map(|log| &log.sealed).filter_map(|one| one.bytes).sum();
         let is_down = life.back_at_ms.is_some();
-        let vitals = Vitals {
+        let vitals = NodeStats {
             version: "0.1.0".to_owned(),
             at_ms: self.now(),
             uptime_ms: self.now_ms - life.began_ms,
@@ -54,20 +63,21 @@ impl Simulated {
             leases: LeaseView { loaded: leads, rolling: 0, without_lease: 0, silent_ms: 80 },
             traffic: life.traffic,
             wal: wal(life),
-            store: StoreVitals {
+            store: StoreView {
                 open_files: leads * 2,
                 disk_full: false,
                 pruned_held: u64::from(at == 1) * 2,
                 pruned_holders: u64::from(at == 1) * 3,
             },
             gc: Some(self.gc(at)),
-            disk: Some(DiskVitals {
+            disk: Some(DiskView {
                 total_bytes: 1 << 40,
                 free_bytes: (3_u64 << 38).saturating_sub(stored),
             }),
             resident_bytes: Some(48 << 20),
             cpu_ms: Some(life.cpu_ms),
             busiest: Some(self.busiest(at)),
+            security: Some(self.security(at)),
         };
         NodeEntry {
             node: Node {
@@ -75,10 +85,11 @@ impl Simulated {
                 state: life.state,
                 drains: life.drains,
                 storage: StorageId(uuid(at)),
-                incarnation: Incarnation(life.incarnation),
+                incarnation: BrokerEpoch(life.incarnation),
                 rack: None,
                 addresses: Addresses {
                     client: address(9092),
+                    listeners: std::collections::BTreeMap::new(),
                     peer: address(6001),
                     admin: address(7071),
                 },
@@ -97,8 +108,8 @@ impl Simulated {
     }
 }
 
-fn wal(life: &Life) -> WalVitals {
-    WalVitals {
+fn wal(life: &SimulatedNode) -> WalView {
+    WalView {
         ring_bytes: 512 << 20,
         used_bytes: (40 << 20) + (life.flushes % 97) * (1 << 20),
         flushes: life.flushes,

@@ -1,5 +1,4 @@
-//! What operators do with a made-up cluster: the same plans and operations as a real one tells, at a
-//! pace that can be watched.
+//! Plans and operations of the simulated cluster.
 
 use walrus_admin::{
     ApiError, Code,
@@ -11,25 +10,25 @@ use walrus_admin::{
 use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
 
 use super::{Simulated, node_id};
-use crate::app::doing::{Act, Acted};
+use crate::source::change::{ChangeRequest, ChangeResponse};
 
-/// Partitions that a step rolls or moves.
+/// Number of partitions that an operation rolls or moves per second.
 const EACH_STEP: usize = 4;
-/// Operations that are kept; the oldest ended one goes.
+/// Maximum number of operations; the oldest is dropped.
 const KEPT_MAX: usize = 32;
-/// Plans that are kept.
+/// Maximum number of plans; the oldest is dropped.
 const PLANS_MAX: usize = 16;
 
-/// An operation, and what is left of it.
+/// An operation with its remaining work.
 #[derive(Debug)]
 struct Under {
     told: Operation,
     wanted: Wanted,
-    /// Places in the list of logs that are still to be rolled or moved.
+    /// Indexes of partitions that are still to be rolled or moved.
     left: Vec<usize>,
 }
 
-/// What was planned and begun.
+/// All plans and operations.
 #[derive(Debug, Default)]
 pub(super) struct Operators {
     plans: Vec<Plan>,
@@ -37,7 +36,7 @@ pub(super) struct Operators {
     next_plan: u64,
 }
 
-/// What something would come to.
+/// The consequences of a change.
 #[derive(Debug, Default)]
 struct Judged {
     changes: bool,
@@ -48,19 +47,22 @@ struct Judged {
 }
 
 impl Simulated {
-    /// Does what was asked for.
-    pub fn act(&mut self, act: &Act) -> Acted {
+    /// Handles a request of the console.
+    pub fn act(&mut self, act: &ChangeRequest) -> ChangeResponse {
         match act {
-            Act::Plan(wanted) => Acted::Planned(self.plan(wanted).map(Box::new)),
-            Act::Run { plan, .. } => Acted::Begun(self.run_plan(*plan, "you").map(Box::new)),
-            Act::Cancel(id) => Acted::Begun(self.cancel(*id).map(Box::new)),
+            ChangeRequest::Plan(wanted) => ChangeResponse::Planned(self.plan(wanted).map(Box::new)),
+            ChangeRequest::Run { plan, .. } => {
+                ChangeResponse::Begun(self.run_plan(*plan, "you").map(Box::new))
+            }
+            ChangeRequest::Cancel(id) => ChangeResponse::Begun(self.cancel(*id).map(Box::new)),
+            ChangeRequest::Stop(run) => ChangeResponse::Stopped(self.stop_run(*run).map(Box::new)),
         }
     }
 
-    /// What something would come to.
+    /// Makes a plan.
     ///
     /// # Errors
-    /// It names what is not there.
+    /// The node does not exist.
     fn plan(&mut self, wanted: &Wanted) -> Result<Plan, ApiError> {
         let logs = self.concerned(wanted)?.len();
         let Judged { changes, effects, warnings, refusals, mut impact } = self.judge(wanted, logs);
@@ -99,12 +101,12 @@ impl Simulated {
             Wanted::Drain { node } => self.emptied(*node, logs, &mut judged),
             Wanted::Remove { node } => {
                 self.emptied(*node, logs, &mut judged);
-                judged.effects.push(format!("{node} and its disk leave the cluster for good"));
+                judged.effects.push(format!("{node} and its disk are removed permanently"));
                 judged.impact.voters = judged.impact.voters.saturating_sub(1);
             }
             Wanted::Undrain { node } => {
                 judged.changes = self.nodes[place(*node)].drains;
-                judged.effects.push(format!("{node} takes part again"));
+                judged.effects.push(format!("{node} becomes active again"));
             }
             Wanted::Rollover { .. } => {
                 judged.changes = logs > 0;
@@ -113,44 +115,46 @@ impl Simulated {
             }
             Wanted::TransferRaft { to } => {
                 judged.changes = place(*to) != self.controller;
-                let what = format!("{to} leads the metadata group, and is the controller");
+                let what = format!(
+                    "{to} becomes the leader of the metadata quorum, and so the controller"
+                );
                 judged.effects.push(what);
             }
             Wanted::UnsafeSeal { .. } => {
-                let error = ApiError::new(Code::NotBlocked, "nothing waits for votes here");
-                judged.refusals.push(error.hint("nothing has to be given up"));
+                let error = ApiError::new(Code::NotBlocked, "the partition is not blocked");
+                judged.refusals.push(error.hint("no unsafe seal is needed"));
             }
         }
         judged
     }
 
-    /// A node that is to be empty.
+    /// The consequences of draining a node.
     fn emptied(&self, node: NodeId, leases: usize, judged: &mut Judged) {
         let others = self.active_beside(node);
-        judged.effects.push(format!("{node} is given no leases and no new segments"));
-        judged.effects.push(format!("its {} go to other nodes", count(leases, "lease")));
+        judged.effects.push(format!("{node} gets no new leaders and no new segments"));
+        judged.effects.push(format!("its {} move to other nodes", count(leases, "leader")));
         judged.impact.leases_move = u64::try_from(leases).unwrap_or(u64::MAX);
         judged.impact.clients = Some(24);
         if others == 0 {
-            let error = ApiError::new(Code::LastNode, format!("{node} is the only one"));
+            let error = ApiError::new(Code::LastNode, format!("{node} is the only active node"));
             judged.refusals.push(error.hint("start another node first"));
         }
         if others < 3 {
             judged.warnings.push(format!(
-                "with {} left the next segments have fewer copies than asked for",
+                "with {} left, new segments are under-replicated",
                 count(others, "active node")
             ));
         }
     }
 
-    /// Carries a plan out.
+    /// Starts the operation of a plan.
     ///
     /// # Errors
-    /// There is none, or something stands against it.
+    /// The plan has expired, or was refused.
     fn run_plan(&mut self, id: PlanId, actor: &str) -> Result<Operation, ApiError> {
         let plan = self.operators.plans.iter().find(|plan| plan.id == id).cloned();
         let Some(plan) = plan else {
-            return Err(ApiError::new(Code::Expired, format!("there is no plan {id} any more")));
+            return Err(ApiError::new(Code::Expired, format!("plan {id} has expired")));
         };
         if let Some(first) = plan.refusals.first() {
             return Err(first.clone());
@@ -179,7 +183,7 @@ impl Simulated {
             done: 0,
             total,
             left_ms: None,
-            now: "it begins".to_owned(),
+            now: "starting".to_owned(),
             blockers: Vec::new(),
         };
         if self.operators.all.len() == KEPT_MAX {
@@ -189,21 +193,21 @@ impl Simulated {
         Ok(told)
     }
 
-    /// Takes an operation back.
+    /// Cancels an operation.
     ///
     /// # Errors
-    /// It is not there, or has ended.
+    /// The operation does not exist, or has ended.
     fn cancel(&mut self, id: OperationId) -> Result<Operation, ApiError> {
         let now = self.now();
         let Some(under) = self.operators.all.iter_mut().find(|under| under.told.id == id) else {
-            return Err(ApiError::new(Code::NotFound, format!("there is no operation {id}")));
+            return Err(ApiError::new(Code::NotFound, format!("operation {id} does not exist")));
         };
         if under.told.state != OperationState::Running {
             return Err(ApiError::new(Code::Ended, format!("operation {id} has ended")));
         }
         under.told.state = OperationState::Cancelled;
         under.told.ended_at_ms = Some(now);
-        "taken back".clone_into(&mut under.told.now);
+        "cancelled".clone_into(&mut under.told.now);
         let told = under.told.clone();
         if let Wanted::Drain { node } | Wanted::Remove { node } = under.wanted {
             let life = &mut self.nodes[place(node)];
@@ -213,12 +217,12 @@ impl Simulated {
         Ok(told)
     }
 
-    /// Newest first, as a snapshot has them.
+    /// All operations, newest first.
     pub(super) fn operations(&self) -> Vec<Operation> {
         self.operators.all.iter().rev().map(|under| under.told.clone()).collect()
     }
 
-    /// A second of all that is under way.
+    /// Simulates one second of all running operations.
     pub(super) fn carry_on(&mut self) {
         for at in 0..self.operators.all.len() {
             if self.operators.all[at].told.state != OperationState::Running {
@@ -273,7 +277,7 @@ impl Simulated {
         self.version += 1;
     }
 
-    /// The logs that something rolls or moves.
+    /// Indexes of the partitions that a change rolls or moves.
     fn concerned(&self, wanted: &Wanted) -> Result<Vec<usize>, ApiError> {
         let led_by = |node: NodeId| {
             let logs = self.logs.iter().enumerate();
@@ -307,7 +311,7 @@ impl Simulated {
     fn known(&self, node: NodeId) -> Result<(), ApiError> {
         let there =
             self.nodes.get(place(node)).is_some_and(|life| life.state != NodeState::Removed);
-        let error = || ApiError::new(Code::NotFound, format!("there is no node {node}"));
+        let error = || ApiError::new(Code::NotFound, format!("node {node} does not exist"));
         there.then_some(()).ok_or_else(error)
     }
 
@@ -322,7 +326,7 @@ impl Simulated {
     }
 }
 
-/// A node's place among the nodes; one that is not there is past their end.
+/// Index of a node. An unknown node gets an index past the end.
 fn place(node: NodeId) -> usize {
     usize::try_from(node.0).ok().and_then(|number| number.checked_sub(1)).unwrap_or(usize::MAX)
 }

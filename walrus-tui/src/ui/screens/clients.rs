@@ -1,11 +1,15 @@
-//! Clients: how many each node serves, and who they are.
+//! The clients screen: connections per node, and each connection.
 
 use walrus_admin::{
     connection::{Client, ClientList},
     snapshot::Snapshot,
 };
 
-use super::{nodes_above, nothing_yet};
+use super::{
+    node_row::nodes_above,
+    notice::{nothing_yet, said},
+    title::{aged, title},
+};
 use crate::{
     app::{App, lists::Listing},
     model::{STALE_MS, change::Level},
@@ -31,19 +35,20 @@ const CLIENTS: &[Column] = &[
     rest("CLIENT", 12, 0),
     words("SOFTWARE", 20, 1),
     words("ADDRESS", 21, 2),
+    words("USER", 12, 1),
     words("MOSTLY", 7, 0),
     numbers("REQUESTS", 10, 1),
-    numbers("UNDER WAY", 9, 5),
+    numbers("IN FLIGHT", 9, 5),
     numbers("IN", 9, 0),
     numbers("OUT", 9, 0),
-    words("LAST", 16, 4),
+    words("LAST REQUEST", 16, 4),
     numbers("IDLE", 7, 0),
-    numbers("FOR", 7, 3),
+    numbers("AGE", 7, 3),
 ];
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Clients of each node", NODES);
+    let table = ("Connections per node", NODES);
     let rows = nodes_above(app, snapshot, canvas, table, |row| {
         vec![
             row.name(),
@@ -60,15 +65,15 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     single(app, snapshot, &mut canvas.part(0, rows, width, height - rows));
 }
 
-/// One row for each connection.
+/// Draws one row per connection.
 fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let seen = app.model.clients.as_ref();
     let failed = seen.and_then(|seen| seen.failed.as_deref());
     let Some((clients, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
-        return super::said(canvas, "Clients", failed.unwrap_or("asking who is connected"));
+        return said(canvas, "Clients", failed.unwrap_or("loading client connections"));
     };
-    super::aged(app, *at, STALE_MS, canvas);
-    let title = super::title(app, Listing::Clients, "connections");
+    aged(app, *at, STALE_MS, canvas);
+    let title = title(app, Listing::Clients, "connections");
     let mut inside = canvas.framed(&title);
     let below = notes(clients, failed);
     let rows = inside.height().saturating_sub(below.len());
@@ -89,19 +94,19 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
         inside.put(1, rows + row, note, theme.level(Level::Warn));
     }
     if clients.items.is_empty() {
-        inside.put(1, 1, "nobody is connected", theme.dim());
+        inside.put(1, 1, "no clients are connected", theme.dim());
     }
 }
 
-/// What is missing in the list.
+/// Notes on missing parts of the list.
 fn notes(clients: &ClientList, failed: Option<&str>) -> Vec<String> {
     let missing = clients.missing.iter();
     let mut notes: Vec<String> = missing
-        .map(|one| format!("! the clients of {} are missing: {}", one.node, one.why))
+        .map(|one| format!("! the clients of {} are not listed: {}", one.node, one.why))
         .collect();
-    notes.extend(failed.map(|why| format!("! asked again without an answer: {why}")));
+    notes.extend(failed.map(|why| format!("! the list could not be updated: {why}")));
     if clients.next.is_some() {
-        notes.push(format!("! there are more than these {}", clients.items.len()));
+        notes.push(format!("! only the first {} are listed", clients.items.len()));
     }
     notes
 }
@@ -120,6 +125,11 @@ fn cells(app: &App, one: &Client, node: Option<usize>) -> Vec<Cell> {
         Cell::new(said(&one.client_id), theme.strong()),
         Cell::from(software),
         Cell::new(one.address.clone(), theme.dim()),
+        Cell::from(
+            one.user
+                .as_deref()
+                .map_or_else(unknown, |user| user.trim_start_matches("User:").to_owned()),
+        ),
         Cell::from(one.mostly.map_or_else(unknown, |mostly| mostly.word().to_owned())),
         Cell::from(whole(one.requests)),
         Cell::from(whole(one.under_way)),

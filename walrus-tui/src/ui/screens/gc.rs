@@ -1,5 +1,5 @@
-//! GC: what was unlinked, what waits and who holds it, and what each topic keeps and how near that
-//! is.
+//! The GC screen: deleted segments, pending deletions and what blocks them, and the retention of
+//! each topic.
 
 use walrus_admin::{
     gc::{HeldSegment, NextSegment},
@@ -7,11 +7,15 @@ use walrus_admin::{
 };
 use walrus_types::TimestampMs;
 
-use super::{NodeRow, nodes_above, nothing_yet};
+use super::{
+    node_row::{NodeRow, nodes_above},
+    notice::nothing_yet,
+    title::title,
+};
 use crate::{
     app::{
         App,
-        going::{self, Entry},
+        deletions::{self, Entry},
         lists::Listing,
     },
     model::change::Level,
@@ -27,7 +31,7 @@ const TOPICS: &[Column] = &[
     numbers("PARTITIONS", 10, 3),
     numbers("SEGMENTS", 9, 1),
     numbers("SEALED", 9, 0),
-    rest("KEEPS", 14, 0),
+    rest("RETENTION", 14, 0),
     numbers("LARGEST", 9, 2),
     numbers("OF LIMIT", 8, 1),
     numbers("OLDEST", 7, 1),
@@ -39,33 +43,34 @@ const NODES: &[Column] = &[
     numbers("DISK", 6, 1),
     numbers("GROWS/s", 9, 3),
     numbers("FULL IN", 8, 0),
-    numbers("UNLINKED", 9, 1),
+    numbers("DELETED", 9, 1),
     numbers("FREED", 9, 2),
     numbers("FREED/s", 9, 1),
-    numbers("WAIT", 5, 0),
-    numbers("HELD", 4, 0),
+    numbers("DUE", 5, 0),
+    numbers("IN USE", 6, 0),
+    numbers("KEPT", 9, 2),
     words("STATE", 16, 1),
     numbers("AGE", 6, 0),
 ];
 const GOING: &[Column] = &[
     words("NODE", 4, 0),
     words("STATE", 8, 0),
-    words("WHAT", 22, 0),
+    words("SEGMENT", 22, 0),
     numbers("BYTES", 9, 2),
     numbers("FOR", 7, 3),
-    rest("WHO OR WHY", 34, 0),
+    rest("REASON", 34, 0),
 ];
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Disks, and what was unlinked", NODES);
+    let table = ("Disks and deleted segments", NODES);
     let rows = nodes_above(app, snapshot, canvas, table, node);
     let (width, left) = (canvas.width(), canvas.height() - rows);
-    let wanted = app.lists.of(Listing::Going).rows.len().max(1) + 3;
+    let wanted = app.lists.of(Listing::Deletions).rows.len().max(1) + 3;
     let middle = wanted.min(left / 2);
-    going(app, snapshot, &mut canvas.part(0, rows, width, middle));
+    deletions(app, snapshot, &mut canvas.part(0, rows, width, middle));
     let mut below = canvas.part(0, rows + middle, width, left - middle);
-    let title = "Topics, and what each of their partitions keeps";
+    let title = "Topics and the retention of their partitions";
     let mut inside = below.framed(title);
     let mut topics: Vec<(u64, &TopicEntry)> =
         snapshot.topics.iter().map(|topic| (sealed(topic), &**topic)).collect();
@@ -75,15 +80,15 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     });
 }
 
-/// What somebody holds, what could not be removed, what is due and waits, what goes next.
-fn going(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
-    let title = super::title(app, Listing::Going, "that go or wait,");
+/// Draws deleted segments that are still in use, failed removals, due segments and the next ones.
+fn deletions(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
+    let title = title(app, Listing::Deletions, "deletions");
     let mut inside = canvas.framed(&title);
-    let listed = app.lists.of(Listing::Going);
+    let listed = app.lists.of(Listing::Deletions);
     let window = listed.window.fitted(listed.rows.len(), inside.height().saturating_sub(1));
     table::draw(&mut inside, GOING, (listed.rows.len(), Some(window)), |row| {
         let entry = listed.rows.get(row).and_then(|row| {
-            let (node, entry) = going::entry_at(snapshot, *row)?;
+            let (node, entry) = deletions::entry_at(snapshot, *row)?;
             Some(cells(app, snapshot, (row.0, node), entry))
         });
         entry.unwrap_or_default()
@@ -91,8 +96,7 @@ fn going(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     if listed.rows.is_empty() {
         let told = snapshot.nodes.iter().filter_map(|node| node.vitals.as_ref());
         let is_told = told.clone().any(|vitals| vitals.gc.is_some());
-        let what =
-            if is_told { "nothing waits, and nobody holds anything" } else { "nodes do not tell" };
+        let what = if is_told { "no deletions are pending" } else { "no data from the nodes yet" };
         inside.put(1, 1, what, inside.theme.dim());
     }
 }
@@ -128,7 +132,7 @@ fn cells(
     ]
 }
 
-/// Who holds a segment, in words.
+/// Describes the readers and writers that use a segment.
 fn holders(one: &HeldSegment) -> String {
     let named = one.holders.iter().map(|holder| {
         let whose = holder.whose.as_ref().map_or_else(String::new, |whose| format!(" by {whose}"));
@@ -138,19 +142,19 @@ fn holders(one: &HeldSegment) -> String {
     let unnamed = (one.unnamed > 0).then(|| format!("{} unnamed", one.unnamed));
     let mut who: Vec<String> = named.chain(unnamed).collect();
     if who.is_empty() {
-        who.push(if one.on_disk { "its log is still open" } else { "-" }.to_owned());
+        who.push(if one.on_disk { "its file is still open" } else { "-" }.to_owned());
     }
-    let on_disk = if one.on_disk { "" } else { " (the disk has it back)" };
+    let on_disk = if one.on_disk { "" } else { " (its disk space is free)" };
     who.join(", ") + on_disk
 }
 
-/// When a segment goes, in words.
+/// Describes when a segment will be deleted.
 fn goes(one: &NextSegment, now: TimestampMs) -> String {
     let span = |at: TimestampMs| text::span(u64::try_from(at.0.saturating_sub(now.0)).unwrap_or(0));
     let parts = [
         one.at_ms.map(|at| format!("in {}", span(at))),
         one.lacking_bytes.map(|bytes| format!("after {} more", text::bytes(bytes as f64))),
-        one.lacking_segments.map(|more| format!("after {more} more to be sealed")),
+        one.lacking_segments.map(|more| format!("after {more} more sealed segments")),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", or ")
 }
@@ -170,11 +174,12 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     let look = gc.and_then(|gc| gc.look.as_ref());
     let is_stuck = gc.is_some_and(|gc| !gc.leftovers.is_empty());
     let state = match &row.entry.vitals {
-        _ if row.entry.silent.is_some() => (Level::Warn, "does not answer"),
-        None => (Level::Warn, "not known"),
+        _ if row.entry.silent.is_some() => (Level::Warn, "no response"),
+        None => (Level::Warn, "unknown"),
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
-        Some(_) if is_stuck => (Level::Error, "files stay"),
-        Some(_) => (Level::Info, "has room"),
+        Some(_) if is_stuck => (Level::Error, "removal fails"),
+        Some(_) if gc.is_some_and(|gc| gc.pause.is_some()) => (Level::Warn, "clock jumped"),
+        Some(_) => (Level::Info, "ok"),
     };
     vec![
         row.name(),
@@ -187,6 +192,7 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         row.cell(gc.and_then(|gc| gc.freed_bytes_per_s).map(|rate| text::bytes(rate as f64))),
         row.cell(look.map(|look| look.due_segments.to_string())),
         row.own(|vitals| vitals.store.pruned_held.to_string()),
+        row.cell(gc.and_then(|gc| gc.kept).map(|kept| text::bytes(kept.bytes as f64))),
         row.state(state),
         row.age(),
     ]
@@ -202,9 +208,9 @@ fn topic(app: &App, snapshot: &Snapshot, topic: &TopicEntry, sealed: u64) -> Vec
     let is_late = topic.keeps.and_then(|keeps| keeps.ms).zip(age).is_some_and(|(ms, age)| age > ms);
     let is_large = limit.is_some_and(|limit| largest > limit);
     let (level, state) = match (is_late, is_large) {
-        (true, _) => (Level::Warn, "older than it keeps"),
-        (false, true) => (Level::Warn, "more than it keeps"),
-        (false, false) => (Level::Info, "within what it keeps"),
+        (true, _) => (Level::Warn, "older than limit"),
+        (false, true) => (Level::Warn, "larger than limit"),
+        (false, false) => (Level::Info, "within limits"),
     };
     let unknown = || "-".to_owned();
     vec![
@@ -220,7 +226,7 @@ fn topic(app: &App, snapshot: &Snapshot, topic: &TopicEntry, sealed: u64) -> Vec
     ]
 }
 
-/// What a topic keeps, in words.
+/// Describes the retention of a topic.
 fn keeps(keeps: Keeps) -> String {
     let parts = [
         keeps.ms.map(text::span),
@@ -228,5 +234,5 @@ fn keeps(keeps: Keeps) -> String {
         keeps.segments.map(|segments| format!("{segments} segments")),
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
-    if parts.is_empty() { "everything".to_owned() } else { parts.join(", ") }
+    if parts.is_empty() { "unlimited".to_owned() } else { parts.join(", ") }
 }

@@ -1,8 +1,8 @@
-//! One group: what it has to read of each partition, and its members.
+//! The screen of one group: its lag in each partition, and its members.
 
 use walrus_admin::group::{GroupStatus, PartitionLag, ReadState};
 
-use super::{groups::loss, said};
+use super::{groups::loss, notice::said, title::aged};
 use crate::{
     app::App,
     model::{STALE_MS, change::Level},
@@ -30,18 +30,18 @@ const PARTITIONS: &[Column] = &[
 const MEMBERS: &[Column] = &[
     words("MEMBER", 44, 0),
     words("CLIENT", 20, 1),
-    words("FROM", 22, 1),
+    words("HOST", 22, 1),
     numbers("PARTITIONS", 10, 0),
-    words("STATIC", 20, 2),
+    words("INSTANCE ID", 20, 2),
 ];
 
 pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     let seen = app.model.group.as_ref().filter(|seen| seen.of == name);
     let Some((group, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
         let failed = seen.and_then(|seen| seen.failed.as_deref());
-        return said(canvas, name, failed.unwrap_or("asking for the group"));
+        return said(canvas, name, failed.unwrap_or("loading the group"));
     };
-    super::aged(app, *at, STALE_MS, canvas);
+    aged(app, *at, STALE_MS, canvas);
     let (width, height) = (canvas.width(), canvas.height());
     let members = (group.member_list.len() + 3).clamp(4, (height / 3).max(4));
     let rows = height.saturating_sub(members);
@@ -59,7 +59,7 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
     let mut inside = below.framed(&format!("{} members", group.member_list.len()));
     let theme = inside.theme;
     if group.member_list.is_empty() {
-        inside.put(1, 1, "nobody reads", theme.dim());
+        inside.put(1, 1, "the group has no members", theme.dim());
         return;
     }
     table::draw(&mut inside, MEMBERS, (group.member_list.len(), None), |row| {
@@ -78,10 +78,10 @@ fn title(status: &GroupStatus) -> String {
     let group = &status.group;
     let unknown = match group.unknown {
         0 => String::new(),
-        unknown => format!(", {unknown} partitions not known"),
+        unknown => format!(", lag of {unknown} partitions unknown"),
     };
     format!(
-        "{}  {}, generation {}, coordinator {}, {} records and {} behind{unknown}",
+        "{}  {}, generation {}, coordinator {}, lag {} records and {}{unknown}",
         group.group,
         group.state,
         status.generation,
@@ -93,12 +93,12 @@ fn title(status: &GroupStatus) -> String {
 
 fn partition(theme: Theme, lag: &PartitionLag) -> Vec<Cell> {
     let (level, state) = match lag.state {
-        ReadState::Read => (Level::Info, "read"),
+        ReadState::Read => (Level::Info, "up to date"),
         ReadState::Behind => (Level::Info, "behind"),
         ReadState::Lost => (Level::Error, "lost"),
         ReadState::NoCommit => (Level::Warn, "no commit"),
         ReadState::PastEnd => (Level::Warn, "past end"),
-        ReadState::Unknown => (Level::Warn, "not known"),
+        ReadState::Unknown => (Level::Warn, "unknown"),
     };
     let cell = |shown: Option<String>| Cell::from(shown.unwrap_or_else(|| "-".to_owned()));
     let whole = |number: u64| text::whole(i64::try_from(number).unwrap_or(i64::MAX));

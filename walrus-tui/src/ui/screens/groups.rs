@@ -1,11 +1,14 @@
-//! Consumer groups: how far each is behind in records, bytes and time, and what it will lose.
+//! The groups screen: lag in records, bytes and time, and records that retention deletes unread.
 
-use walrus_admin::group::{Group, GroupList, Risk};
+use walrus_admin::group::{GroupList, GroupSummary, Risk};
 
-use super::said;
+use super::{
+    notice::said,
+    title::{aged, title},
+};
 use crate::{
     app::{App, lists::Listing},
-    model::{STALE_MS, Seen, change::Level},
+    model::{Fetched, STALE_MS, change::Level},
     ui::{
         paint::Canvas,
         table::{self, Cell, Column, numbers, rest, words},
@@ -30,11 +33,11 @@ const COLUMNS: &[Column] = &[
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some((groups, at)) = app.model.groups.as_ref().and_then(|seen| seen.newest.as_ref()) else {
         let failed = app.model.groups.as_ref().and_then(|seen| seen.failed.as_deref());
-        return said(canvas, "Groups", failed.unwrap_or("asking for the groups"));
+        return said(canvas, "Groups", failed.unwrap_or("loading the groups"));
     };
-    super::aged(app, *at, STALE_MS, canvas);
-    let failed = app.model.groups.as_ref().and_then(|seen: &Seen<_, _>| seen.failed.as_deref());
-    let title = super::title(app, Listing::Groups, "groups");
+    aged(app, *at, STALE_MS, canvas);
+    let failed = app.model.groups.as_ref().and_then(|seen: &Fetched<_, _>| seen.failed.as_deref());
+    let title = title(app, Listing::Groups, "groups");
     let mut inside = canvas.framed(&title);
     let below = notes(groups, failed);
     let rows = inside.height().saturating_sub(below.len());
@@ -54,26 +57,26 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         inside.put(1, rows + row, note, theme.level(Level::Warn));
     }
     if groups.items.is_empty() {
-        inside.put(1, 1, "there are no groups", theme.dim());
+        inside.put(1, 1, "there are no consumer groups", theme.dim());
     }
 }
 
-/// What is missing in the list.
+/// Notes on missing parts of the list.
 fn notes(groups: &GroupList, failed: Option<&str>) -> Vec<String> {
     let missing = groups.missing.iter();
     let mut notes: Vec<String> = missing
-        .map(|one| format!("! the groups of {} are missing: {}", one.node, one.why))
+        .map(|one| format!("! the groups of {} are not listed: {}", one.node, one.why))
         .collect();
-    notes.extend(failed.map(|why| format!("! asked again without an answer: {why}")));
+    notes.extend(failed.map(|why| format!("! the list could not be updated: {why}")));
     if groups.next.is_some() {
-        notes.push(format!("! there are more than these {}", groups.items.len()));
+        notes.push(format!("! only the first {} are listed", groups.items.len()));
     }
     notes
 }
 
-fn cells(theme: Theme, group: &Group) -> Vec<Cell> {
+fn cells(theme: Theme, group: &GroupSummary) -> Vec<Cell> {
     let whole = |number: u64| text::whole(i64::try_from(number).unwrap_or(i64::MAX));
-    // A sum that lacks some of its parts is less than the truth.
+    // With unknown partitions the sum is only a lower bound.
     let least = |shown: String| if group.unknown > 0 { format!("≥{shown}") } else { shown };
     let least =
         |shown: String| if theme.ascii { least(shown).replace('≥', ">=") } else { least(shown) };
@@ -93,18 +96,18 @@ fn cells(theme: Theme, group: &Group) -> Vec<Cell> {
     ]
 }
 
-/// What will be lost, in words: of which partition, and when.
+/// Describes the next loss of unread records: partition and time.
 fn risk(theme: Theme, risk: Option<&Risk>) -> (Level, String) {
     let Some(found) = risk else { return (Level::Info, "-".to_owned()) };
     let (level, what) = loss(found);
     (level, format!("{} {}/{} {what}", theme.sign(level), found.topic, found.partition))
 }
 
-/// What of a partition will be lost, in words.
+/// Describes the unread records of a partition that retention deletes.
 pub(super) fn loss(risk: &Risk) -> (Level, String) {
     let by = risk.setting.as_deref().unwrap_or("retention");
     match risk.in_ms {
-        0 => (Level::Error, format!("LOST from {}", text::whole(risk.from.0))),
-        in_ms => (Level::Warn, format!("lost in {} ({by})", text::span(in_ms))),
+        0 => (Level::Error, format!("DELETED UNREAD from offset {}", text::whole(risk.from.0))),
+        in_ms => (Level::Warn, format!("deleted unread in {} ({by})", text::span(in_ms))),
     }
 }

@@ -1,5 +1,5 @@
-//! Leases: who leads how much, every partition as one field in its leader's colour, how much is
-//! written to the busiest of each node, and the list.
+//! The leases screen: number of partitions that each node leads, every partition as a field in its
+//! leader's colour, the write load, and the list of partitions.
 
 use std::collections::HashMap;
 
@@ -7,16 +7,16 @@ use ratatui::style::Style;
 use walrus_admin::snapshot::Snapshot;
 use walrus_types::{NodeId, PartitionIndex};
 
-use super::{nothing_yet, topics};
+use super::{notice::nothing_yet, topics};
 use crate::{
     app::App,
     model::change::Subject,
     ui::{chain::place_of, heat, paint::Canvas},
 };
 
-/// A field that changed so short a time ago is marked.
+/// How long a changed partition is marked.
 const FRESH_MS: i64 = 10_000;
-/// Rows from which on there is room for the heat map.
+/// Minimum height of the screen for the heat map.
 const ROOM_FOR_LOAD: usize = 20;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
@@ -27,7 +27,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let map = (fields.div_ceil((width - 2).max(1)) + 2).min(height / 4).max(3);
     owners(app, snapshot, &mut canvas.part(0, 0, width, balance));
     fields_of(app, snapshot, &mut canvas.part(0, balance, width, map));
-    // Where there is little room, who leads what matters more.
+    // With little room, the list of leaders is more important than the heat map.
     let load = if height >= ROOM_FOR_LOAD { balance } else { 0 };
     if load > 0 {
         heat::draw(app, snapshot, &mut canvas.part(0, balance + map, width, load));
@@ -39,8 +39,10 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
 fn owners(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let leases = app.model.figures.leases(snapshot);
     let total: u64 = leases.iter().map(|(_, count)| count).sum();
-    let mut inside =
-        canvas.framed(&format!("{total} leases, metadata version {}", snapshot.metadata_version));
+    let mut inside = canvas.framed(&format!(
+        "Leaders of {total} partitions, metadata version {}",
+        snapshot.metadata_version
+    ));
     let theme = inside.theme;
     let most = leases.iter().map(|(_, count)| *count).max().unwrap_or(0).max(1);
     let room = inside.width().saturating_sub(52);
@@ -54,12 +56,12 @@ fn owners(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
         let bar = theme.glyph("█", "#").repeat(length.unwrap_or(0));
         inside.put(12, at, &bar, theme.node(at));
         let view = match (&entry.silent, &entry.vitals) {
-            (Some(_), _) => format!("{} does not answer", theme.glyph("✗", "X")),
-            (None, None) => "not known".to_owned(),
+            (Some(_), _) => format!("{} no response", theme.glyph("✗", "X")),
+            (None, None) => "unknown".to_owned(),
             (None, Some(vitals)) => {
                 let behind = snapshot.metadata_version.saturating_sub(vitals.metadata_version);
                 let view = if behind == 0 {
-                    "sees the same".to_owned()
+                    "up to date".to_owned()
                 } else {
                     format!("{behind} versions behind")
                 };
@@ -75,7 +77,7 @@ fn owners(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
 }
 
 fn fields_of(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
-    let mut inside = canvas.framed("Every partition, in the colour of who leads it");
+    let mut inside = canvas.framed("Every partition, in the colour of its leader");
     let theme = inside.theme;
     let fresh = fresh(app, snapshot);
     let places: HashMap<NodeId, Style> = snapshot
@@ -106,7 +108,7 @@ fn fields_of(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     }
 }
 
-/// Partitions that changed a short time ago, by their topics.
+/// Partitions that changed within [`FRESH_MS`], by topic.
 fn fresh<'a>(app: &'a App, snapshot: &Snapshot) -> HashMap<&'a str, Vec<PartitionIndex>> {
     let newest = app.model.changes.iter().rev();
     let newest =

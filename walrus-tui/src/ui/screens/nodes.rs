@@ -1,11 +1,11 @@
-//! Nodes: what each does and holds, and all that the chosen one says of itself.
+//! The nodes screen: load and state of each node, and details of the selected one.
 
 use walrus_admin::{
     node::NodeState,
-    snapshot::{NodeEntry, Snapshot, Vitals},
+    snapshot::{NodeEntry, NodeStats, Snapshot},
 };
 
-use super::{NodeRow, nothing_yet};
+use super::{node_row::NodeRow, notice::nothing_yet, title::title};
 use crate::{
     app::{App, lists::Listing},
     model::change::{self, Level},
@@ -20,7 +20,7 @@ const COLUMNS: &[Column] = &[
     words("ID", 4, 0),
     words("STATE", 11, 0),
     words("RAFT", 8, 4),
-    numbers("LEASES", 6, 1),
+    numbers("LEADS", 6, 1),
     numbers("IN/s", 9, 1),
     numbers("OUT/s", 9, 2),
     numbers("REQ/s", 7, 5),
@@ -35,7 +35,7 @@ const COLUMNS: &[Column] = &[
     numbers("AGE", 6, 0),
 ];
 
-/// Rows of the part about the chosen node.
+/// Height of the details of the selected node.
 const ABOUT: usize = 11;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
@@ -44,7 +44,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let about = ABOUT.min(height / 2);
     let rows = height - about;
     let listed = app.lists.of(Listing::Nodes);
-    let title = super::title(app, Listing::Nodes, "nodes");
+    let title = title(app, Listing::Nodes, "nodes");
     {
         let mut top = canvas.part(0, 0, width, rows);
         let mut inside = top.framed(&title);
@@ -60,7 +60,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     }
 }
 
-/// The table of nodes: `place` says which node stands at a row.
+/// Draws the table of nodes. `place` maps a row to the index of a node.
 pub(super) fn table(
     app: &App,
     snapshot: &Snapshot,
@@ -78,7 +78,7 @@ pub(super) fn table(
     });
 }
 
-/// A node's state in a word, and how bad that is.
+/// The state of a node, with its severity.
 pub(super) fn state(entry: &NodeEntry) -> (Level, &'static str) {
     let node = &entry.node;
     let level = match (node.state, &entry.silent) {
@@ -87,7 +87,7 @@ pub(super) fn state(entry: &NodeEntry) -> (Level, &'static str) {
         _ => Level::Warn,
     };
     let state = match &entry.silent {
-        Some(_) if node.state.serves() => "silent",
+        Some(_) if node.state.serves() => "no answer",
         _ => change::state(node),
     };
     (level, state)
@@ -117,13 +117,13 @@ fn node(snapshot: &Snapshot, row: &NodeRow<'_>, leases: u64) -> Vec<Cell> {
     ]
 }
 
-/// What a node is in the metadata group, as the metadata has it.
+/// The role of a node in the metadata quorum, as the metadata has it.
 pub(super) fn part(snapshot: &Snapshot, entry: &NodeEntry) -> &'static str {
     let leads = snapshot.group.leader == Some(entry.node.node);
     match &entry.node.raft {
-        _ if leads => "LEADER",
-        Some(raft) if raft.votes => "follows",
-        Some(_) => "learns",
+        _ if leads => "leader",
+        Some(raft) if raft.votes => "voter",
+        Some(_) => "learner",
         None => "-",
     }
 }
@@ -131,22 +131,25 @@ pub(super) fn part(snapshot: &Snapshot, entry: &NodeEntry) -> &'static str {
 fn about_one(row: &NodeRow<'_>, canvas: &mut Canvas<'_>) {
     let (entry, node) = (row.entry, &row.entry.node);
     let said = match &entry.silent {
-        Some(why) => format!("does not answer: {why}"),
-        None => format!("said so {} ago", row.age_text().unwrap_or_else(|| "-".to_owned())),
+        Some(why) => format!("does not respond: {why}"),
+        None => format!("updated {} ago", row.age_text().unwrap_or_else(|| "-".to_owned())),
     };
     let mut inside = canvas.framed(&format!("{}  {said}", node.node));
     let half = inside.width() / 2;
     let holding = &node.holding;
     let left = [
-        ("clients", node.addresses.client.clone()),
-        ("peers", node.addresses.peer.clone()),
-        ("operators", node.addresses.admin.clone()),
+        ("client port", node.addresses.client.clone()),
+        ("peer port", node.addresses.peer.clone()),
+        ("admin port", node.addresses.admin.clone()),
         ("rack", node.rack.clone().unwrap_or_else(|| "-".to_owned())),
-        ("disk id", node.storage.to_string()),
-        ("life", format!("{}, fenced {} times", node.incarnation, node.fences)),
+        ("disk ID", node.storage.to_string()),
+        ("broker epoch", format!("{}, fenced {} times", node.incarnation, node.fences)),
         ("leads", format!("{} open segments", holding.leads)),
         ("stores", format!("{} open, {} sealed segments", holding.open, holding.sealed)),
-        ("needed for", format!("{} sealed segments, alone for {}", holding.needed, holding.sole)),
+        (
+            "needed for",
+            format!("{} sealed segments, sole replica of {}", holding.needed, holding.sole),
+        ),
     ];
     lines(&mut inside.part(1, 0, half.saturating_sub(2), ABOUT), &left);
     let right = entry.vitals.as_ref().map_or_else(Vec::new, own);
@@ -154,8 +157,8 @@ fn about_one(row: &NodeRow<'_>, canvas: &mut Canvas<'_>) {
     lines(&mut inside.part(half, 0, wide, ABOUT), &right);
 }
 
-fn own(vitals: &Vitals) -> Vec<(&'static str, String)> {
-    let Vitals { leases, traffic, wal, disk, store, .. } = vitals;
+fn own(vitals: &NodeStats) -> Vec<(&'static str, String)> {
+    let NodeStats { leases, traffic, wal, disk, store, .. } = vitals;
     let bytes = |bytes: u64| text::bytes(bytes as f64);
     let refused = if store.disk_full { ", APPENDS REFUSED" } else { "" };
     vec![
@@ -163,15 +166,15 @@ fn own(vitals: &Vitals) -> Vec<(&'static str, String)> {
         (
             "leases",
             format!(
-                "{} loaded, {} rolling, {} without",
+                "{} loaded, {} rolling, {} without a lease",
                 leases.loaded, leases.rolling, leases.without_lease
             ),
         ),
-        ("extended", format!("{} ago", text::span(leases.silent_ms))),
+        ("lease", format!("extended {} ago", text::span(leases.silent_ms))),
         ("connections", traffic.connections.to_string()),
         ("records in", text::whole(i64::try_from(traffic.records_in).unwrap_or(i64::MAX))),
         (
-            "log",
+            "WAL",
             format!(
                 "{} of {}, {} flushes",
                 bytes(wal.used_bytes),
@@ -183,22 +186,22 @@ fn own(vitals: &Vitals) -> Vec<(&'static str, String)> {
         (
             "disk",
             disk.map_or_else(
-                || format!("not known{refused}"),
+                || format!("unknown{refused}"),
                 |disk| {
                     let (free, total) = (bytes(disk.free_bytes), bytes(disk.total_bytes));
                     format!("{free} of {total} free{refused}")
                 },
             ),
         ),
-        ("files", format!("{} open, {} gone and still read", store.open_files, store.pruned_held)),
+        ("files", format!("{} open, {} deleted but in use", store.open_files, store.pruned_held)),
     ]
 }
 
-/// Names and what they stand for, one in each row.
+/// Draws names and values, one pair per row.
 pub(super) fn lines(canvas: &mut Canvas<'_>, lines: &[(&'static str, String)]) {
     let theme = canvas.theme;
     for (row, (name, what)) in lines.iter().enumerate() {
         canvas.put(0, row, name, theme.dim());
-        canvas.put(12, row, what, theme.text());
+        canvas.put(14, row, what, theme.text());
     }
 }

@@ -1,8 +1,8 @@
-//! Operations: what the cluster is doing because somebody asked for it, and what it did of late.
+//! The operations screen: running and recent operations, and details of the selected one.
 
 use walrus_admin::operation::{Operation, OperationState};
 
-use super::nothing_yet;
+use super::{notice::nothing_yet, title::title};
 use crate::{
     app::{App, lists::Listing},
     model::change::Level,
@@ -14,9 +14,9 @@ use crate::{
     },
 };
 
-/// Rows for the chosen one.
+/// Height of the details.
 const DETAIL_ROWS: usize = 9;
-/// Cells of a bar.
+/// Width of a progress bar, in cells.
 const BAR: usize = 8;
 
 const COLUMNS: &[Column] = &[
@@ -26,8 +26,8 @@ const COLUMNS: &[Column] = &[
     words("STATE", 9, 0),
     words("DONE", 17, 0),
     numbers("LEFT", 6, 1),
-    words("BY", 18, 2),
-    rest("NOW", 12, 0),
+    words("STARTED BY", 18, 2),
+    rest("STATUS", 12, 0),
 ];
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
@@ -35,14 +35,14 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let operations = snapshot.operations.as_deref().unwrap_or_default();
     let (width, height) = (canvas.width(), canvas.height());
     let detail = DETAIL_ROWS.min(height / 2);
-    let title = super::title(app, Listing::Operations, "operations");
+    let title = title(app, Listing::Operations, "operations");
     let listed = app.lists.of(Listing::Operations);
     let mut upper = canvas.part(0, 0, width, height - detail);
     let mut inside = upper.framed(&title);
     let theme = inside.theme;
     if listed.rows.is_empty() {
-        inside.put(1, 0, "nothing is under way, and nothing was of late", theme.dim());
-        inside.put(1, 1, "a on a node or a partition shows what can be done with it", theme.dim());
+        inside.put(1, 0, "no operations are running, and there are no recent ones", theme.dim());
+        inside.put(1, 1, "press a on a node or a partition to see its actions", theme.dim());
     } else {
         let window = listed.window.fitted(listed.rows.len(), inside.height().saturating_sub(1));
         table::draw(&mut inside, COLUMNS, (listed.rows.len(), Some(window)), |row| {
@@ -82,7 +82,7 @@ fn cells(theme: Theme, one: &Operation) -> Vec<Cell> {
     ]
 }
 
-/// What it waits for; what keeps it comes first.
+/// The first blocker, or the current step.
 fn first_of(one: &Operation) -> String {
     one.blockers.first().map_or_else(|| one.now.clone(), |blocker| blocker.message.clone())
 }
@@ -97,19 +97,19 @@ fn bar(theme: Theme, one: &Operation) -> String {
 fn lines(one: &Operation) -> Vec<(&'static str, String)> {
     let mut told = vec![
         ("operation", format!("{} of plan {}", one.id, one.plan)),
-        ("by", format!("{}, at {}", one.actor, text::clock(one.began_at_ms))),
+        ("started by", format!("{}, at {}", one.actor, text::clock(one.began_at_ms))),
         (
             "reason",
             if one.reason.is_empty() { "none given".to_owned() } else { one.reason.clone() },
         ),
-        ("now", one.now.clone()),
+        ("status", one.now.clone()),
     ];
     for blocker in &one.blockers {
         told.push(("blocked", blocker.message.clone()));
         told.extend(blocker.hint.iter().map(|hint| ("next", hint.clone())));
     }
     if one.state == OperationState::Running {
-        told.push(("follow", format!("walrusctl op wait {}", one.id)));
+        told.push(("to wait", format!("walrusctl op wait {}", one.id)));
     }
     told
 }

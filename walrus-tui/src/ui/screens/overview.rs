@@ -1,8 +1,8 @@
-//! Is the cluster well? One word, the facts behind it, the nodes, and what changed.
+//! The overview: the verdict with its reasons, traffic, nodes and recent changes.
 
 use walrus_admin::snapshot::Snapshot;
 
-use super::{changes_where, nothing_yet};
+use super::{changes::changes_where, notice::nothing_yet};
 use crate::{
     app::App,
     model::{rates, verdict},
@@ -18,7 +18,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     nodes(app, snapshot, &mut canvas.part(0, 5, width, nodes_height));
     let rest = height.saturating_sub(5 + nodes_height);
     let mut below = canvas.part(0, 5 + nodes_height, width, rest);
-    changes_where(app, &mut below.framed("What changed"), |_| true);
+    changes_where(app, &mut below.framed("Recent changes"), |_| true);
 }
 
 fn verdict_of(app: &App, canvas: &mut Canvas<'_>) {

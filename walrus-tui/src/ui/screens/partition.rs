@@ -1,8 +1,12 @@
-//! One partition: its chain on a line of offsets, and its segments one in each row.
+//! The screen of one partition: its segments along the offsets, and as a table.
 
 use walrus_admin::partition::{Chain, Segment};
 
-use super::{copies_of, nothing_yet, said};
+use super::{
+    notice::{nothing_yet, said},
+    title::aged,
+    topics::copies_of,
+};
 use crate::{
     app::App,
     model::{PartitionName, STALE_MS, find},
@@ -15,15 +19,15 @@ use crate::{
 };
 
 const COLUMNS: &[Column] = &[
-    numbers("SEG", 6, 0),
+    numbers("EPOCH", 6, 0),
     words("STATE", 8, 0),
     words("LEADER", 6, 0),
     numbers("BASE", 15, 1),
     numbers("END", 15, 1),
     numbers("RECORDS", 12, 2),
     numbers("BYTES", 9, 2),
-    words("COPIES", 12, 0),
-    words("OPENED FOR", 12, 3),
+    words("REPLICAS", 12, 0),
+    words("OPEN REASON", 12, 3),
     words("NEWEST RECORD", 13, 4),
 ];
 
@@ -33,21 +37,21 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     let seen = app.model.chain.as_ref().filter(|seen| seen.of == *name);
     let Some((chain, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
         let why = seen.and_then(|seen| seen.failed.as_deref());
-        return said(canvas, &name.to_string(), why.unwrap_or("asking for its chain"));
+        return said(canvas, &name.to_string(), why.unwrap_or("loading the segments"));
     };
-    super::aged(app, *at, STALE_MS, canvas);
+    aged(app, *at, STALE_MS, canvas);
     let copies = copies(chain);
     let high = (copies + 5).min(height / 2);
     let title = match find(snapshot, name) {
         Some((topic, partition)) => format!(
-            "{name}  led by {}, {} of {} copies, {} must have a batch, log from {}",
+            "{name}  leader {}, {} of {} replicas, write quorum {}, log start {}",
             partition.leader,
             partition.members.len(),
             topic.replicas_target,
             partition.write_quorum,
             text::whole(partition.log_start.0),
         ),
-        None => format!("{name}  is there no more"),
+        None => format!("{name}  was deleted"),
     };
     let links = &chain.items;
     let chosen = links.len().saturating_sub(1 + app.link.min(links.len().saturating_sub(1)));
@@ -59,10 +63,11 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     }
     let mut below = canvas.part(0, high, width, height - high);
     let older = chain.segments.saturating_sub(u64::try_from(links.len()).unwrap_or(u64::MAX));
-    let more = if older > 0 { format!(", {older} older ones not shown") } else { String::new() };
+    let more =
+        if older > 0 { format!(", {older} older segments not shown") } else { String::new() };
     let losses = match chain.losses.len() {
         0 => String::new(),
-        losses => format!(", {losses} LOSSES"),
+        losses => format!(", {losses} WITH POSSIBLE LOSS"),
     };
     let mut inside = below.framed(&format!("{} segments{more}{losses}", chain.segments));
     let theme = inside.theme;
@@ -79,7 +84,7 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     });
 }
 
-/// How many nodes have any of it.
+/// Number of nodes that have a replica of any segment.
 fn copies(chain: &Chain) -> usize {
     let mut nodes: Vec<_> = chain.items.iter().flat_map(|link| link.members.iter()).collect();
     nodes.sort_unstable();

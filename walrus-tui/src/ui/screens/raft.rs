@@ -1,8 +1,13 @@
-//! The metadata group: what each node makes of it, who led it on a line of time, and what changed.
+//! The Raft screen: the metadata quorum as each node sees it, its leaders over time, and changes.
 
 use walrus_admin::snapshot::Snapshot;
 
-use super::{NodeRow, changes_where, nodes::lines, nothing_yet};
+use super::{
+    changes::changes_where,
+    node_row::NodeRow,
+    nodes::{lines, part},
+    notice::nothing_yet,
+};
 use crate::{
     app::App,
     model::change::{Level, Subject},
@@ -15,22 +20,22 @@ use crate::{
 
 const COLUMNS: &[Column] = &[
     words("ID", 4, 0),
-    words("PART", 8, 0),
-    words("SAYS", 10, 2),
+    words("ROLE", 8, 0),
+    words("STATE", 10, 2),
     numbers("TERM", 6, 0),
     words("LEADER", 6, 1),
     numbers("LAST", 12, 2),
     numbers("COMMITTED", 12, 2),
     numbers("APPLIED", 12, 1),
     numbers("BEHIND", 8, 0),
-    numbers("LEADER SAYS", 11, 3),
+    numbers("LAG", 11, 3),
     numbers("SNAPSHOT", 12, 4),
     numbers("PURGED", 12, 5),
-    words("VIEW", 17, 1),
+    words("STATUS", 17, 1),
     numbers("AGE", 6, 0),
 ];
 
-/// Rows that are left to what changed, at least.
+/// Minimum height of the list of changes.
 const CHANGES_LEAST: usize = 4;
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
@@ -45,25 +50,20 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         above += terms::ROWS;
     }
     let mut below = canvas.part(0, above, width, height.saturating_sub(above));
-    let mut inside = below.framed("What changed in the cluster");
+    let mut inside = below.framed("Recent changes of the cluster");
     changes_where(app, &mut inside, |change| change.subject == Subject::Cluster);
 }
 
 fn group(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let group = &snapshot.group;
-    let mut inside = canvas.framed(&format!("Metadata group, term {}", group.term));
+    let mut inside = canvas.framed(&format!("Metadata quorum, term {}", group.term));
     let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
     let serve = snapshot.nodes.iter().filter(|entry| {
         entry.silent.is_none() && entry.node.raft.as_ref().is_some_and(|raft| raft.votes)
     });
-    let votes = format!(
-        "{}, {} of them answer, {} are a quorum",
-        group.voters,
-        serve.count(),
-        group.quorum
-    );
+    let votes = format!("{}, {} respond, quorum {}", group.voters, serve.count(), group.quorum);
     let applied = text::whole(i64::try_from(snapshot.metadata_version).unwrap_or(i64::MAX));
-    let told = format!("{applied} at {}, which answers", snapshot.answered_by);
+    let told = format!("{applied}, reported by {}", snapshot.answered_by);
     let room = inside.width().saturating_sub(1);
     lines(
         &mut inside.part(1, 0, room, 3),
@@ -72,7 +72,7 @@ fn group(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
 }
 
 fn nodes(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
-    let mut inside = canvas.framed("In the eyes of each node");
+    let mut inside = canvas.framed("As each node sees it");
     let views = snapshot.nodes.iter().filter_map(|entry| entry.vitals.as_ref());
     let last = views.map(|vitals| vitals.raft.last).max().unwrap_or(0);
     table::draw(&mut inside, COLUMNS, (snapshot.nodes.len(), None), |at| {
@@ -89,15 +89,15 @@ fn node(snapshot: &Snapshot, row: &NodeRow<'_>, last: u64) -> Vec<Cell> {
         raft.map(|raft| raft.leader.map_or_else(|| "none".to_owned(), |one| one.to_string()));
     let lag = entry.node.raft.as_ref().and_then(|raft| raft.lag_entries);
     let view = match raft {
-        _ if entry.silent.is_some() => (Level::Warn, "does not answer"),
-        None => (Level::Warn, "not known"),
+        _ if entry.silent.is_some() => (Level::Warn, "no response"),
+        None => (Level::Warn, "unknown"),
         Some(raft) if raft.term != snapshot.group.term => (Level::Warn, "another term"),
         Some(raft) if raft.leader != snapshot.group.leader => (Level::Warn, "another leader"),
-        Some(_) => (Level::Info, "agrees"),
+        Some(_) => (Level::Info, "ok"),
     };
     vec![
         row.name(),
-        Cell::new(super::nodes::part(snapshot, entry), row.app.theme.strong()),
+        Cell::new(part(snapshot, entry), row.app.theme.strong()),
         row.cell(said),
         row.cell(raft.map(|raft| raft.term.to_string())),
         row.cell(leader),

@@ -1,8 +1,11 @@
-//! Storage: each node's write-ahead log, how long its flushes took, and its disk.
+//! The storage screen: write-ahead log, flush times and disk of each node.
 
 use walrus_admin::snapshot::{NodeEntry, Snapshot};
 
-use super::{NodeRow, nodes_above, nothing_yet};
+use super::{
+    node_row::{NodeRow, nodes_above},
+    notice::nothing_yet,
+};
 use crate::{
     app::App,
     model::change::Level,
@@ -16,15 +19,15 @@ use crate::{
 
 const COLUMNS: &[Column] = &[
     words("ID", 4, 0),
-    words("RING", 16, 2),
+    words("WAL", 16, 2),
     numbers("USED", 9, 0),
     numbers("FLUSHES/s", 9, 1),
-    numbers("LOGGED/s", 9, 2),
-    numbers("A FLUSH", 9, 3),
+    numbers("WRITTEN/s", 9, 2),
+    numbers("PER FLUSH", 9, 3),
     numbers("p50", 8, 2),
     numbers("p99", 8, 0),
     words("HOT TAIL", 12, 4),
-    numbers("WAITS", 9, 3),
+    numbers("BUFFERED", 9, 3),
     words("DISK", 12, 4),
     numbers("FREE", 9, 0),
     numbers("FILES", 6, 5),
@@ -38,7 +41,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let rows = nodes_above(app, snapshot, canvas, table, node);
     let (width, height) = (canvas.width(), canvas.height());
     let mut below = canvas.part(0, rows, width, height - rows);
-    flushes(snapshot, &mut below.framed("How long flushes took, since each node started"));
+    flushes(snapshot, &mut below.framed("Flush times since the start of each node"));
 }
 
 fn node(row: &NodeRow<'_>) -> Vec<Cell> {
@@ -50,10 +53,10 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     let wal = row.entry.vitals.as_ref().map(|vitals| &vitals.wal);
     let flushed = row.rate().filter(|rate| rate.flushes > 0.0);
     let state = match &row.entry.vitals {
-        _ if row.entry.silent.is_some() => (Level::Warn, "does not answer"),
-        None => (Level::Warn, "not known"),
+        _ if row.entry.silent.is_some() => (Level::Warn, "no response"),
+        None => (Level::Warn, "unknown"),
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
-        Some(_) => (Level::Info, "takes writes"),
+        Some(_) => (Level::Info, "ok"),
     };
     vec![
         row.name(),
@@ -74,7 +77,7 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     ]
 }
 
-/// A share of a whole as a bar.
+/// Formats a fraction as a bar.
 fn bar(theme: Theme, (part, whole): (u64, u64), cells: usize) -> String {
     let cells_wide = u128::try_from(cells).unwrap_or(0);
     let full = (u128::from(part) * cells_wide).div_ceil(u128::from(whole.max(1)));
@@ -82,7 +85,7 @@ fn bar(theme: Theme, (part, whole): (u64, u64), cells: usize) -> String {
     theme.glyph("█", "#").repeat(full) + &theme.glyph("░", ".").repeat(cells - full)
 }
 
-/// A row for each length of time, a column for each node.
+/// Draws a histogram of flush times per node.
 fn flushes(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
     let nodes: Vec<(usize, &NodeEntry)> = snapshot.nodes.iter().enumerate().collect();
@@ -94,20 +97,20 @@ fn flushes(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
         |at: &usize| all.iter().any(|counts| counts.get(*at).is_some_and(|count| *count > 0));
     let longest = all.iter().map(Vec::len).max().unwrap_or(0);
     let Some(first) = (0..longest).find(used) else {
-        canvas.put(1, 0, "nothing is known of them", theme.dim());
+        canvas.put(1, 0, "no data yet", theme.dim());
         return;
     };
     const NAMES: usize = 10;
     let wide = canvas.width().saturating_sub(NAMES + 2) / nodes.len().max(1);
     if wide < 12 {
-        canvas.put(1, 0, "there is no room for so many nodes", theme.dim());
+        canvas.put(1, 0, "enlarge the terminal to show all nodes", theme.dim());
         return;
     }
     for (column, (at, entry)) in nodes.iter().enumerate() {
         canvas.put(NAMES + column * wide, 0, &entry.node.node.to_string(), theme.node(*at));
     }
     let shown = canvas.height().saturating_sub(1).min(longest - first);
-    // Where there is no room the longest stay: they are looked for.
+    // If there is not enough room, the shortest times are cut: slow flushes matter.
     for (row, bucket) in (longest - shown..longest).enumerate() {
         canvas.put_right(
             NAMES - 1,

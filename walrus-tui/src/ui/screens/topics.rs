@@ -1,6 +1,6 @@
-//! Topics: their partitions, one in each row.
+//! The topics screen: one row per partition.
 
-use super::{copies_of, nothing_yet};
+use super::{notice::nothing_yet, title::title};
 use crate::{
     app::{
         App,
@@ -17,15 +17,15 @@ use crate::{
 
 pub(super) const COLUMNS: &[Column] = &[
     words("TOPIC/P", 28, 0),
-    words("STATE", 11, 1),
+    words("STATE", 14, 1),
     words("LEADER", 6, 0),
-    numbers("SEG", 6, 1),
+    numbers("EPOCH", 6, 1),
     numbers("SEGMENTS", 8, 2),
     numbers("BASE", 14, 3),
     numbers("LOG START", 14, 5),
     numbers("SEALED", 9, 2),
-    words("COPIES", 12, 1),
-    words("OPENED FOR", 12, 4),
+    words("REPLICAS", 12, 1),
+    words("OPEN REASON", 12, 4),
 ];
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
@@ -35,13 +35,13 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     list(app, canvas);
 }
 
-/// The list of partitions, as the filter and the order have it.
+/// Draws the list of partitions with its filter and sort order.
 pub(super) fn list(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return };
     let theme = canvas.theme;
     let listed = app.lists.of(Listing::Partitions);
     let rows = &listed.rows;
-    let title = super::title(app, Listing::Partitions, "partitions");
+    let title = title(app, Listing::Partitions, "partitions");
     let mut inside = canvas.framed(&title);
     let window = listed.window.fitted(rows.len(), inside.height().saturating_sub(1));
     table::draw(&mut inside, COLUMNS, (rows.len(), Some(window)), |at| {
@@ -52,7 +52,7 @@ pub(super) fn list(app: &App, canvas: &mut Canvas<'_>) {
         let is_short = partition.members.len() < usize::from(topic.replicas_target);
         let (level, state) = match (partition.leader_serves, is_short) {
             (false, _) => (Level::Error, "leaderless"),
-            (true, true) => (Level::Warn, "few copies"),
+            (true, true) => (Level::Warn, "few replicas"),
             (true, false) => (Level::Info, "ok"),
         };
         let leader = theme.node(place_of(Some(snapshot), partition.leader));
@@ -69,4 +69,9 @@ pub(super) fn list(app: &App, canvas: &mut Canvas<'_>) {
             Cell::new(partition.reason.clone(), theme.dim()),
         ]
     });
+}
+
+/// Formats node IDs, separated by spaces.
+pub(super) fn copies_of(members: &[walrus_types::NodeId]) -> String {
+    members.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }

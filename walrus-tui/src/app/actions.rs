@@ -1,0 +1,189 @@
+//! Actions for the selected row: offers them, sends them to the cluster and handles the response.
+
+use crossterm::event::{KeyEvent, KeyModifiers};
+use walrus_admin::{
+    node::{Node, NodeState},
+    operation::OperationState,
+    plan::{TopicOrPartition as Part, Wanted, Which},
+    snapshot::Snapshot,
+};
+
+use super::{
+    App, Effect, Place,
+    command::rollover,
+    dialog::{ChangeResponse, Dialog, DialogResult, MenuItem},
+    lists::{Listing, RowOf, told_operations},
+    stopping,
+};
+use crate::{
+    input::keymap::Action,
+    model::{PartitionName, find},
+    screen::Screen,
+};
+
+impl App {
+    /// Opens the menu of actions for the selected row, or explains why there are none.
+    pub(super) fn offer(&mut self) {
+        if let Err(why) = self.permit() {
+            return self.tell(why.to_string());
+        }
+        let wishes = self.wishes();
+        if wishes.is_empty() {
+            let what = "no actions here: select a node (2), a partition (3) or an operation (0)";
+            return self.tell(what.to_owned());
+        }
+        self.dialog = Some(Dialog::Menu { wishes, at: 0 });
+    }
+
+    /// Starts an action that was entered as a command.
+    pub(super) fn begin(&mut self, wish: MenuItem) -> Vec<Effect> {
+        match self.permit() {
+            Ok(_asked_again_when_it_is_sent) => self.came(Dialog::begin(wish, self.clock())),
+            Err(why) => {
+                self.tell(why.to_string());
+                Vec::new()
+            }
+        }
+    }
+
+    /// Handles a key while the dialog is open; `None` if it is closed.
+    pub(super) fn dialog_key(&mut self, key: &KeyEvent) -> Option<Vec<Effect>> {
+        let dialog = self.dialog.take()?;
+        // The user may type any letter as part of a name, so only a key with Ctrl can quit.
+        let leaves = key.modifiers.contains(KeyModifiers::CONTROL)
+            && self.keys.action(key) == Some(Action::Quit);
+        if leaves {
+            return Some(vec![Effect::Quit]);
+        }
+        Some(self.came(dialog.key(key, self.clock())))
+    }
+
+    fn came(&mut self, came: DialogResult) -> Vec<Effect> {
+        match came {
+            DialogResult::Over => Vec::new(),
+            DialogResult::On(dialog) => {
+                self.dialog = Some(dialog);
+                Vec::new()
+            }
+            DialogResult::Copies(text, dialog) => {
+                self.dialog = Some(dialog);
+                vec![Effect::Copy(text)]
+            }
+            DialogResult::Asks(act, dialog) => match self.permit() {
+                Ok(_spent_on_this) => {
+                    self.dialog = Some(dialog);
+                    vec![Effect::ChangeRequest(act)]
+                }
+                // The data may have become stale while the user read the plan.
+                Err(why) => {
+                    self.tell(format!("nothing was changed: {why}"));
+                    Vec::new()
+                }
+            },
+        }
+    }
+
+    /// Handles the response of the cluster.
+    pub(super) fn response(&mut self, response: ChangeResponse) -> Vec<Effect> {
+        let begun = match &response {
+            ChangeResponse::Begun(Ok(operation)) => Some((operation.id, operation.state)),
+            ChangeResponse::Planned(_)
+            | ChangeResponse::Begun(Err(_))
+            | ChangeResponse::Stopped(_) => None,
+        };
+        if let ChangeResponse::Stopped(Ok(run)) = &response {
+            self.tell(format!("run {} of playbook {} is stopping", run.run, run.name));
+        }
+        let was_sent = matches!(self.dialog, Some(Dialog::Sent(_)));
+        let (now, is_production) = (self.clock(), self.target.is_production);
+        self.dialog =
+            self.dialog.take().and_then(|dialog| dialog.respond(response, now, is_production));
+        let Some((id, state)) = begun else { return Vec::new() };
+        self.tell(format!("operation {id} is {}", state.name()));
+        // Shows the operation in the list, unless the user has started something else.
+        if was_sent && self.dialog.is_none() { self.go(Screen::Operations) } else { Vec::new() }
+    }
+
+    /// The actions for the selected row.
+    fn wishes(&self) -> Vec<MenuItem> {
+        let Some(snapshot) = self.model.seen() else { return Vec::new() };
+        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.as_ref());
+        match (chosen, self.place()) {
+            (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
+                of_partition(snapshot, name)
+            }
+            (Some(RowOf::Node(id)), _) => {
+                let entry = snapshot.nodes.iter().find(|entry| entry.node.node == *id);
+                entry.map_or_else(Vec::new, |entry| of_node(&entry.node))
+            }
+            (Some(RowOf::Operation(id)), _) => {
+                let all = told_operations(&self.model).iter();
+                let running = |one: &&walrus_admin::operation::Operation| {
+                    one.id == *id && one.state == OperationState::Running
+                };
+                all.filter(running).map(MenuItem::cancel).collect()
+            }
+            (Some(RowOf::Playbook(number)), _) => {
+                let run = self.model.runs().iter().find(|run| run.run == *number);
+                run.and_then(stopping::wish).into_iter().collect()
+            }
+            (None, Place::Screen(Screen::Raft)) => of_raft(snapshot),
+            (None, Place::Screen(Screen::Playbooks)) => {
+                let first = self.lists.of(Listing::Playbooks).rows.first();
+                let run = first.and_then(|row| self.model.runs().get(row.0));
+                run.and_then(stopping::wish).into_iter().collect()
+            }
+            _ => self.first_operation(),
+        }
+    }
+
+    /// Before a row is selected on the operations screen, actions apply to the newest operation.
+    fn first_operation(&self) -> Vec<MenuItem> {
+        if *self.place() != Place::Screen(Screen::Operations) {
+            return Vec::new();
+        }
+        let first = told_operations(&self.model).first();
+        let running = first.filter(|one| one.state == OperationState::Running);
+        running.map(MenuItem::cancel).into_iter().collect()
+    }
+}
+
+fn of_partition(snapshot: &Snapshot, name: &PartitionName) -> Vec<MenuItem> {
+    let PartitionName { topic, partition } = name;
+    let part = |partition| Part { topic: topic.clone(), partition };
+    let mut wishes = vec![
+        rollover(Which::These(vec![part(Some(*partition))])),
+        rollover(Which::These(vec![part(None)])),
+    ];
+    if find(snapshot, name).is_some_and(|(_, entry)| !entry.leader_serves) {
+        let (topic, partition) = (topic.clone(), *partition);
+        wishes.push(MenuItem::Plan(Wanted::UnsafeSeal { topic, partition }));
+    }
+    wishes
+}
+
+fn of_node(node: &Node) -> Vec<MenuItem> {
+    let id = node.node;
+    if node.state == NodeState::Removed {
+        return Vec::new();
+    }
+    let mut wishes = vec![rollover(Which::LedBy(id))];
+    if node.raft.as_ref().is_some_and(|raft| raft.votes && !raft.leads) {
+        wishes.push(MenuItem::Plan(Wanted::TransferRaft { to: id }));
+    }
+    wishes.push(MenuItem::Plan(if node.drains {
+        Wanted::Undrain { node: id }
+    } else {
+        Wanted::Drain { node: id }
+    }));
+    wishes.push(MenuItem::Plan(Wanted::Remove { node: id }));
+    wishes
+}
+
+fn of_raft(snapshot: &Snapshot) -> Vec<MenuItem> {
+    let nodes = snapshot.nodes.iter().map(|entry| &entry.node);
+    let may = nodes.filter(|node| {
+        node.state.serves() && node.raft.as_ref().is_some_and(|raft| raft.votes && !raft.leads)
+    });
+    may.map(|node| MenuItem::Plan(Wanted::TransferRaft { to: node.node })).collect()
+}

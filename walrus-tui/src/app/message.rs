@@ -1,0 +1,63 @@
+//! Inputs and outputs of [`super::App`].
+
+use std::path::PathBuf;
+
+use crossterm::event::{KeyEvent, MouseEvent};
+
+use super::{
+    dialog::{ChangeRequest, ChangeResponse},
+    seek::{Seek, SeekResult},
+};
+use crate::source::{
+    DataRequest, Update,
+    latest::{Page, ReadError, Reading},
+};
+
+/// An input.
+#[derive(Debug, Clone)]
+pub enum Message {
+    /// A key was pressed.
+    Key(KeyEvent),
+    /// Pasted text. It is used only while a text input is open.
+    Paste(String),
+    /// The terminal has a new size or needs a redraw.
+    Resized,
+    /// Time has passed.
+    Tick,
+    /// New data from the source.
+    Update(Update),
+    Mouse(MouseEvent),
+    /// The result of an effect, as a message for the footer.
+    Said(String),
+    /// The response to [`Effect::ChangeRequest`].
+    ChangeResponse(ChangeResponse),
+    /// The result of [`Effect::Read`].
+    Read(Reading, Result<Page, ReadError>),
+    /// The result of [`Effect::Seek`].
+    SeekResult(Box<SeekResult>),
+}
+
+/// An output, which the runtime carries out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Effect {
+    /// Request data from the source.
+    Ask(DataRequest),
+    /// End the console.
+    Quit,
+    /// Copy a text to the clipboard.
+    Copy(String),
+    /// Write the screen to a file.
+    Write(PathBuf),
+    /// Enable or disable the mouse.
+    Mouse(bool),
+    /// Switch to another context.
+    Switch(String),
+    /// Send a request that plans or changes something.
+    ChangeRequest(ChangeRequest),
+    /// Read records.
+    Read(Reading),
+    /// Cancel the reading of records, because their screen was closed.
+    StopReading,
+    /// Seek to another time, which takes a while.
+    Seek(Box<Seek>),
+}

@@ -1,0 +1,192 @@
+//! Navigation between screens.
+
+use super::{
+    App, Effect,
+    lists::{self, Listing, RowOf},
+    records::Records,
+};
+use crate::{
+    model::{Fetched, PartitionName},
+    screen::Screen,
+    source::{DataRequest, Detail},
+};
+
+/// A screen in the navigation path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Place {
+    /// A screen of the whole cluster.
+    Screen(Screen),
+    /// The segments of a partition.
+    Partition(PartitionName),
+    Group(String),
+    /// The latest records of a partition.
+    Records(PartitionName),
+}
+
+impl Place {
+    /// The name in the header.
+    #[must_use]
+    pub fn title(&self) -> String {
+        match self {
+            Self::Screen(screen) => screen.title().to_owned(),
+            Self::Partition(name) => name.to_string(),
+            Self::Group(name) => name.clone(),
+            Self::Records(_) => "records".to_owned(),
+        }
+    }
+}
+
+impl App {
+    /// The current screen.
+    ///
+    /// # Panics
+    /// Never: the path is not empty.
+    #[must_use]
+    pub fn place(&self) -> &Place {
+        self.places.last().expect("the path is never empty")
+    }
+
+    /// The list of the current screen.
+    #[must_use]
+    pub fn listing(&self) -> Option<Listing> {
+        match self.place() {
+            Place::Screen(screen) => Listing::of(*screen),
+            Place::Partition(_) | Place::Group(_) | Place::Records(_) => None,
+        }
+    }
+
+    /// The detail data that the current screen needs in addition to the snapshot.
+    pub(super) fn detail(&self) -> Option<Detail> {
+        match self.place() {
+            // Leaving the records returns to the partition.
+            Place::Partition(name) | Place::Records(name) => Some(Detail::Chain(name.clone())),
+            Place::Group(name) => Some(Detail::Group(name.clone())),
+            Place::Screen(Screen::Groups) => Some(Detail::Groups),
+            Place::Screen(Screen::Clients) => Some(Detail::Clients),
+            Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
+            Place::Screen(Screen::Security) => Some(Detail::Users),
+            Place::Screen(_) => None,
+        }
+    }
+
+    /// The request for the data of the current screen.
+    #[must_use]
+    pub fn ask(&self) -> Effect {
+        Effect::Ask(DataRequest { detail: self.detail(), refreshes: self.refreshes })
+    }
+
+    /// Number of rows on the screen of a partition or a group.
+    pub(super) fn links(&self) -> usize {
+        match self.place() {
+            Place::Partition(_) => {
+                let chain = self.model.chain.as_ref().and_then(Fetched::known);
+                chain.map_or(0, |chain| chain.items.len())
+            }
+            Place::Group(_) => {
+                let group = self.model.group.as_ref().and_then(Fetched::known);
+                group.map_or(0, |group| group.items.len())
+            }
+            Place::Screen(_) | Place::Records(_) => 0,
+        }
+    }
+
+    pub(super) fn go(&mut self, screen: Screen) -> Vec<Effect> {
+        self.places = vec![Place::Screen(screen)];
+        self.typing = None;
+        self.look_up();
+        self.relist();
+        vec![self.ask()]
+    }
+
+    pub(super) fn open(&mut self) -> Vec<Effect> {
+        if let Some(records) = &mut self.records {
+            records.open = records.open.or(records.chosen().map(|_| 0));
+            return Vec::new();
+        }
+        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.clone());
+        let partition = |index: usize| {
+            let change = self.model.changes.get(index)?;
+            lists::leads_to(change)
+        };
+        let place = match (chosen, self.place()) {
+            (Some(RowOf::Partition(name) | RowOf::Deletions(_, _, Some(name))), _) => {
+                Place::Partition(name)
+            }
+            (Some(RowOf::Group(name)), _) => Place::Group(name),
+            (Some(RowOf::Change(number)), _) => {
+                let index = number.checked_sub(self.model.changes_dropped);
+                let index = index.and_then(|index| usize::try_from(index).ok());
+                match index.and_then(partition) {
+                    Some(name) => Place::Partition(name),
+                    None => return Vec::new(),
+                }
+            }
+            (
+                Some(
+                    RowOf::Node(_)
+                    | RowOf::Operation(_)
+                    | RowOf::Playbook(_)
+                    | RowOf::Client(..)
+                    | RowOf::Deletions(..),
+                )
+                | None,
+                _,
+            ) => return Vec::new(),
+        };
+        vec![self.open_place(place)]
+    }
+
+    /// Opens a partition or a group.
+    pub fn open_place(&mut self, place: Place) -> Effect {
+        self.link = 0;
+        (self.model.chain, self.model.group) = (None, None);
+        self.places.push(place);
+        self.look_up();
+        self.ask()
+    }
+
+    /// Clears the filter, or returns to the previous screen. On the first screen it does nothing,
+    /// so that an extra key press does not end the console.
+    pub(super) fn back(&mut self) -> Vec<Effect> {
+        if self.records.as_mut().is_some_and(Records::back) {
+            return Vec::new();
+        }
+        let filtered = self.listing().filter(|listing| !self.lists.of(*listing).filter.is_empty());
+        if let Some(listing) = filtered {
+            self.lists.of_mut(listing).filter.clear();
+            self.relist();
+        } else if self.places.len() > 1 {
+            self.places.pop();
+            self.look_up();
+            self.relist();
+            return vec![self.ask()];
+        } else if *self.place() != Place::Screen(Screen::Overview) {
+            return self.go(Screen::Overview);
+        }
+        Vec::new()
+    }
+
+    /// The name of the selected row, for the clipboard.
+    pub(super) fn chosen_name(&self) -> Option<String> {
+        if let Some(listing) = self.listing() {
+            return Some(match self.lists.of(listing).chosen.as_ref()? {
+                RowOf::Partition(name) => name.to_string(),
+                RowOf::Node(node) => node.to_string(),
+                RowOf::Group(name) | RowOf::Deletions(_, name, _) => name.clone(),
+                RowOf::Client(node, connection) => format!("{node}/{connection}"),
+                RowOf::Operation(id) => id.to_string(),
+                RowOf::Playbook(run) => run.to_string(),
+                RowOf::Change(number) => {
+                    let index = number.checked_sub(self.model.changes_dropped)?;
+                    self.model.changes.get(usize::try_from(index).ok()?)?.subject.to_string()
+                }
+            });
+        }
+        match self.place() {
+            Place::Partition(name) => Some(name.to_string()),
+            Place::Group(name) => Some(name.clone()),
+            Place::Records(_) => self.chosen_value(),
+            Place::Screen(_) => None,
+        }
+    }
+}

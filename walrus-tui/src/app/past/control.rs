@@ -1,0 +1,327 @@
+//! Looks at the past: pause, step, play, go to a time, return to the present.
+
+use walrus_types::{TimestampMs, UptimeMs};
+
+use super::{Pace, Past, Speed};
+use crate::{
+    app::{App, player::Player},
+    source::{
+        Update,
+        record::{
+            Record, Tape,
+            tape::{Direction, Ended},
+        },
+    },
+};
+
+const DAY_MS: i64 = 86_400_000;
+
+/// While paused, the header counts this many new snapshots one by one.
+const COUNTED_MAX: u64 = 3;
+
+impl App {
+    /// Switches the console to play a recording. The records arrive later.
+    pub fn replay(&mut self, speed: Speed) {
+        self.tape = Tape::replayed();
+        self.past = Some(Past {
+            player: Player::default(),
+            pending_seek: None,
+            pace: Pace::Plays { since: self.clock, from: UptimeMs(0) },
+            speed,
+            live: None,
+            arrived: 0,
+            moved: true,
+        });
+    }
+
+    /// Whether the console plays a recording.
+    #[must_use]
+    pub fn is_replay(&self) -> bool {
+        self.past.as_ref().is_some_and(|past| past.live.is_none())
+    }
+
+    /// Adds a record to the tape.
+    pub(in crate::app) fn kept(&mut self, record: Record) {
+        let at = record.at;
+        let is_first = self.tape.last().is_none();
+        self.tape.push(record);
+        let Some(past) = self.past.as_mut().filter(|past| past.live.is_none()) else { return };
+        if let Pace::Plays { .. } = past.pace
+            && is_first
+        {
+            past.pace = Pace::Plays { since: self.clock, from: at };
+        }
+    }
+
+    /// Pauses.
+    fn hold(&mut self) {
+        let (model, tape) = (&self.model, &self.tape);
+        let past = self.past.get_or_insert_with(|| Past {
+            player: Player::at_end(tape),
+            pending_seek: None,
+            pace: Pace::Held,
+            speed: Speed::ONE,
+            live: Some(Box::new(model.clone())),
+            arrived: 0,
+            moved: false,
+        });
+        past.pace = Pace::Held;
+    }
+
+    /// Toggles between paused and playing.
+    pub(in crate::app) fn freeze(&mut self) {
+        match &mut self.past {
+            Some(past) if past.pace == Pace::Held && (past.moved || past.live.is_none()) => {
+                past.pace = Pace::Plays { since: self.clock, from: self.now };
+            }
+            Some(past) if past.pace == Pace::Held => self.live(),
+            Some(_) | None => self.hold(),
+        }
+    }
+
+    /// Returns to the present, or to the end of a recording.
+    pub(in crate::app) fn live(&mut self) {
+        match self.past.take() {
+            Some(Past { live: Some(model), .. }) => {
+                self.model = *model;
+                self.now = self.clock;
+                self.relist();
+            }
+            Some(past) => {
+                self.past = Some(past);
+                match self.tape.last() {
+                    Some(last) => self.show(last),
+                    None => self.tell("the recording is still loading".to_owned()),
+                }
+            }
+            None => {}
+        }
+    }
+
+    /// Goes to the previous or next record that matches.
+    pub(in crate::app) fn step_time(
+        &mut self,
+        way: Direction,
+        is: impl Fn(&Record) -> bool,
+        what: &str,
+    ) {
+        let tape = &self.tape;
+        let found = match (self.past.as_ref().map(|_| self.stands_at()), way) {
+            (None, Direction::On) => return self.tell("this is the present".to_owned()),
+            (None | Some(None), Direction::Back) => {
+                tape.last().and_then(|last| tape.find(last, way, is))
+            }
+            (Some(None), Direction::On) => tape.find(tape.first(), way, is),
+            (Some(Some(at)), _) => tape.find(at, way, is),
+        };
+        match (found, way) {
+            (Some(number), _) => self.show(number),
+            (None, Direction::Back) => self.tell(format!("there is no earlier {what}")),
+            (None, Direction::On) => self.tell(format!("there is no later {what}")),
+        }
+    }
+
+    /// Halves or doubles the playback speed.
+    pub(in crate::app) fn pace(&mut self, way: Direction) {
+        let (clock, now) = (self.clock, self.now);
+        let Some(past) = &mut self.past else {
+            return self.tell("the speed applies only to the past; step back first".to_owned());
+        };
+        past.speed = past.speed.times(way);
+        if let Pace::Plays { since, from } = &mut past.pace {
+            (*since, *from) = (clock, now);
+        }
+    }
+
+    /// Goes to a time of day, or forward or back by a duration.
+    pub(in crate::app) fn go_to_time(&mut self, typed: &str) {
+        if let Err(why) = self.try_time(typed) {
+            self.tell(why);
+        }
+    }
+
+    /// Shows a time of a loaded recording: a time of day, a duration after its start, or its end.
+    ///
+    /// # Errors
+    /// The recording is empty, or the time is not valid.
+    pub fn show_at(&mut self, time: Option<&str>) -> Result<(), String> {
+        let first = self.tape.get(self.tape.first()).ok_or("the recording is empty")?;
+        self.now = first.at;
+        match (time, self.tape.last()) {
+            (Some(time), _) => self.try_time(time)?,
+            (None, Some(last)) => self.show(last),
+            (None, None) => {}
+        }
+        Ok(())
+    }
+
+    fn try_time(&mut self, typed: &str) -> Result<(), String> {
+        let time = Time::of(typed).ok_or_else(|| {
+            format!("{typed:?} is not a time: use a form like 12:03, 12:03:07, -90s or +5m")
+        })?;
+        let found = match time {
+            Time::OfDay(ms) => self.of_day(ms).and_then(|wall| self.tape.at_wall(wall)),
+            Time::Before(ms) => self.tape.at(UptimeMs(self.from().0.saturating_sub(ms))),
+            Time::After(ms) => self.tape.at(UptimeMs(self.from().0.saturating_add(ms))),
+        };
+        let found = found.or_else(|| self.tape.last().map(|_| self.tape.first()));
+        self.show(found.ok_or("nothing is recorded yet")?);
+        Ok(())
+    }
+
+    /// The shown time, or the target of the current seek.
+    fn from(&self) -> UptimeMs {
+        let pending_seek =
+            self.pending_seek().and_then(|pending_seek| self.tape.get(pending_seek.to));
+        pending_seek.map_or(self.now, |record| record.at)
+    }
+
+    /// Converts a time of day to the latest such time that is not after the last record.
+    fn of_day(&self, ms: i64) -> Option<TimestampMs> {
+        let last = self.tape.records().filter_map(|record| record.wall).next_back()?;
+        let day = last.0.div_euclid(DAY_MS) * DAY_MS;
+        let at = day.saturating_add(ms);
+        Some(TimestampMs(if at > last.0 { at.saturating_sub(DAY_MS) } else { at }))
+    }
+
+    /// Pauses at a record.
+    fn show(&mut self, number: u64) {
+        self.hold();
+        self.seek(number);
+        if let Some(record) = self.tape.get(number).filter(|_| self.pending_seek().is_none()) {
+            self.now = record.at;
+        }
+    }
+
+    /// Advances playback to the current console time.
+    pub(in crate::app) fn play(&mut self) {
+        let Some(past) = &self.past else { return };
+        let Pace::Plays { since, from } = past.pace else { return };
+        if past.pending_seek.is_some() {
+            return;
+        }
+        let Some(end) = self.tape.last().and_then(|last| self.tape.get(last)).map(|one| one.at)
+        else {
+            return;
+        };
+        let target = UptimeMs(from.0.saturating_add(past.speed.of(self.clock.since(since))));
+        let has_caught_up = past.live.is_some() && target >= self.clock;
+        let has_ended = target >= end && self.tape.ended().is_some();
+        if has_caught_up {
+            return self.live();
+        }
+        // While the recording still loads, playback waits at its current end.
+        let target = if past.live.is_none() { target.min(end) } else { target };
+        if has_ended && let Some(past) = &mut self.past {
+            past.pace = Pace::Held;
+        }
+        self.now = target;
+        let to = self.tape.at(target).filter(|to| past_of(self) != Some(*to));
+        if let Some(to) = to {
+            self.seek(to);
+        }
+    }
+
+    /// Whether this data requires a redraw. While paused, only the number of new snapshots changes.
+    /// It is updated for each of the first few, then for every tenth.
+    #[must_use]
+    pub fn is_seen(&self, told: &Update) -> bool {
+        match (told, &self.past) {
+            // The data itself arrived in an earlier message.
+            (Update::Kept(_), _) => self.is_replay(),
+            (told, Some(Past { pace: Pace::Held, live: Some(_), arrived, .. })) => {
+                matches!(told, Update::Snapshot(_)) && (*arrived < COUNTED_MAX || arrived % 10 == 9)
+            }
+            _ => true,
+        }
+    }
+
+    /// Time until the next redraw without input: a second, or less during fast playback.
+    #[must_use]
+    pub fn stays_ms(&self) -> u64 {
+        match &self.past {
+            Some(Past { pace: Pace::Plays { .. }, speed, .. }) => {
+                speed.until(1_000).clamp(40, 1_000)
+            }
+            _ => 1_000,
+        }
+    }
+
+    /// Whether playback is paused.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.past.as_ref().is_some_and(|past| past.pace == Pace::Held)
+    }
+
+    /// How the recording ends, once it is fully loaded.
+    #[must_use]
+    pub const fn ended(&self) -> Option<&Ended> {
+        self.tape.ended()
+    }
+}
+
+fn past_of(app: &App) -> Option<u64> {
+    app.past.as_ref()?.player.at()
+}
+
+/// A parsed time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Time {
+    /// Milliseconds since midnight.
+    OfDay(i64),
+    Before(u64),
+    After(u64),
+}
+
+impl Time {
+    fn of(typed: &str) -> Option<Self> {
+        let typed = typed.trim();
+        if let Some(ago) = typed.strip_prefix('-') {
+            return span(ago).map(Self::Before);
+        }
+        if let Some(on) = typed.strip_prefix('+') {
+            return span(on).map(Self::After);
+        }
+        let mut parts = typed.split(':').map(|part| part.parse::<u32>().ok());
+        let hours = parts.next()??;
+        let minutes = parts.next()??;
+        let seconds = parts.next().unwrap_or(Some(0))?;
+        let is_time = hours < 24 && minutes < 60 && seconds < 60 && parts.next().is_none();
+        let seconds = i64::from(hours) * 3_600 + i64::from(minutes) * 60 + i64::from(seconds);
+        is_time.then_some(Self::OfDay(seconds * 1_000))
+    }
+}
+
+/// Parses `90s`, `5m`, `2h`, or a number of seconds.
+fn span(given: &str) -> Option<u64> {
+    let units = [("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
+    let unit = units.iter().find_map(|(unit, ms)| Some((given.strip_suffix(unit)?, *ms)));
+    let (number, ms) = unit.unwrap_or((given, 1_000));
+    number.parse::<u64>().ok()?.checked_mul(ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_of_the_day_or_from_what_is_shown() {
+        for (typed, expected) in [
+            ("12:03", Some(Time::OfDay(43_380_000))),
+            (" 00:00:07 ", Some(Time::OfDay(7_000))),
+            ("-90s", Some(Time::Before(90_000))),
+            ("+5m", Some(Time::After(300_000))),
+            ("-7", Some(Time::Before(7_000))),
+            ("-2h", Some(Time::Before(7_200_000))),
+            ("24:00", None),
+            ("12:03:07:1", None),
+            ("12", None),
+            ("", None),
+            ("-", None),
+            ("+99999999999999999999h", None),
+            ("-9999999999999999999h", None),
+        ] {
+            assert_eq!(Time::of(typed), expected, "{typed:?}");
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! The records screen. Records are read only on a key press, and dropped when the screen is closed.
+
+use walrus_types::TimestampMs;
+
+use super::{
+    App, Effect, Place,
+    lists::{RowOf, passes},
+    step::Step,
+    window::Window,
+};
+use crate::{
+    format::{
+        payload::{Format, whole},
+        record::{last_top, seen_rows},
+    },
+    input::keymap::Action,
+    model::PartitionName,
+    screen::Screen,
+    source::latest::{Item, Page, ReadError, Reading},
+};
+
+/// Maximum number of loaded records.
+pub const RECORDS_MAX: usize = 1_000;
+/// Size of the loaded records from which on no older ones are read.
+pub const BYTES_MAX: usize = 16 << 20;
+
+/// State of the records screen.
+#[derive(Debug)]
+pub struct Records {
+    pub of: PartitionName,
+    /// The loaded records.
+    pub page: Option<Page>,
+    /// When the latest records were read, by the cluster's clock.
+    pub read_at: Option<TimestampMs>,
+    /// Why the last read failed.
+    pub failed: Option<ReadError>,
+    /// The read in progress.
+    pub reading: Option<Reading>,
+    /// Text that a record must contain; after `!`, must not contain.
+    pub filter: String,
+    /// Indexes of the records that match the filter.
+    pub rows: Vec<usize>,
+    /// The visible rows and the selected one.
+    pub window: Window,
+    /// Scroll position of the record that is shown on the whole screen.
+    pub open: Option<usize>,
+}
+
+impl Records {
+    fn new(of: PartitionName) -> Self {
+        Self {
+            of,
+            page: None,
+            read_at: None,
+            failed: None,
+            reading: None,
+            filter: String::new(),
+            rows: Vec::new(),
+            window: Window::default(),
+            open: None,
+        }
+    }
+
+    /// The loaded records, oldest first.
+    #[must_use]
+    pub fn items(&self) -> &[Item] {
+        self.page.as_ref().map_or(&[], |page| &page.items)
+    }
+
+    #[must_use]
+    pub fn at(&self, row: usize) -> Option<&Item> {
+        self.items().get(*self.rows.get(row)?)
+    }
+
+    #[must_use]
+    pub fn chosen(&self) -> Option<&Item> {
+        self.at(self.window.chosen)
+    }
+
+    /// Adds records that were read.
+    fn take(&mut self, mut read: Page, is_older: bool) {
+        let chosen = self.chosen().map(|item| item.offset);
+        match &mut self.page {
+            Some(page) if is_older => {
+                drop(page.items.splice(0..0, read.items));
+                (page.from, page.begin) = (read.from, read.begin);
+                let rows = self.rows.len();
+                self.relist(chosen);
+                // Completes the step up that caused the read of older records.
+                let new = self.rows.len() - rows;
+                self.window.top = self.window.top.saturating_add(new);
+                if self.window.chosen == new {
+                    self.window.chosen = new.saturating_sub(1);
+                }
+            }
+            page => {
+                read.items.shrink_to_fit();
+                *page = Some(read);
+                let is_last = self.window.chosen + 1 >= self.rows.len();
+                self.relist(chosen.filter(|_| !is_last));
+                // `fit` reduces this to the last possible position.
+                self.window.top = usize::MAX;
+            }
+        }
+    }
+
+    /// Applies the filter. Selects the record at or after the offset `chosen`, otherwise the last.
+    fn relist(&mut self, chosen: Option<i64>) {
+        let filter = &self.filter;
+        let all = self.items().iter().enumerate();
+        let kept = all.filter(|(_, item)| passes(filter, |text| item.contains(text)));
+        let rows: Vec<usize> = kept.map(|(at, _)| at).collect();
+        let items = self.items();
+        let after = |offset| rows.partition_point(|row| items[*row].offset < offset);
+        let last = rows.len().saturating_sub(1);
+        let at = chosen.map_or(last, after).min(last);
+        self.window.chosen = at;
+        self.rows = rows;
+    }
+
+    pub(super) fn edit_filter(&mut self, change: impl FnOnce(&mut String)) {
+        let chosen = self.chosen().map(|item| item.offset);
+        change(&mut self.filter);
+        self.relist(chosen);
+    }
+
+    /// Closes the open record or clears the filter. Returns false if there was neither.
+    pub(super) fn back(&mut self) -> bool {
+        if self.open.take().is_some() {
+            return true;
+        }
+        let is_filtered = !self.filter.is_empty();
+        if is_filtered {
+            self.edit_filter(String::clear);
+        }
+        is_filtered
+    }
+
+    /// Scrolls so that the selection is visible in a terminal of this size.
+    pub(super) fn fit(&mut self, size: (usize, usize), format: Format) {
+        let rows = self.rows.len();
+        self.window = self.window.fitted(rows, seen_rows(rows, size.1));
+        if let (Some(top), Some(item)) = (self.open, self.chosen()) {
+            self.open = Some(top.min(last_top(item, format, size)));
+        }
+    }
+
+    /// Whether older records exist and can be read.
+    fn has_older(&self) -> Result<bool, String> {
+        let Some(page) = &self.page else { return Ok(false) };
+        let bytes: usize = page.items.iter().map(Item::bytes).sum();
+        if page.from <= page.begin {
+            return Ok(false);
+        }
+        if page.items.len() >= RECORDS_MAX || bytes >= BYTES_MAX {
+            let PartitionName { topic, partition } = &self.of;
+            return Err(format!(
+                "the limit of loaded records is reached; to see all: walrusctl consume {topic} \
+                 --partition {partition}"
+            ));
+        }
+        Ok(true)
+    }
+}
+
+impl App {
+    /// Opens the records of the selected partition.
+    pub(super) fn open_records(&mut self) -> Vec<Effect> {
+        if self.is_replay() {
+            self.tell("recordings do not contain the records of topics".to_owned());
+            return Vec::new();
+        }
+        if self.past.is_some() {
+            let live = self.keys.key_of(Action::Live);
+            self.tell(format!("records can only be read in the present: {live} returns to it"));
+            return Vec::new();
+        }
+        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.as_ref());
+        let name = match (chosen, self.place()) {
+            (_, Place::Records(_)) => return Vec::new(),
+            (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
+                Some(name.clone())
+            }
+            _ => None,
+        };
+        let Some(name) = name else {
+            let topics = self.keys.key_of(Action::Go(Screen::Topics));
+            self.tell(format!("select a partition first: {topics} lists them"));
+            return Vec::new();
+        };
+        self.places.push(Place::Records(name.clone()));
+        self.records = Some(Records::new(name));
+        let mut effects = vec![self.ask()];
+        effects.extend(self.read_records(None));
+        effects
+    }
+
+    /// Reads the latest records, or those before an offset.
+    pub(super) fn read_records(&mut self, before: Option<i64>) -> Option<Effect> {
+        let records = self.records.as_mut()?;
+        self.readings += 1;
+        let reading = Reading { number: self.readings, of: records.of.clone(), before };
+        records.reading = Some(reading.clone());
+        Some(Effect::Read(reading))
+    }
+
+    /// Handles the result of a read, unless the screen was closed.
+    pub(super) fn read(&mut self, reading: &Reading, read: Result<Page, ReadError>) {
+        let wall = self.wall_now();
+        let Some(records) = &mut self.records else { return };
+        if records.reading.take_if(|wanted| *wanted == *reading).is_none() {
+            return;
+        }
+        match read {
+            Ok(page) => {
+                let is_older = reading.before.is_some();
+                if !is_older {
+                    records.read_at = wall;
+                }
+                records.failed = None;
+                records.take(page, is_older);
+            }
+            Err(why) => records.failed = Some(why),
+        }
+    }
+
+    /// Moves the selection, or scrolls the open record. A step up from the first record reads older
+    /// ones.
+    pub(super) fn step_records(&mut self, step: Step) -> Vec<Effect> {
+        let Some(records) = &mut self.records else { return Vec::new() };
+        if let Some(top) = &mut records.open {
+            // `fit` limits this to the length of the record.
+            *top = step.leads_to(*top, usize::MAX);
+            return Vec::new();
+        }
+        let last = records.rows.len().saturating_sub(1);
+        if !step.is_up() || records.window.chosen > 0 || records.reading.is_some() {
+            records.window.chosen = step.leads_to(records.window.chosen, last);
+            return Vec::new();
+        }
+        let from = records.page.as_ref().map(|page| page.from);
+        match records.has_older() {
+            Ok(true) => self.read_records(from).into_iter().collect(),
+            Ok(false) => Vec::new(),
+            Err(why) => {
+                self.tell(why);
+                Vec::new()
+            }
+        }
+    }
+
+    /// Drops the records when their screen is closed.
+    pub(super) fn forget_records(&mut self) -> Option<Effect> {
+        let is_shown = matches!(self.place(), Place::Records(_));
+        let left = self.records.take_if(|_| !is_shown)?;
+        left.reading.map(|_| Effect::StopReading)
+    }
+
+    /// The value of the selected record in the current format.
+    pub(super) fn chosen_value(&self) -> Option<String> {
+        let value = self.records.as_ref()?.chosen()?.value.as_ref()?;
+        Some(whole(value, self.format))
+    }
+}

@@ -1,0 +1,92 @@
+//! The text of a record as lines, and how the records screen divides its height.
+
+use super::{
+    payload::{Format, LINES_MAX, broken, lines, one_line},
+    text,
+};
+use crate::source::latest::{Item, Payload};
+
+/// Maximum height of the preview.
+const BELOW_MAX: usize = 24;
+/// Height of header and footer.
+const AROUND: usize = 2;
+/// Height of the table's box and titles.
+const TABLE_AROUND: usize = 3;
+/// Width of the labels `key` and `header`, in cells.
+pub(crate) const LABEL: usize = 8;
+
+/// Height of the table with its box.
+pub(crate) fn table_height(rows: usize, height: usize) -> usize {
+    (rows + TABLE_AROUND).min(height - BELOW_MAX.min(height / 2))
+}
+
+/// Number of visible records in a terminal of this height.
+pub(crate) fn seen_rows(rows: usize, height: usize) -> usize {
+    table_height(rows, height.saturating_sub(AROUND)).saturating_sub(TABLE_AROUND)
+}
+
+/// The greatest scroll position of a record, for this terminal size.
+pub(crate) fn last_top(item: &Item, format: Format, (width, height): (usize, usize)) -> usize {
+    let all = detail(item, format, width.saturating_sub(4), LINES_MAX).len();
+    all.saturating_sub(height.saturating_sub(AROUND + 2))
+}
+
+/// Formats a header as `name=value`.
+pub(crate) fn header(
+    (name, value): &(Payload, Option<Payload>),
+    format: Format,
+    cells: usize,
+) -> String {
+    let value = value.as_ref().map_or_else(|| "null".to_owned(), |it| one_line(it, format, cells));
+    // In Kafka, header names are always text.
+    format!("{}={value}", one_line(name, Format::Text, cells))
+}
+
+/// A line of a record.
+pub(crate) struct Line {
+    /// `key` or `header` on the first line of each.
+    pub(crate) label: &'static str,
+    pub(crate) text: String,
+    /// Whether this is a note, such as "null", and not data.
+    pub(crate) is_note: bool,
+}
+
+/// Formats a record as lines: key, headers, value.
+pub(crate) fn detail(item: &Item, format: Format, cells: usize, most: usize) -> Vec<Line> {
+    let mut all = Vec::new();
+    let narrow = cells.saturating_sub(LABEL).max(1);
+    let room = narrow.saturating_mul(most);
+    let mut labelled = |label: &'static str, text: &str, is_note| {
+        for (at, text) in broken(text, narrow).take(most).enumerate() {
+            all.push(Line { label: if at == 0 { label } else { " " }, text, is_note });
+        }
+    };
+    match &item.key {
+        Some(key) if key.length == 0 => labelled("key", "empty", true),
+        Some(key) => labelled("key", &one_line(key, format, room), false),
+        None => labelled("key", "null", true),
+    }
+    for one in &item.headers {
+        labelled("header", &header(one, format, room), false);
+    }
+    if item.more_headers > 0 {
+        labelled("header", &format!("and {} more", item.more_headers), true);
+    }
+    let note = |text: String| Line { label: "", text, is_note: true };
+    match &item.value {
+        None => all.push(note("null (a tombstone: deletes the key in a compacted topic)".into())),
+        Some(value) if value.length == 0 => all.push(note("The value is empty.".to_owned())),
+        Some(value) => {
+            let text = lines(value, format, cells, most.saturating_sub(all.len()));
+            let text = text.into_iter();
+            all.extend(text.map(|text| Line { label: "", text, is_note: false }));
+            let kept = value.bytes.len();
+            if kept < value.length {
+                let kept = text::bytes(kept as f64);
+                all.push(note(format!("The value is truncated to {kept}.")));
+            }
+        }
+    }
+    all.truncate(most);
+    all
+}

@@ -1,0 +1,4 @@
+//! What keys and clicks mean.
+
+pub mod hits;
+pub mod keymap;

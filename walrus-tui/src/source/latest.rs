@@ -1,0 +1,168 @@
+//! The latest records of a partition.
+//!
+//! Records may contain secrets. A source reads them only for a [`Reading`]. They are never part of
+//! a [`Update`](super::Update), because those are recorded in memory and by `--record`.
+
+use serde::de::IgnoredAny;
+use walrus_kafka::Record;
+use walrus_types::TimestampMs;
+
+use crate::data::PartitionName;
+
+/// Number of offsets per read.
+pub const PAGE_OFFSETS: i64 = 100;
+/// Maximum memory for the records of one read. A single larger record is still loaded.
+pub const PAGE_BYTES_MAX: usize = 4 << 20;
+/// Maximum number of bytes of a key, a value or a header; the rest is truncated.
+pub const PAYLOAD_BYTES_MAX: usize = 1 << 20;
+/// Maximum number of headers of a record; the rest is counted.
+pub const HEADERS_MAX: usize = 64;
+
+/// A request for records.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reading {
+    /// Number of the request, to ignore responses to earlier ones.
+    pub number: u64,
+    pub of: PartitionName,
+    /// Read records before this offset; `None` reads the latest.
+    pub before: Option<i64>,
+}
+
+/// The result of a request.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Page {
+    /// Oldest first.
+    pub items: Vec<Item>,
+    /// `items` has every record from this offset to the end of the requested range.
+    pub from: i64,
+    /// Log start offset.
+    pub begin: i64,
+    /// Log end offset.
+    pub end: i64,
+}
+
+/// Why records could not be read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReadError {
+    /// The error.
+    pub why: String,
+    /// What to do next, besides a reload.
+    pub next: Option<&'static str>,
+}
+
+impl ReadError {
+    /// The partition does not exist.
+    #[must_use]
+    pub fn no_partition(name: &PartitionName) -> Self {
+        Self {
+            why: format!("Partition {name} does not exist: the topic was deleted."),
+            next: Some("The topics screen lists all topics."),
+        }
+    }
+}
+
+/// A record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Item {
+    pub offset: i64,
+    pub timestamp: TimestampMs,
+    pub key: Option<Payload>,
+    /// `None` is a tombstone in a compacted topic.
+    pub value: Option<Payload>,
+    /// The first [`HEADERS_MAX`] headers.
+    pub headers: Vec<(Payload, Option<Payload>)>,
+    /// Number of further headers.
+    pub more_headers: usize,
+}
+
+impl Item {
+    /// Size in memory.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let of = |payload: &Option<Payload>| payload.as_ref().map_or(0, |one| one.bytes.len());
+        let header = |(name, value): &(Payload, Option<Payload>)| {
+            size_of::<(Payload, Option<Payload>)>() + name.bytes.len() + of(value)
+        };
+        let headers: usize = self.headers.iter().map(header).sum();
+        size_of::<Self>() + of(&self.key) + of(&self.value) + headers
+    }
+
+    /// Whether a text is the offset, or occurs in key, value or headers.
+    #[must_use]
+    pub fn contains(&self, text: &str) -> bool {
+        let headers = self.headers.iter().flat_map(|(name, value)| [Some(name), value.as_ref()]);
+        let mut payloads = [self.key.as_ref(), self.value.as_ref()].into_iter().chain(headers);
+        self.offset.to_string() == text || payloads.any(|one| one.is_some_and(|one| one.has(text)))
+    }
+}
+
+impl From<&Record<'_>> for Item {
+    fn from(record: &Record<'_>) -> Self {
+        let mut headers = record.headers().flatten();
+        let kept = headers.by_ref().take(HEADERS_MAX);
+        let kept = kept.map(|(name, value)| (Payload::of(name), value.map(Payload::of))).collect();
+        Self {
+            offset: record.offset.0,
+            timestamp: record.timestamp,
+            key: record.key.map(Payload::of),
+            value: record.value.map(Payload::of),
+            headers: kept,
+            more_headers: headers.count(),
+        }
+    }
+}
+
+/// A key, a value, or the name or value of a header.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Payload {
+    /// The first [`PAYLOAD_BYTES_MAX`] bytes.
+    pub bytes: Vec<u8>,
+    /// Full length in bytes.
+    pub length: usize,
+    /// Whether the whole payload is a JSON object or array.
+    pub is_json: bool,
+}
+
+impl Payload {
+    #[must_use]
+    pub fn of(bytes: &[u8]) -> Self {
+        let begins = bytes.trim_ascii_start().first();
+        let is_json = matches!(begins, Some(b'{' | b'['))
+            && str::from_utf8(bytes)
+                .is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok());
+        let kept = &bytes[..bytes.len().min(PAYLOAD_BYTES_MAX)];
+        Self { bytes: kept.to_vec(), length: bytes.len(), is_json }
+    }
+
+    fn has(&self, text: &str) -> bool {
+        String::from_utf8_lossy(&self.bytes).contains(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_objects_and_arrays_are_json() {
+        for (bytes, is_json) in [
+            (&b" {\"a\": [1, 2]}\n"[..], true),
+            (b"[]", true),
+            (b"17", false),
+            (b"[warn] disk is full", false),
+            (b"{\"a\": 1", false),
+            (b"{\"a\": \"\xff\"}", false),
+            (b"", false),
+        ] {
+            assert_eq!(Payload::of(bytes).is_json, is_json, "{}", bytes.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn a_long_payload_is_kept_up_to_its_limit() {
+        let long = format!("[\"{}\"]", "a".repeat(PAYLOAD_BYTES_MAX));
+        let payload = Payload::of(long.as_bytes());
+        assert_eq!((payload.bytes.len(), payload.length), (PAYLOAD_BYTES_MAX, long.len()));
+        assert!(payload.is_json);
+    }
+}

@@ -1,0 +1,161 @@
+//! Reads the latest records of a partition from the client port. The admin API provides its
+//! address.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use walrus_client::Client;
+use walrus_kafka::{At, Client as Kafka, Error, Limits, Reader, ResponseError, Security};
+
+use super::ANSWER_MAX;
+use crate::{
+    model::PartitionName,
+    source::latest::{Item, PAGE_BYTES_MAX, PAGE_OFFSETS, Page, ReadError, Reading},
+};
+
+/// The hint for a client port that cannot be reached.
+const ADVERTISED: &str = "Clients use the address that a node advertises: walrusd \
+                          --client-advertise HOST:PORT. This machine must know its name and be able \
+                          to reach it.";
+const NO_LEADER: &str = "The leases screen shows the leader of each partition.";
+
+/// Reads records.
+///
+/// # Errors
+/// The error and a hint for the user.
+pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, ReadError> {
+    let addresses = admin.kafka_addresses().await.map_err(|why| {
+        let why = format!("Cannot get the address of a client port: {why}");
+        ReadError { why, next: None }
+    })?;
+    if addresses.is_empty() {
+        let why = "No node advertises a client port that can be reached from here.".to_owned();
+        return Err(ReadError { why, next: Some(ADVERTISED) });
+    }
+    let limits = Limits { connect: ANSWER_MAX, answer: ANSWER_MAX, retry: ANSWER_MAX };
+    let credentials = admin.credentials();
+    let security = Security::new(credentials.tls().cloned(), credentials.login().cloned());
+    let kafka = Kafka::new(addresses, limits).secured(security);
+    page(&kafka, &reading.of, reading.before).await.map_err(|why| unread(&reading.of, &why))
+}
+
+/// Adds a hint to an error.
+fn unread(of: &PartitionName, error: &Error) -> ReadError {
+    let next = match error.code() {
+        Some(ResponseError::UnknownTopicOrPartition) => return ReadError::no_partition(of),
+        Some(ResponseError::LeaderNotAvailable | ResponseError::NotLeaderOrFollower) => {
+            Some(NO_LEADER)
+        }
+        _ => error.is_unreachable().then_some(ADVERTISED),
+    };
+    ReadError { why: error.to_string(), next }
+}
+
+async fn page(kafka: &Kafka, of: &PartitionName, before: Option<i64>) -> Result<Page, Error> {
+    let begin = offset(kafka, of, At::Beginning).await?;
+    let end = offset(kafka, of, At::End).await?;
+    let until = before.map_or(end, |before| before.min(end));
+    let mut last = Last::new(begin.max(until.saturating_sub(PAGE_OFFSETS)));
+    let at = |offset| BTreeMap::from([(of.partition.0, offset)]);
+    let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)));
+    while let Some(page) = reader.next().await? {
+        page.visit(|record| {
+            last.push(Item::from(record));
+            true
+        })?;
+    }
+    Ok(Page { items: last.items.into(), from: last.from, begin, end })
+}
+
+async fn offset(kafka: &Kafka, of: &PartitionName, at: At) -> Result<i64, Error> {
+    let index = of.partition.0;
+    Ok(kafka.offsets(&of.topic, &[index], at).await?.get(&index).copied().unwrap_or(0))
+}
+
+/// Keeps the last records up to [`PAGE_BYTES_MAX`].
+#[derive(Debug)]
+struct Last {
+    items: VecDeque<Item>,
+    bytes: usize,
+    /// All records from this offset on are in `items`.
+    from: i64,
+}
+
+impl Last {
+    const fn new(from: i64) -> Self {
+        Self { items: VecDeque::new(), bytes: 0, from }
+    }
+
+    fn push(&mut self, item: Item) {
+        self.bytes += item.bytes();
+        self.items.push_back(item);
+        while self.bytes > PAGE_BYTES_MAX
+            && self.items.len() > 1
+            && let Some(dropped) = self.items.pop_front()
+        {
+            self.bytes -= dropped.bytes();
+            self.from = dropped.offset + 1;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::{PartitionIndex, TimestampMs};
+
+    use super::*;
+    use crate::source::latest::Payload;
+
+    #[test]
+    fn large_records_leave_room_for_the_last_of_them() {
+        // Records, bytes of each, and the first offset that stays.
+        for (records, bytes, from) in [(100, 10, 0), (5, 1 << 20, 2), (1, 9 << 20, 0), (0, 0, 0)] {
+            let mut last = Last::new(0);
+            for offset in 0..records {
+                last.push(Item {
+                    offset,
+                    timestamp: TimestampMs(0),
+                    key: None,
+                    value: Some(Payload::of(&vec![b'a'; bytes])),
+                    headers: Vec::new(),
+                    more_headers: 0,
+                });
+            }
+            let offsets: Vec<i64> = last.items.iter().map(|item| item.offset).collect();
+            assert_eq!(offsets, (from..records).collect::<Vec<_>>(), "{records} of {bytes} bytes");
+            assert_eq!(last.from, from);
+        }
+    }
+
+    #[test]
+    fn an_error_says_what_to_do_next() {
+        let of = PartitionName { topic: "orders".to_owned(), partition: PartitionIndex(1) };
+        let refused = |code| Error::Refused { about: "orders/1".to_owned(), code, message: None };
+        let unknown = "cannot be reached at kafka-2:9092, which it advertises: failed to lookup \
+                       address information: Name or service not known";
+        for (error, why, next) in [
+            (
+                refused(ResponseError::UnknownTopicOrPartition),
+                "Partition orders/1 does not exist: the topic was deleted.",
+                "topics screen",
+            ),
+            (
+                Error::Connect {
+                    address: "127.0.0.1:9091".parse().unwrap(),
+                    why: "Connection refused (os error 111)".to_owned(),
+                },
+                "cannot connect to 127.0.0.1:9091: Connection refused",
+                "--client-advertise",
+            ),
+            (
+                Error::Node { node: 2, why: unknown.to_owned() },
+                "node 2 cannot be reached at kafka-2:9092, which it advertises",
+                "must know its name",
+            ),
+            (refused(ResponseError::LeaderNotAvailable), "LEADER_NOT_AVAILABLE", "leases"),
+        ] {
+            let told = unread(&of, &error);
+            assert!(told.why.contains(why), "{told:?}");
+            assert!(told.next.is_some_and(|given| given.contains(next)), "{told:?}");
+        }
+    }
+}

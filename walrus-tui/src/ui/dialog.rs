@@ -1,0 +1,170 @@
+//! Draws the dialog for changes of the cluster: menu, plan and confirmation.
+
+use walrus_admin::plan::{Impact, Plan};
+
+use super::{overlay::boxed, paint::Canvas, text};
+use crate::{
+    app::{
+        App,
+        dialog::{Confirmation, Confirming, Dialog, MenuItem},
+        stopping::Stopping,
+    },
+    model::change::Level,
+};
+
+/// Width of the dialog, in cells.
+const WIDTH: usize = 92;
+
+pub(super) fn draw(app: &App, dialog: &Dialog, canvas: &mut Canvas<'_>) {
+    match dialog {
+        Dialog::Menu { wishes, at } => menu(canvas, wishes, *at),
+        Dialog::Planning(wanted) => {
+            let what = format!("{} {}", wanted.verb(), wanted.subject());
+            lines(canvas, "Plan", &[(Style::Text, format!("planning: {what}"))]);
+        }
+        Dialog::Stopping(Stopping { run, name, .. }) => {
+            let what = "The run undoes its faults, reads back the records and ends with a verdict \
+                        on the part that was run.";
+            let told = [
+                (Style::Text, what.to_owned()),
+                (Style::Text, String::new()),
+                (Style::Strong, "y stops the run; enter or esc goes back".to_owned()),
+            ];
+            lines(canvas, &format!("Stop run {run} of playbook {name}"), &told);
+        }
+        Dialog::Sent(what) => lines(canvas, "Sent", &[(Style::Text, format!("{what} …"))]),
+        Dialog::Refused(why) => {
+            let mut told = vec![(Style::Error, why.message.clone())];
+            told.extend(why.hint.iter().map(|hint| (Style::Text, hint.clone())));
+            told.push((
+                Style::Dim,
+                "esc closes this; changes that were made are on the operations screen (0)".into(),
+            ));
+            lines(canvas, "Refused", &told);
+        }
+        Dialog::Confirming(confirming) => agree(app, confirming, canvas),
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Style {
+    Text,
+    Strong,
+    Dim,
+    Warn,
+    Error,
+}
+
+fn menu(canvas: &mut Canvas<'_>, wishes: &[MenuItem], at: usize) {
+    let names: Vec<String> = wishes.iter().map(MenuItem::name).collect();
+    let wide = names.iter().map(|name| text::width(name)).max().unwrap_or(0).max(34) + 6;
+    boxed(canvas, "Actions", (wide, names.len() + 4), |inside| {
+        let theme = inside.theme;
+        for (row, name) in names.iter().enumerate() {
+            let sign = if row == at { theme.glyph("▸", ">") } else { " " };
+            let end = inside.put(1, row, sign, theme.strong());
+            inside.put(end + 1, row, name, theme.text());
+            if row == at {
+                inside.restyle(row, theme.chosen());
+            }
+        }
+        inside.put(1, names.len() + 1, "enter shows the plan, esc goes back", theme.dim());
+    });
+}
+
+fn agree(app: &App, confirming: &Confirming, canvas: &mut Canvas<'_>) {
+    let plan = &confirming.plan;
+    let cluster = app.model.seen().map_or("", |snapshot| snapshot.cluster.as_str());
+    let of = app.target.context.as_deref().unwrap_or(cluster);
+    let title = format!("Plan: {} {} of {of}", plan.wanted.verb(), plan.subject);
+    let mut told = told(plan);
+    told.push((Style::Text, String::new()));
+    told.push((Style::Dim, plan.command.clone()));
+    told.push((Style::Text, String::new()));
+    told.extend(question(confirming, canvas));
+    lines(canvas, &title, &told);
+}
+
+fn told(plan: &Plan) -> Vec<(Style, String)> {
+    let mut told: Vec<(Style, String)> = Vec::new();
+    let effects = plan.effects.iter().enumerate();
+    told.extend(effects.map(|(at, effect)| (Style::Text, format!("{}  {effect}", at + 1))));
+    told.extend(plan.warnings.iter().map(|warning| (Style::Warn, format!("!  {warning}"))));
+    for refusal in &plan.refusals {
+        told.push((Style::Error, format!("x  {}", refusal.message)));
+        told.extend(refusal.hint.iter().map(|hint| (Style::Text, format!("   {hint}"))));
+    }
+    told.push((Style::Text, String::new()));
+    told.push((Style::Dim, impact(&plan.impact)));
+    told
+}
+
+fn impact(impact: &Impact) -> String {
+    let Impact { leases_move, segments_roll, segments_copy, bytes_copy, clients, .. } = impact;
+    let copies = match segments_copy {
+        0 => "0 B copied".to_owned(),
+        number => format!("{number} segments copied ({})", text::bytes(*bytes_copy as f64)),
+    };
+    let clients =
+        clients.map_or_else(String::new, |number| format!(", {number} client connections"));
+    format!(
+        "{leases_move} leaders move, {segments_roll} segments are sealed, {copies}; quorum {} of \
+         {} voters{clients}",
+        impact.quorum, impact.voters
+    )
+}
+
+fn question(confirming: &Confirming, canvas: &Canvas<'_>) -> Vec<(Style, String)> {
+    let cursor = canvas.theme.glyph("█", "_");
+    if !confirming.may_go() {
+        let what = if confirming.plan.changes { "refused" } else { "nothing to do" };
+        return vec![(Style::Strong, format!("{what}: esc goes back"))];
+    }
+    let Confirming { confirmation, typed, goes, plan, .. } = confirming;
+    match confirmation {
+        Confirmation::Type => vec![
+            (Style::Strong, format!("Type {} to confirm: {typed}{cursor}", plan.subject)),
+            (Style::Dim, "enter works when the name matches; esc goes back".to_owned()),
+        ],
+        Confirmation::Press => {
+            vec![(Style::Strong, "y carries out the plan; enter or esc goes back".to_owned())]
+        }
+        Confirmation::Choose => {
+            let (left, run) = if *goes {
+                ("  cancel  ", "[ carry out ]")
+            } else {
+                "[ cancel ]  carry out  ".split_at(10)
+            };
+            vec![
+                (Style::Strong, format!("{left}   {run}")),
+                (Style::Dim, "arrow keys choose, enter confirms, C copies the command".to_owned()),
+            ]
+        }
+    }
+}
+
+/// Draws a box with these lines, wrapped to its width.
+fn lines(canvas: &mut Canvas<'_>, title: &str, told: &[(Style, String)]) {
+    let width = WIDTH.min(canvas.width());
+    let room = width.saturating_sub(4).max(1);
+    let broken: Vec<(Style, String)> = told
+        .iter()
+        .flat_map(|(style, line)| text::wrapped(line, room).into_iter().map(|part| (*style, part)))
+        .collect();
+    // The question is at the end, so the first lines are cut if there is not enough room.
+    let most = canvas.height().saturating_sub(2);
+    let from = broken.len().saturating_sub(most);
+    boxed(canvas, title, (width, broken.len() - from + 2), |inside| {
+        let theme = inside.theme;
+        for (row, (style, line)) in broken[from..].iter().enumerate() {
+            let style = match style {
+                Style::Text => theme.text(),
+                Style::Strong => theme.strong(),
+                Style::Dim => theme.dim(),
+                Style::Warn => theme.level(Level::Warn),
+                Style::Error => theme.level(Level::Error),
+            };
+            inside.put(1, row, line, style);
+        }
+    });
+}
