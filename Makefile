@@ -1,58 +1,139 @@
-# The cluster of docker-compose.yml under the names that users of earlier versions know.
-# Everything else is cargo's: see README.md.
+# The cluster of docker-compose.yml: docs/containers.md. Everything else is cargo's: see README.md.
 
 COMPOSE ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 CARGO ?= cargo
 BROKERS ?= localhost:9091,localhost:9092,localhost:9093
-CTL = $(COMPOSE) exec -T node1 walrusctl
 LOAD = $(CARGO) run --release --locked -q -p walrus-load -- -b $(BROKERS)
 TESTS = $(CARGO) test --locked -p walrus-tests
 HISTORY ?= /tmp/walrus-stress.jsonl
 
-.PHONY: help test cluster-bootstrap cluster-up cluster-down cluster-restart cluster-logs \
-	cluster-clean cluster-status cluster-hotjoin cluster-test cluster-test-logs \
-	cluster-test-rollover cluster-test-resilience cluster-test-recovery cluster-test-stress \
-	cluster-test-multi-topic
+# Seconds that a node may take until it serves.
+WAIT ?= 60
 
-help: ## Tell what there is
+# With node4, whether or not .env says that it has joined.
+ALL = $(COMPOSE) --profile hotjoin
+
+# walrusctl in a node that runs: each of them answers for the cluster.
+define CTL
+node=$$($(ALL) ps --services --filter status=running | head -n 1); \
+[ -n "$$node" ] || { echo "no node runs; next: make cluster-up" >&2; exit 1; }; \
+$(ALL) exec -T $$node walrusctl
+endef
+
+# Waits until each of the nodes $(1) serves. The log of one that does not says why.
+define READY
+for node in $(1); do \
+	end=$$(($$(date +%s) + $(WAIT))); \
+	until $(ALL) exec -T $$node walrusctl --answer-timeout 3s node ready >/dev/null 2>&1; do \
+		[ $$(date +%s) -lt $$end ] || { \
+			$(ALL) logs --tail 20 $$node; \
+			echo "$$node does not serve after $(WAIT) s; the end of its log is above" >&2; \
+			exit 1; \
+		}; \
+		sleep 1; \
+	done; \
+done
+endef
+
+# Makes the containers of nodes that run anew, one after the other, so that clients go on: those
+# with a newer image or other settings, or with $(1)=--force-recreate all of them.
+define ROLL
+for running in $$($(ALL) ps --services --filter status=running); do \
+	$(ALL) up -d --no-deps $(1) $$running || exit 1; \
+	$(call READY,$$running); \
+	printf '%s  ' $$running; \
+	$(ALL) exec -T $$running walrusctl cluster health --wait --timeout 2m || exit 1; \
+done
+endef
+
+# Keeps the variable $(1) with the value $(2) in .env, which docker compose reads; without a value it
+# is taken out.
+define KEEP
+{ grep -vs '^$(1)=' .env; [ -z "$(2)" ] || echo "$(1)=$(2)"; } >.env.new; \
+if [ -s .env.new ]; then cat .env.new >.env; else rm -f .env; fi; rm .env.new
+endef
+
+# Runs the playbooks $(1), each with a cluster of its own, with the flags $(2).
+define PLAY
+$(CARGO) build --release --locked -q -p walrusd -p walrusctl -p walrus-load
+@for name in $(1); do \
+	$(CARGO) run --release --locked -q -p walrusctl -- playbook run playbooks/$$name.yaml $(2) || exit 1; \
+done
+endef
+
+# Playbooks of a few minutes each, the quickest ones first.
+PLAYBOOKS ?= smoke logs rollover resilience recovery stress multi-topic groups failover partitions \
+	membership rollover-storm disk-full rolling-upgrade soak
+
+# Seconds that soak-test-long puts the cluster under load and faults.
+SOAK_LONG_DURATION_SEC ?= 1200
+
+# Crates whose tests hold pages of docs/ against the code.
+DOCUMENTED = walrus-config walrus-wire walrus-frontend walrus-playbook walrusd walrusctl walrus-tui
+
+.PHONY: help test docs all-tests soak-tests soak-test-long cluster-bootstrap cluster-up cluster-down \
+	cluster-restart cluster-logs cluster-clean cluster-status cluster-hotjoin cluster-hotleave \
+	cluster-test cluster-test-logs cluster-test-rollover cluster-test-resilience \
+	cluster-test-recovery cluster-test-stress cluster-test-multi-topic
+
+help: ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 28
 
 test: ## Run all tests
 	$(CARGO) test --workspace --locked
 
-cluster-bootstrap: ## Build the image, start three nodes and wait until the cluster is well
-	$(COMPOSE) build
+docs: ## Write the tables of docs/ that are made from the code
+	WALRUS_DOCS=write WALRUS_OPENAPI=write $(CARGO) test --locked -q $(DOCUMENTED:%=-p %) -- the_docs openapi
+
+soak-tests: ## Run the playbooks: load, faults and a verdict, about 45 minutes
+	$(call PLAY,$(PLAYBOOKS))
+
+soak-test-long: ## Run the mixed soak for SOAK_LONG_DURATION_SEC seconds
+	$(call PLAY,soak,--set duration=$(SOAK_LONG_DURATION_SEC)s)
+
+all-tests: test soak-tests ## Run all tests and all playbooks but the one of 8 hours
+
+cluster-bootstrap: ## Build the image, start the nodes and wait until the cluster is healthy
+	$(COMPOSE) build node1
 	$(MAKE) cluster-up
 
-cluster-up: ## Start three nodes and wait until the cluster is well
+cluster-up: ## Start the nodes and wait until the cluster is healthy
+	@if ($(CTL) cluster health) >/dev/null 2>&1; then $(call ROLL,); fi
 	$(COMPOSE) up -d
-	until $(CTL) node ready >/dev/null 2>&1; do sleep 1; done
-	$(CTL) cluster health --wait --timeout 2m
+	@joined=$$(grep -qsx 'COMPOSE_PROFILES=hotjoin' .env && echo node4); \
+	$(call READY,node1 node2 node3 $$joined)
+	@if [ -n "$$WALRUS_HOST" ]; then $(call KEEP,WALRUS_HOST,$$WALRUS_HOST); fi
+	@$(CTL) cluster health --wait --timeout 2m
 
-cluster-hotjoin: ## Have the fourth node join
-	$(COMPOSE) --profile hotjoin up -d node4
-	until $(COMPOSE) --profile hotjoin exec -T node4 walrusctl node ready >/dev/null 2>&1; do sleep 1; done
-	$(CTL) node list
+cluster-hotjoin: ## Start the fourth node, which joins the cluster
+	$(ALL) up -d node4
+	@$(call READY,node4)
+	@$(call KEEP,COMPOSE_PROFILES,hotjoin)
+	@$(CTL) node list
 
-cluster-status: ## Show nodes, partitions, copies, and what is wrong
-	$(CTL) cluster status
-	$(CTL) cluster health
+cluster-hotleave: ## Move what the fourth node has to the others, and remove it
+	@$(CTL) node remove 4 --confirm=4 --wait
+	$(ALL) rm --stop --force node4
+	$(ALL) run --rm --no-deps --entrypoint rm node4 -rf /var/lib/walrus/node_4
+	@$(call KEEP,COMPOSE_PROFILES,)
 
-cluster-restart: ## Restart one node after the other; clients notice nothing
-	for node in node1 node2 node3; do \
-		$(COMPOSE) restart $$node || exit 1; \
-		until $(COMPOSE) exec -T $$node walrusctl node ready >/dev/null 2>&1; do sleep 1; done; \
-		$(COMPOSE) exec -T $$node walrusctl cluster health --wait --timeout 2m || exit 1; \
-	done
+cluster-status: ## Show nodes, partitions and replicas, and what is wrong
+	@$(CTL) cluster status
+	@$(CTL) cluster health
 
-cluster-logs: ## Follow what the nodes log
-	$(COMPOSE) --profile hotjoin logs --follow
+cluster-restart: ## Restart the nodes one by one, with a newer image if there is one
+	$(COMPOSE) up -d --no-recreate
+	@$(call ROLL,--force-recreate)
 
-cluster-down: ## Stop the nodes; what they hold stays
-	$(COMPOSE) --profile hotjoin down
+cluster-logs: ## Follow the logs of the nodes
+	$(ALL) logs --follow
 
-cluster-clean: ## Stop the nodes and delete what they hold
-	$(COMPOSE) --profile hotjoin down --volumes
+cluster-down: ## Stop the nodes; their data stays
+	$(ALL) down
+
+cluster-clean: ## Stop the nodes and delete their data
+	$(ALL) down --volumes
+	@$(call KEEP,COMPOSE_PROFILES,)
 
 # The tests below start nodes of their own, without containers.
 cluster-test: cluster-test-logs cluster-test-rollover cluster-test-resilience cluster-test-recovery ## Test clusters

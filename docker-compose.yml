@@ -1,15 +1,22 @@
 # Three nodes that form one cluster, and a fourth that joins it when it is wanted:
 #
-#   docker compose up --build --detach
+#   docker compose build node1
+#   docker compose up --detach
 #   docker compose exec node1 walrusctl cluster health --wait
 #   docker compose --profile hotjoin up --detach node4
 #
-# Clients on this machine use localhost:9091,localhost:9092,localhost:9093. Others are told the
-# name in WALRUS_HOST, which has to lead here: WALRUS_HOST=kafka.example.org docker compose up
+# `make cluster-up` and `make cluster-hotjoin` do the same and wait for the nodes. Without make, keep
+# COMPOSE_PROFILES=hotjoin in the file .env from then on, so that node4 starts with the others.
 #
-# Nodes and operators are not authenticated yet: their ports are published on loopback or not at
-# all. Nothing here is privileged or root, no capability is kept, and the images' files cannot be
-# written to.
+# Clients on this machine connect to localhost:9091,localhost:9092,localhost:9093, those in other
+# containers of the network walrus-net to node1:9091,node2:9092,node3:9093. Each gets the nodes'
+# addresses that it can reach. For clients on other machines keep an address of this one that they
+# reach in .env: WALRUS_HOST=kafka.example.org
+#
+# Nothing is encrypted here and nobody logs in, so the ports for operators are published on loopback
+# and those for nodes not at all. docker-compose.tls.yml changes both. Nothing here is privileged
+# or root, no capability is kept, and the images' files cannot be written to. docs/containers.md has
+# more.
 
 x-node: &node
   build: .
@@ -38,7 +45,8 @@ services:
       - --data-dir=/var/lib/walrus
       - --client-host=0.0.0.0
       - --client-port=9091
-      - --client-advertise=${WALRUS_HOST:-localhost}:9091
+      - --client-advertise=node1:9091
+      - --listener=host=0.0.0.0:19091,advertise=${WALRUS_HOST:-localhost}:9091
       - --raft-host=0.0.0.0
       - --raft-port=6001
       - --raft-advertise-host=node1
@@ -47,7 +55,7 @@ services:
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node1:7071,node2:7072,node3:7073"
-    ports: ["9091:9091", "127.0.0.1:7071:7071"]
+    ports: ["9091:19091", "127.0.0.1:7071:7071"]
     volumes: ["walrus-1:/var/lib/walrus"]
 
   node2:
@@ -59,7 +67,8 @@ services:
       - --data-dir=/var/lib/walrus
       - --client-host=0.0.0.0
       - --client-port=9092
-      - --client-advertise=${WALRUS_HOST:-localhost}:9092
+      - --client-advertise=node2:9092
+      - --listener=host=0.0.0.0:19092,advertise=${WALRUS_HOST:-localhost}:9092
       - --raft-host=0.0.0.0
       - --raft-port=6002
       - --raft-advertise-host=node2
@@ -68,7 +77,7 @@ services:
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node2:7072,node3:7073,node1:7071"
-    ports: ["9092:9092", "127.0.0.1:7072:7072"]
+    ports: ["9092:19092", "127.0.0.1:7072:7072"]
     volumes: ["walrus-2:/var/lib/walrus"]
 
   node3:
@@ -80,7 +89,8 @@ services:
       - --data-dir=/var/lib/walrus
       - --client-host=0.0.0.0
       - --client-port=9093
-      - --client-advertise=${WALRUS_HOST:-localhost}:9093
+      - --client-advertise=node3:9093
+      - --listener=host=0.0.0.0:19093,advertise=${WALRUS_HOST:-localhost}:9093
       - --raft-host=0.0.0.0
       - --raft-port=6003
       - --raft-advertise-host=node3
@@ -89,7 +99,7 @@ services:
       - --peers=node1:6001,node2:6002,node3:6003
     environment:
       WALRUS_ENDPOINTS: "node3:7073,node1:7071,node2:7072"
-    ports: ["9093:9093", "127.0.0.1:7073:7073"]
+    ports: ["9093:19093", "127.0.0.1:7073:7073"]
     volumes: ["walrus-3:/var/lib/walrus"]
 
   node4:
@@ -102,7 +112,8 @@ services:
       - --data-dir=/var/lib/walrus
       - --client-host=0.0.0.0
       - --client-port=9094
-      - --client-advertise=${WALRUS_HOST:-localhost}:9094
+      - --client-advertise=node4:9094
+      - --listener=host=0.0.0.0:19094,advertise=${WALRUS_HOST:-localhost}:9094
       - --raft-host=0.0.0.0
       - --raft-port=6004
       - --raft-advertise-host=node4
@@ -111,7 +122,7 @@ services:
       - --join=node1:6001
     environment:
       WALRUS_ENDPOINTS: "node4:7074,node1:7071,node2:7072,node3:7073"
-    ports: ["9094:9094", "127.0.0.1:7074:7074"]
+    ports: ["9094:19094", "127.0.0.1:7074:7074"]
     volumes: ["walrus-4:/var/lib/walrus"]
 
 networks:

@@ -1,0 +1,68 @@
+# Settings of walrusd. Remove the # of a line like `#port: 9091` to change that setting.
+#
+#   walrusd config print --config /etc/walrus/walrusd.yaml    what would be in force
+#   walrusd config keys                                       every setting and its bounds
+#   systemctl restart walrusd                                 use the changed file
+#
+# `systemctl reload walrusd` is enough for client.connections-max, client.connections-per-ip-max,
+# client.idle-ms, log.filter and node.stop-ms.
+
+node:
+  # The node's number in its cluster, Kafka's broker id. Each node has another one.
+  #id: 1
+  # systemd lets walrusd write to this folder only. For another one see /usr/share/doc/walrus/README.Debian
+  data-dir: /var/lib/walrus
+  # Rack or zone: replicas are placed in different ones.
+  #rack: zone-a
+
+# How an empty node finds its cluster. Without these it founds a cluster of one.
+cluster:
+  # The same list on each of the nodes that form the cluster: their peer ports.
+  #peers: [node1.example.org:6001, node2.example.org:6001, node3.example.org:6001]
+  # A node that is added later can use `join` in place of `peers`:
+  # join: node1.example.org:6001
+
+# Certificates and logins. Until both are set, leave the ports below closed to other machines.
+security:
+  # Files of `walrusctl tls issue node`, which the user walrus can read.
+  #tls-dir: /etc/walrus/tls
+  # How clients prove who they are.
+  #login: scram
+
+# Kafka clients. 0.0.0.0 opens the port to other machines: see `security` first.
+client:
+  #host: 127.0.0.1
+  #port: 9091
+  # The address that clients get for this node.
+  #advertise: node1.example.org:9091
+  #connections-max: 10000
+
+# Other nodes. Open this port to them only.
+raft:
+  #host: 127.0.0.1
+  #port: 6001
+  # The name by which the other nodes reach this one.
+  #advertise-host: node1.example.org
+
+# walrusctl, walrus-tui, Prometheus and health checks. Open this port to operators only.
+admin:
+  #host: 127.0.0.1
+  #port: 7071
+
+# The log goes to the journal: journalctl -u walrusd
+log:
+  #filter: info,openraft=error
+  #format: text
+
+# Defaults of new topics.
+topics:
+  #partitions: 1
+  #replication-factor: 3
+  #min-insync-replicas: 1
+  #retention-ms: 7d
+
+storage:
+  # The write-ahead log, reserved on the disk.
+  #wal-ring-bytes: 512MiB
+  # Free space that producers never get.
+  #disk-reserve-bytes: 256MiB
