@@ -83,12 +83,12 @@ def kafka_cluster_id():
     return text.replace("-", "A")  # An id may not begin with a dash.
 
 
-def cargo_program(package):
+def cargo_program(package, *flags):
     """Builds a program of this workspace in release mode and says where it is; an environment
     variable of its name (WALRUSD, WALRUS_LOAD) names another."""
     if given := os.environ.get(package.upper().replace("-", "_")):
         return pathlib.Path(given)
-    subprocess.run(["cargo", "build", "--release", "-q", "-p", package], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--release", "-q", "-p", package, *flags], cwd=ROOT, check=True)
     metadata = subprocess.run(
         ["cargo", "metadata", "--no-deps", "--format-version", "1"],
         cwd=ROOT, check=True, capture_output=True).stdout

@@ -32,8 +32,8 @@ class Bench:
     def load(self, *arguments, timeout_s=None):
         """Runs the load program and returns its report."""
         with tempfile.NamedTemporaryFile(suffix=".json") as report:
-            command = [str(self.load_program), *map(str, arguments), "-b", self.broker.bootstrap,
-                       "--json", report.name]
+            at = getattr(self.broker, "load_flags", ["-b", self.broker.bootstrap])
+            command = [str(self.load_program), *map(str, arguments), *at, "--json", report.name]
             done = subprocess.run(command, capture_output=True, text=True,
                                   timeout=timeout_s or 600, stdin=subprocess.DEVNULL)
             if done.returncode != 0:
@@ -110,6 +110,22 @@ def consume_2gb(bench):
     bench.broker.start().ready("load", 6)
     restarted = bench.load("consume", "-t", "load", "-p", 6, *bench.meters())
     return {"warm": warm, "after_restart": restarted}
+
+
+#: A segment of this size holds 1,000 records of 1 KiB. Kafka takes no smaller ones.
+SHORT_SEGMENT_BYTES = 1 << 20
+
+
+def rolls(bench):
+    """A consumer follows 2,000 records/s: with segments of 1,000 records, and without a roll."""
+    reports = {}
+    for name, configs in (("without", []),
+                          ("with", ["--config", f"segment.bytes={SHORT_SEGMENT_BYTES}"])):
+        bench.load("create-topic", "-t", name, "-p", 1,
+                   "--replication-factor", bench.broker.copies, *configs)
+        reports[name] = bench.load("follow", "-t", name, "-s", KIB, "--warmup", bench.warmup,
+                                   "--seconds", bench.seconds)
+    return reports
 
 
 def ready_empty(bench):
@@ -209,6 +225,7 @@ LINES = {
     "roundtrip": (roundtrip, WRITERS),
     "steady-5000": (steady_5000, WRITERS),
     "consume-2gb": (consume_2gb, PEERS),
+    "rolls": (rolls, PEERS),
     "ready-empty": (ready_empty, PEERS),
     "ready-after-kill": (ready_after_kill, PEERS),
     "ready-5000": (ready_5000, PEERS),

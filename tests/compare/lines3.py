@@ -47,7 +47,7 @@ def rollover(bench):
     bench.broker.wait_in_sync(bench.topic, partitions)
     quiet = steady_load(bench, bench.quicker(5, 2), partitions)
     before = parked(bench.broker)
-    with meanwhile(steady_load, bench, bench.quicker(30, 4), partitions) as load:
+    with meanwhile(steady_load, bench, bench.quicker(30, 12), partitions) as load:
         time.sleep(WARMUP_S + 1)
         began = time.monotonic()
         rolled = 0

@@ -21,7 +21,7 @@ def killed(title, line):
          [("bound", None, "<=", 1000), ("worst", None, "<=", 1000)]),
         ("… librdkafka's members commit again", line, at("commit_ms"), "ms", MS,
          [("bound", None, "<=", 2000), ("worst", None, "<=", 2000)]),
-        ("… members that joined again or heard of a rebalance", line, at("rebalances"), "", RATE,
+        ("… members that joined again or saw a rebalance", line, at("rebalances"), "", RATE,
          [("worst", None, "<=", 0)]),
     ]
 

@@ -13,6 +13,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 RESULTS = HERE / "results"
 BENCHMARKS = HERE.parent.parent / "BENCHMARKS.md"
 KAFKA, FLUSHED, WALRUS = "kafka", "kafka-flushed", "walrus"
+KAFKA_TLS, WALRUS_TLS = "kafka-tls", "walrus-tls"
 
 
 def at(*path):
@@ -90,7 +91,8 @@ def holds(value, operator, goal):
 
 SIGNS = {"<=": "≤", ">=": "≥", ">": ">"}
 NAMES = {KAFKA: "Kafka", FLUSHED: "Kafka flushed"}
-HEADS = {WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flush.messages=1"}
+HEADS = {WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flush.messages=1",
+         WALRUS_TLS: "Walrus, TLS", KAFKA_TLS: "Kafka, TLS"}
 
 
 def judge(results, row, goal):
@@ -123,7 +125,7 @@ def judge(results, row, goal):
 
 
 def row_text(results, row, brokers):
-    title, line, pick, unit, form, goals = row
+    title, line, pick, unit, form, _ = row
     if line not in results:
         return None
     cells = []
@@ -133,12 +135,20 @@ def row_text(results, row, brokers):
             cells.append(cell(values, form))
         else:
             cells.append("no result" if failed(results, line, broker) else "")
-    judged = [found for goal in goals if (found := judge(results, row, goal))]
-    words = []
-    for goal, met, ratio in judged:
-        seen = "" if ratio is None else f" ({ratio:.2f})"
-        words.append(f"{goal}{seen}: {'yes' if met else '**no**'}")
-    return f"| {title} | {unit} | {' | '.join(cells)} | {'; '.join(words)} |"
+    return f"| {title} | {unit} | {' | '.join(cells)} |"
+
+
+def goals(page):
+    """A line for each goal that can be judged: whether the raw figures meet it."""
+    results = load_results(page)
+    lines = []
+    for row in page.rows:
+        for goal in row[5]:
+            if found := judge(results, row, goal):
+                text, met, ratio = found
+                seen = "" if ratio is None else f" ({ratio:.2f})"
+                lines.append(f"{'met   ' if met else 'missed'}  {row[1]}, {row[0]}: {text}{seen}")
+    return lines
 
 
 def table(page):
@@ -152,8 +162,8 @@ def table(page):
         "",
         *page.intro,
         "",
-        f"| what | unit | {' | '.join(HEADS[broker] for broker in page.brokers)} | goal for Walrus |",
-        f"|---|---|{'--:|' * len(page.brokers)}---|",
+        f"| what | unit | {' | '.join(HEADS[broker] for broker in page.brokers)} |",
+        f"|---|---|{'--:|' * len(page.brokers)}",
     ]
     lines += [text for row in page.rows if (text := row_text(results, row, page.brokers))]
     if notes := given_up(results):
@@ -165,11 +175,11 @@ def given_up(results):
     """Records that got no ack do not count as throughput; here they are named."""
     notes = []
     for line, found in results.items():
-        for broker in (WALRUS, KAFKA, FLUSHED):
+        for broker in HEADS:
             count = sum(sum(run["report"].get("failed", {}).values())
                         for run in found["runs"] if run["broker"] == broker and "report" in run)
             if count:
-                notes.append(f"- `{line}`, {NAMES.get(broker, 'Walrus')}: "
+                notes.append(f"- `{line}`, {NAMES.get(broker, HEADS[broker])}: "
                              f"{count:,} records were given up without an ack.")
     return notes
 

@@ -64,6 +64,7 @@ fn everywhere() -> Vec<Known> {
     vec![
         known(["*", "*error_message", "None", "some"], WORDS),
         known(["*", "*error_message", "\"\"", "some"], WORDS),
+        known(["*", "*batch_index_error_message", "*", "*"], WORDS),
         known(["*", "*error_message", "\"\"", "None"], NO_WORDS),
     ]
 }
@@ -87,10 +88,6 @@ fn writes() -> Vec<Known> {
         known(
             ["produce in a transaction that nobody began v9", "*base_offset", "0", "-1"],
             TRANSACTIONS,
-        ),
-        known(
-            ["produce a batch from far in the future v9", "*record_errors*", "*", "*"],
-            "records are not decoded on the way in, so it is the batch that is refused",
         ),
         known(
             ["produce a batch again v9", "*log_append_time_ms", "some", "-1"],
@@ -145,15 +142,14 @@ fn reads() -> Vec<Known> {
 /// What is not served is not advertised.
 fn served() -> Vec<Known> {
     let absent: &[(&[&str], &str)] = &[
-        (&["17", "36", "38", "39", "40", "41"], "who a client is comes later"),
+        (&["38", "39", "40", "41"], "there are no delegation tokens"),
         (&["24", "25", "26", "27", "28"], "transactions come later"),
-        (&["48", "49"], "quotas come later"),
+        (&["49"], "quotas come later"),
         (&["68", "69"], "the group protocol of KIP-848 comes later"),
         (&["76", "77", "78", "79", "90", "91", "92"], "share groups come later, if ever"),
         (&["83", "84", "85", "86", "87"], "what Kafka's nodes ask each other about share groups"),
         (&["88", "89"], "groups of streams come later, if ever"),
         (&["34"], "a node has one folder"),
-        (&["57"], "features follow the program"),
         (&["80", "81"], "nodes are taken in and out by walrusctl"),
     ];
     let newer: &[(&[&str], &str)] = &[
@@ -182,16 +178,11 @@ fn served() -> Vec<Known> {
 }
 
 fn topics() -> Vec<Known> {
-    let fixed = "it follows from how segments are written, and is shown as what it comes to";
-    let without = "there is nothing that it would change";
+    let promised = "another value would change a promise, so there is only one";
     let broker = "the settings of these two nodes are not the same";
     vec![
         known(["create a topic twice in one request v*", "topics[*", "absent", "*"], REPEATED),
         known(["delete a topic twice in one request v*", "*", "absent", "*"], REPEATED),
-        known(
-            ["create a compacted topic v7", "topics[*", "*", "*"],
-            "there is no compaction yet, and a topic that wants it is refused by that name",
-        ),
         known(["create a topic by defaults v7", "*num_partitions", "4", "1"], broker),
         known(
             ["*topic* v7", "topics[*].topic_id", "some", "00000000-0000-0000-0000-000000000000"],
@@ -201,14 +192,9 @@ fn topics() -> Vec<Known> {
             ["create a topic whose name differs by a dot v7", "topics[*_x]*", "*", "*"],
             "two names that metrics would confuse are refused also within one request",
         ),
-        known(["*topic*", "*configs[*].read_only", "false", "true"], fixed),
-        known(["*topic*", "*configs[file.delete.delay.ms].*", "*", "*"], fixed),
-        known(["*topic*", "*configs[flush.*].value", "*", "*"], fixed),
-        known(["*topic*", "*configs[index.interval.bytes].value", "\"4096\"", "\"16384\""], fixed),
-        known(["*topic*", "*configs[compression.*.level].*", "*", "absent"], without),
-        known(["*topic*", "*configs[*.replication.throttled.replicas].*", "*", "absent"], without),
-        known(["*topic*", "*configs[local.retention.*", "*", "absent"], without),
-        known(["*topic*", "*configs[remote.*", "*", "absent"], without),
+        known(["*topic*", "*configs[unclean.leader.*].read_only", "false", "true"], promised),
+        known(["*topic*", "*configs[remote.storage.*].read_only", "false", "true"], promised),
+        known(["*topic*", "*configs[file.delete.delay.ms].*", "*", "*"], broker),
         known(["*topic*", "*configs[walrus.*", "absent", "*"], "Walrus's own"),
         known(
             ["*topic*", "*configs[min.insync.replicas].config_source", "3", "5"],

@@ -202,7 +202,7 @@ fn computed(node: &Node) -> Result<f64> {
 fn watch(at: SocketAddr, ends: &Arc<AtomicBool>) -> Result<()> {
     let mut stream = TcpStream::connect(at)?;
     stream.set_read_timeout(Some(Duration::from_secs(2)))?;
-    write!(stream, "GET /v1/stream?every_ms=1000 HTTP/1.0\r\nHost: walrus\r\n\r\n")?;
+    write!(stream, "GET /v1/stream?every_ms=1000 HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
     let ends = Arc::clone(ends);
     thread::spawn(move || {
         let mut bytes = vec![0; 64 << 10];

@@ -9,10 +9,10 @@
    controller may fence it at any moment, so what holds here holds for every
    lease, pause and clock. What leases promise on top is in WalrusLease.tla.
 
-   Names, and where the code has them (crates/metadata, crates/replication):
+   Names, and where the code has them (crates/metadata, crates/replication, crates/controller):
      chain[e]   Partition: the segment of epoch e with its leader (node and
                 life), members, write quorum w, base, end, whether it is sealed
-     life[n]    Node.incarnation: counts the starts of node n
+     life[n]    Node.broker_epoch: counts the starts of node n
      gone       lives that are fenced; no Roll names them as leader
      phase[e]   PartitionLeader.phase of the segment's leader: "open",
                 "proposed", "over" (that life has ended); "none": not opened
@@ -22,7 +22,7 @@
                 storage id, so they neither take appends nor vote
      sent[e]    all appends that the leader ever sent: <<position, batch>>
      acked[e]   Cursors: the end that each member told the leader as durable
-     commit[e]  the leader's commit offset, counted from the segment's base
+     commit[e]  the leader's high watermark, counted from the segment's base
      answers    FenceAnswer: what members told controllers of the open
                 segment: <<member, end>>
      rolls      proposals of leaders: <<epoch, end>>; each may be applied late,
@@ -162,7 +162,7 @@ Commit(e) ==
   /\ UNCHANGED <<metadata, phase, disks, network, faults>>
 
 \* A planned Roll waits until all is committed; a leader that lost its quorum
-\* does not. Either way the end is the commit offset. PartitionLeader::begin_roll.
+\* does not. Either way the end is the high watermark. PartitionLeader::begin_roll.
 Propose(e) ==
   /\ e <= Open /\ e < Len(Sizes) /\ phase[e] = "open"
   /\ phase' = [phase EXCEPT ![e] = "proposed"]
@@ -220,7 +220,7 @@ CutTooSoon(m) ==
 (* The controllers. Whatever they know is in `gone` and `answers`, so there
    may be any number of them, and each may die half way. ForcedSeal. *)
 
-\* Fence{node, incarnation}: the one intent there is.
+\* Fence{node, broker_epoch}: the one intent there is.
 FenceLife ==
   /\ Seg(Open).leader \notin gone /\ Open < Len(Sizes)
   /\ gone' = gone \cup {Seg(Open).leader}

@@ -1,6 +1,7 @@
 //! Several `walrusd` that form one cluster on loopback.
 
 use std::{
+    fmt,
     path::Path,
     time::{Duration, Instant},
 };
@@ -67,6 +68,16 @@ fn small(folder: &Path, more: &[&str]) -> Result<String> {
 /// When the file cannot be written.
 pub fn store_with(folder: &Path, more: &[&str]) -> Result<()> {
     small(folder, more).map(drop)
+}
+
+/// A node does not know the partition, or not yet.
+#[derive(Debug)]
+struct UnknownPartition(i16);
+
+impl fmt::Display for UnknownPartition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the node knows of no such partition: code {}", self.0)
+    }
 }
 
 /// The cluster as one of its nodes shows it.
@@ -282,15 +293,25 @@ impl Cluster {
         let topic = client.ask(9, &request)?.topics.into_iter().next().context("no topic")?;
         let partitions = topic.partitions.into_iter();
         let mut partitions = partitions.filter(|partition| partition.partition_index == index);
-        partitions.next().with_context(|| format!("code {}", topic.error_code))
+        partitions.next().with_context(|| UnknownPartition(topic.error_code))
     }
 
-    /// Who leads a partition, as node `id` says.
+    /// Who leads a partition, as node `id` says. A topic that another node has just created is waited
+    /// for.
     ///
     /// # Errors
     /// When it does not answer, or nobody leads.
     pub fn leader(&self, id: i32, topic: &str, index: i32) -> Result<i32> {
-        let leader = self.partition_shown_by(id, topic, index)?.leader_id.0;
+        let began = Instant::now();
+        let shown = loop {
+            let shown = self.partition_shown_by(id, topic, index);
+            let is_unknown = shown.as_ref().is_err_and(|why| why.is::<UnknownPartition>());
+            if !is_unknown || began.elapsed() > PATIENCE {
+                break shown?;
+            }
+            std::thread::sleep(Duration::from_millis(10));
+        };
+        let leader = shown.leader_id.0;
         ensure!(leader >= 0, "nobody leads");
         Ok(leader)
     }

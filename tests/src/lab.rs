@@ -19,6 +19,7 @@ use std::{
     fs,
     io::{self, BufRead as _, BufReader, Read as _, Write as _},
     net::{IpAddr, Ipv4Addr, SocketAddr},
+    path::Path,
     process::{self, Command, Stdio},
     sync::atomic::{AtomicU32, Ordering},
     thread,
@@ -55,7 +56,7 @@ pub fn inside(test: &str, programs: &[&str], body: impl FnOnce() -> Result<()>) 
         return Ok(());
     }
     if std::env::var_os(WITHOUT).is_some_and(|set| !set.is_empty()) {
-        return leave_out(test);
+        return leave_out(test, &format!("{WITHOUT} is set"));
     }
     let mut command = Command::new("unshare");
     command
@@ -104,11 +105,14 @@ fn end_with_whoever_began() {
     });
 }
 
-/// Tells that a test was left out, past what captures a test's output.
-fn leave_out(test: &str) -> Result<()> {
+/// Says that a test was left out and why, past what captures a test's output.
+///
+/// # Errors
+/// When that cannot be written.
+pub fn leave_out(test: &str, why: &str) -> Result<()> {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let count = COUNT.fetch_add(1, Ordering::Relaxed) + 1;
-    let line = format!("left out: {test}, for {WITHOUT} is set\n");
+    let line = format!("left out: {test}, for {why}\n");
     writeln!(io::stderr(), "{line}{count} left out so far in this program")?;
     if let Some(path) = std::env::var_os(LEFT_OUT).filter(|path| !path.is_empty()) {
         let mut file = fs::File::options().create(true).append(true).open(path)?;
@@ -258,6 +262,16 @@ impl Lab {
     pub fn heal_all(&self) -> Result<()> {
         self.shape(|_, _| false)
     }
+}
+
+/// Puts a small file system of its own, in memory, in the place of a folder. It goes with the test's
+/// namespaces.
+///
+/// # Errors
+/// Outside of [`inside`], and when the system refuses.
+pub fn mount_small(folder: &Path, bytes: u64) -> Result<()> {
+    ensure!(std::env::var_os(INSIDE).is_some(), "it is mounted inside of namespaces");
+    run("mount", &format!("-t tmpfs -o size={bytes} tmpfs {}", folder.display()))
 }
 
 fn address(number: u8) -> Ipv4Addr {

@@ -85,17 +85,17 @@ impl Load {
         until(&format!("{records} more acks"), || self.acked() > enough)
     }
 
-    /// Waits until no partition keeps its records waiting; answers how long that took. Looks a
-    /// second later at the earliest: whatever stands still is seen by then.
+    /// Waits until every partition has acknowledged what was sent to it up to now and a second
+    /// later; returns how long that took. However slow the disk is, a partition that stands still
+    /// is seen, and one that goes on is not taken for it.
     ///
     /// # Errors
     /// When one does.
     pub fn goes_on(&self, when: &str) -> Result<Duration> {
-        let before = self.acked();
         thread::sleep(Duration::from_secs(1));
-        let waiting_max = u64::from(RATE) / 20;
+        let (acked, sent) = (self.acked(), self.producer.sent_to_each());
         let took = until(&format!("every partition's acks {when}"), || {
-            self.acked() > before && self.producer.in_flight() < waiting_max
+            self.acked() > acked && self.producer.settled_of_each() >= sent
         })?;
         Ok(took + Duration::from_secs(1))
     }

@@ -32,6 +32,8 @@ pub struct NodeSettings {
     pub flags: Vec<String>,
     /// A program that becomes the node: it is given the node's command line.
     pub through: Option<PathBuf>,
+    /// Another `walrusd` than the one of this checkout.
+    pub walrusd: Option<PathBuf>,
 }
 
 impl NodeSettings {
@@ -83,6 +85,9 @@ impl Addresses {
 /// test would have one between the look at it and the node's own start, or while a node is down.
 const PORTS: Range<u16> = 10_240..32_000;
 
+/// Peer ports that stand in the data folders of `tests/released`: those nodes cannot have others.
+const RESERVED: Range<u16> = 21_000..21_010;
+
 /// A listener at a port that nobody else of this process was given before the others ran out.
 fn listener() -> Result<TcpListener> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
@@ -92,6 +97,9 @@ fn listener() -> Result<TcpListener> {
     for _ in 0..count {
         let at = (begin + NEXT.fetch_add(1, Ordering::Relaxed) % count) % count;
         let port = PORTS.start + u16::try_from(at)?;
+        if RESERVED.contains(&port) {
+            continue;
+        }
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(listener) => return Ok(listener),
             Err(why) if why.kind() == io::ErrorKind::AddrInUse => {}
@@ -155,6 +163,16 @@ impl Node {
         self.id
     }
 
+    /// Is started with these settings from now on.
+    pub fn configure(&mut self, settings: NodeSettings) {
+        self.settings = settings;
+    }
+
+    /// Is started as that `walrusd` from now on; `None` is the one of this checkout.
+    pub fn becomes(&mut self, walrusd: Option<PathBuf>) {
+        self.settings.walrusd = walrusd;
+    }
+
     /// Starts the process, the first time or again, on the same folder and ports.
     ///
     /// # Errors
@@ -174,7 +192,10 @@ impl Node {
         }
         let Addresses { client, peer, admin } = self.addresses;
         let log = File::options().create(true).append(true).open(self.log_path())?;
-        let walrusd = program("walrusd")?;
+        let walrusd = match &self.settings.walrusd {
+            Some(other) => other.clone(),
+            None => program("walrusd")?,
+        };
         let first = self.settings.through.as_ref().unwrap_or(&walrusd);
         let mut command = match &self.host {
             Some(host) => host.command(first),
@@ -261,7 +282,17 @@ impl Node {
     /// When it is not running.
     pub fn freeze(&self) -> Result<()> {
         self.frozen.store(true, Ordering::Relaxed);
-        self.signal("STOP")
+        self.signal("STOP")?;
+        // Its other threads go on until the first one has received the signal: on a busy machine for
+        // long enough to acknowledge a batch.
+        let (status, began) = (format!("/proc/{}/status", self.pid()?), Instant::now());
+        while !std::fs::read_to_string(&status)?.to_lowercase().contains("state:\tt") {
+            if began.elapsed() > READY_MAX {
+                bail!("node {} does not stop:\n{}", self.id, self.log());
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        Ok(())
     }
 
     /// Lets a frozen process go on (SIGCONT).
@@ -274,7 +305,11 @@ impl Node {
         Ok(())
     }
 
-    fn signal(&self, signal: &str) -> Result<()> {
+    /// Sends the process a signal, like `HUP`.
+    ///
+    /// # Errors
+    /// When it is not running.
+    pub fn signal(&self, signal: &str) -> Result<()> {
         let pid = self.pid()?;
         let asked = Command::new("kill").arg(format!("-{signal}")).arg(pid.to_string()).status()?;
         if !asked.success() {
@@ -339,9 +374,23 @@ impl Node {
     /// # Errors
     /// When nobody answers.
     pub fn admin_get(&self, path: &str) -> Result<(u16, String)> {
+        self.admin_ask("GET", path, "")
+    }
+
+    /// A POST of JSON on the admin port: status and body.
+    ///
+    /// # Errors
+    /// When nobody answers.
+    pub fn admin_post(&self, path: &str, body: &str) -> Result<(u16, String)> {
+        self.admin_ask("POST", path, body)
+    }
+
+    fn admin_ask(&self, method: &str, path: &str, body: &str) -> Result<(u16, String)> {
         let mut stream = TcpStream::connect_timeout(&self.addresses.admin, Duration::from_secs(2))?;
         stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: walrus\r\nConnection: close\r\n\r\n")?;
+        let (kind, length) = ("Content-Type: application/json", body.len());
+        let head = format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n");
+        write!(stream, "{head}{kind}\r\nContent-Length: {length}\r\n\r\n{body}")?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer)?;
         let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok());
@@ -427,15 +476,29 @@ pub fn program(name: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
+/// Cargo's flags that select a program with the features that `cargo test --workspace` has built it
+/// with; with others cargo builds most of the workspace a second time.
+pub fn selection(name: &str) -> [&str; 4] {
+    ["-p", name, "--features", "walrus-admin/openapi"]
+}
+
 fn build(name: &str) -> Result<PathBuf> {
-    if let Some(path) = std::env::var_os(name.to_uppercase()) {
+    if let Some(path) = std::env::var_os(name.to_uppercase().replace('-', "_")) {
         return Ok(path.into());
     }
     let test = std::env::current_exe()?;
     // …/<profile>/deps/<test>: the programs lie beside `deps`.
     let profile = test.parent().and_then(Path::parent).context("a test has a target folder")?;
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "--quiet", "--locked", "-p", name, "--bin", name]);
+    // Cargo describes the test's package in these. The build script of ring watches them, so cargo
+    // would build ring, and all that uses it, again for each package that has such a test.
+    for (variable, _) in std::env::vars_os() {
+        let is = |start| variable.to_string_lossy().starts_with(start);
+        if is("CARGO_PKG_") || is("CARGO_MANIFEST_") {
+            cargo.env_remove(&variable);
+        }
+    }
+    cargo.args(["build", "--quiet", "--locked", "--bin", name]).args(selection(name));
     if profile.file_name().is_some_and(|name| name == "release") {
         cargo.arg("--release");
     }

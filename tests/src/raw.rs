@@ -1,7 +1,7 @@
 //! Kafka requests by hand, for what no client library sends.
 
 use std::{
-    io::{Read as _, Write as _},
+    io::{Read, Write},
     net::{SocketAddr, TcpStream},
     time::Duration,
 };
@@ -10,13 +10,13 @@ use anyhow::{Result, bail};
 use bytes::{Bytes, BytesMut};
 use walrus_wire::kafka_protocol::{
     messages::{RequestHeader, ResponseHeader},
-    protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request},
+    protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
 };
 
 /// A connection that sends what it is told to.
 #[derive(Debug)]
-pub struct RawClient {
-    stream: TcpStream,
+pub struct RawClient<S = TcpStream> {
+    stream: S,
     correlation_id: i32,
 }
 
@@ -29,7 +29,14 @@ impl RawClient {
         let stream = TcpStream::connect(address)?;
         stream.set_read_timeout(Some(Duration::from_secs(20)))?;
         stream.set_nodelay(true)?;
-        Ok(Self { stream, correlation_id: 0 })
+        Ok(Self::over(stream))
+    }
+}
+
+impl<S: Read + Write> RawClient<S> {
+    /// Uses an open connection, for example one with TLS.
+    pub fn over(stream: S) -> Self {
+        Self { stream, correlation_id: 0 }
     }
 
     /// Sends a request and decodes its answer.
@@ -51,7 +58,8 @@ impl RawClient {
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
-            .with_correlation_id(self.correlation_id);
+            .with_correlation_id(self.correlation_id)
+            .with_client_id(Some(StrBytes::from_static_str("walrus-tests")));
         header.encode(&mut frame, R::header_version(version))?;
         request.encode(&mut frame, version)?;
         self.send_frame(&frame)
@@ -101,6 +109,10 @@ impl RawClient {
 
     /// Whether the other side closed the connection.
     pub fn is_closed(&mut self) -> bool {
-        matches!(self.stream.read(&mut [0]), Ok(0) | Err(_))
+        match self.stream.read(&mut [0]) {
+            Ok(read) => read == 0,
+            // The timeout of the read: the connection is still open.
+            Err(why) => why.kind() != std::io::ErrorKind::WouldBlock,
+        }
     }
 }

@@ -29,7 +29,7 @@ impl Stream {
         let mut stream = TcpStream::connect(at)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         let last = last.map(|last| format!("Last-Event-ID: {last}\r\n")).unwrap_or_default();
-        write!(stream, "GET /v1/stream?{query} HTTP/1.0\r\nHost: walrus\r\n{last}\r\n")?;
+        write!(stream, "GET /v1/stream?{query} HTTP/1.0\r\nHost: localhost\r\n{last}\r\n")?;
         Ok(stream)
     }
 

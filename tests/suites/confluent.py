@@ -31,19 +31,13 @@ PROGRAMS = {
 }
 #: An example that takes longer hangs; each takes a second or two, those of groups a few.
 PATIENCE_S = 30
-#: One that is listed because it never ends costs so much in each run.
-TRANSACTION_S = 8
 RECORDS = 12
 
 #: Words of what it fails with, and why.
 Known = collections.namedtuple("Known", "words reason")
 #: Where the broker is Walrus.
 WALRUS = {
-    "admin-acls": Known("SECURITY_DISABLED", "there are no ACLs"),
-    "admin-scram": Known("somebody: Error: .*", "there are no users with passwords"),
-    "transactions": Known(
-        "no end after", "there are no transactions; librdkafka asks for their coordinator again, "
-        "whatever the refusal, until init_transactions times out, and here it has no limit"),
+    "transactions": Known("does not support transactions", "there are no transactions"),
 }
 
 
@@ -110,14 +104,14 @@ class Bench:
         # Unbuffered: what it says is looked at while it runs.
         return [self.python, "-B", "-u", str(self.folder / program), *map(str, arguments)]
 
-    def run(self, program, *arguments, stdin="", ends=0, patience_s=PATIENCE_S):
+    def run(self, program, *arguments, stdin="", ends=0):
         """Runs one to its end, and keeps what it says."""
         try:
             done = subprocess.run(self.command(program, *arguments), input=stdin, text=True,
-                                  capture_output=True, timeout=patience_s)
+                                  capture_output=True, timeout=PATIENCE_S)
         except subprocess.TimeoutExpired as late:
             said = late.stdout.decode() if late.stdout else ""
-            raise Failed(f"{program}: no end after {patience_s} s\n{said}") from None
+            raise Failed(f"{program}: no end after {PATIENCE_S} s\n{said}") from None
         self.output = done.stdout + done.stderr
         if done.returncode != ends:
             raise Failed(f"{program} ended with {done.returncode}\n{self.output}")
@@ -362,8 +356,7 @@ def admin_scram(bench):
 
 def transactions(bench):
     bench.topic("taken")
-    bench.run("eos_transactions.py", "-b", bench.bootstrap, "-t", "taken", "-o", "made",
-              patience_s=TRANSACTION_S)
+    bench.run("eos_transactions.py", "-b", bench.bootstrap, "-t", "taken", "-o", "made")
     if "Committing final transaction" not in bench.output:
         raise Failed(f"no transaction\n{bench.output}")
 

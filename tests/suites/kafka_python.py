@@ -21,11 +21,12 @@ TEST_TIMEOUT_S, SUITE_TIMEOUT_S = 60, 170
 #: report has, and why.
 Known = collections.namedtuple("Known", "outcome words reason")
 
-NO_TRANSACTIONS = Known("failed", "coordinator with type 1", "there are no transactions")
+NO_TRANSACTIONS = Known("failed", "TransactionalIdAuthorizationFailed",
+                        "there are no transactions")
 OWN_KAFKA = Known("skipped", "Testing on external Kafka Broker",
-                  "starts a Kafka of its own with SASL, which Walrus does not have")
+                  "starts a Kafka of its own with SASL")
 OWN_TLS = Known("failed", "FileNotFoundError|no Kafka is started here",
-                "starts a Kafka of its own with TLS, which Walrus does not have")
+                "starts a Kafka of its own with TLS")
 
 #: Whatever the broker is.
 ANYWHERE = {
@@ -40,8 +41,6 @@ ANYWHERE = {
 
 #: Where the broker is Walrus.
 WALRUS = {
-    "admin::test_create_describe_delete_acls":
-        Known("failed", "SecurityDisabledError", "there are no ACLs"),
     "admin::test_alter_replica_log_dirs":
         Known("failed", "does not support the 'AlterReplicaLogDirsRequest'",
               "a node has one folder: no replica can move to another"),

@@ -25,7 +25,8 @@ use walrus_tests::{
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
-        BrokerId, CreateTopicsRequest, TopicName,
+        BrokerId, CreatePartitionsRequest, CreateTopicsRequest, TopicName,
+        create_partitions_request::CreatePartitionsTopic,
         create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
     },
     protocol::StrBytes,
@@ -108,13 +109,15 @@ fn a_cluster_of_one_is_joined_through_any_member() -> Result<()> {
     let folder = folder()?;
     let alone = Node::start(&folder.path().join("n1"), NodeSettings::default())?;
     let mut cluster = Cluster::of(alone);
-    topic::create(&cluster.client(), &Topics::one("before", 2), 1, &[])?;
+    let load = Load::start(&cluster, "before", 1)?;
+    load.until_more(1_000)?;
+    let (history, topics) = load.stop()?;
     ensure!(cluster.join(folder.path(), 1, &NodeSettings::default())? == 2);
     ensure!(cluster.join(folder.path(), 2, &NodeSettings::default())? == 3);
     let shown = cluster.shown_by(3)?;
     ensure!(shown.nodes.len() == NODES && shown == cluster.shown_by(1)?, "{shown:?}");
-    ensure!(cluster.leader(3, "before", 0)? == 1, "what was there is there");
-    Ok(())
+    // Who leads is no part of it: the cluster balances leaders as soon as there are others.
+    read(&cluster.client(), &topics, &history).map(drop)
 }
 
 #[test]
@@ -253,7 +256,6 @@ fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result
     verify(load, &cluster)
 }
 
-/// The number of rounds; a long run sets more.
 /// A topic without any choice of nodes.
 fn any_topic(name: &str) -> CreatableTopic {
     CreatableTopic::default()
@@ -262,7 +264,7 @@ fn any_topic(name: &str) -> CreatableTopic {
         .with_replication_factor(-1)
 }
 
-/// Makes one topic after the other until it is told to stop. Answers how many.
+/// Makes one topic after the other, and lets it grow, until it is told to stop. Answers how many.
 fn make_topics(at: SocketAddr, name: &str, stop: &AtomicBool) -> Result<usize> {
     let mut client = RawClient::connect(at)?;
     for made in 0.. {
@@ -275,12 +277,20 @@ fn make_topics(at: SocketAddr, name: &str, stop: &AtomicBool) -> Result<usize> {
         let answer = client.ask(7, &request)?;
         let topic = answer.topics.first().context("an answer for the topic")?;
         ensure!(topic.error_code == 0, "topic {made}: {:?}", topic.error_message);
+        let more = CreatePartitionsTopic::default()
+            .with_name(topic.name.clone())
+            .with_count(24)
+            .with_assignments(None);
+        let request = CreatePartitionsRequest::default().with_topics(vec![more]);
+        let answer = client.ask(3, &request)?;
+        let grown = answer.results.first().context("an answer for the partitions")?;
+        ensure!(grown.error_code == 0, "more of topic {made}: {:?}", grown.error_message);
     }
     unreachable!("it makes topics for ever")
 }
 
 #[test]
-fn no_topic_is_refused_because_a_node_dies_while_it_is_made() -> Result<()> {
+fn no_topic_is_refused_because_a_node_dies_while_it_is_made_or_grows() -> Result<()> {
     let folder = folder()?;
     let mut cluster = three(&folder)?;
     cluster.wait_until_all_vote()?;
@@ -315,6 +325,7 @@ fn kill_and_see(cluster: &mut Cluster, victim: i32, asked: i32) -> Result<()> {
     .map(drop)
 }
 
+/// The number of rounds; a long run sets more.
 fn rounds() -> Result<u32> {
     match std::env::var("WALRUS_CLUSTER_ROUNDS") {
         Ok(rounds) => rounds.parse().context("WALRUS_CLUSTER_ROUNDS must be a number"),

@@ -73,7 +73,7 @@ fn nodes_are_as_told(shows: &str, told: &Value) -> bool {
         nodes.iter().all(|node| {
             let row = row(shows, &format!("n{}", node["node"]));
             let state = node["state"].as_str().unwrap_or_default();
-            let raft = if leads(node) { "LEADER" } else { "follows" };
+            let raft = if leads(node) { "leader" } else { "voter" };
             let leases = node["holding"]["leads"].to_string();
             let address = node["addresses"]["client"].as_str().unwrap_or_default();
             [state, raft, &leases, address].iter().all(|cell| row.contains(cell))
@@ -170,9 +170,7 @@ fn group_and_others(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
         let leader = format!("n{}", told["group"]["leader"]);
         ["n1", "n2", "n3"].iter().all(|node| {
             let row = row(shows, node);
-            row.contains(&"agrees")
-                && row.contains(&term.as_str())
-                && row.contains(&leader.as_str())
+            row.contains(&"ok") && row.contains(&term.as_str()) && row.contains(&leader.as_str())
         })
     })?;
     terminal.types("7")?;
@@ -204,10 +202,10 @@ fn group_and_others(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     terminal.until("the clients as told", |shows| {
         document(cluster, "/v1/clients").is_ok_and(|told| clients_are_as_told(shows, &told))
     })?;
-    terminal.types("8/made\r")?;
-    terminal.until("events", |shows| shows.contains("jobs") && shows.contains("with made"))?;
+    terminal.types("8/created\r")?;
+    terminal.until("events", |shows| shows.contains("jobs") && shows.contains("with created"))?;
     terminal.types(":orders/0\r")?;
-    terminal.until("a partition by its name", |shows| shows.contains("must have a batch"))?;
+    terminal.until("a partition by its name", |shows| shows.contains("write quorum"))?;
     Ok(())
 }
 
@@ -217,7 +215,7 @@ fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_kill
     let addresses = Addresses::free(3)?;
     let endpoints = addresses.iter().flat_map(|at| ["--endpoint".to_owned(), at.admin.to_string()]);
     let mut terminal = Terminal::start(&console()?, &endpoints.collect::<Vec<_>>(), LARGE)?;
-    terminal.until("that no node answers", |shows| shows.contains("No node answers."))?;
+    terminal.until("that no node answers", |shows| shows.contains("No node responds."))?;
 
     let mut cluster = Cluster::start_at(folder.path(), addresses, &NodeSettings::default())?;
     let load = Load::start(&cluster, TOPIC, 3)?;
@@ -238,7 +236,7 @@ fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_kill
     // A chain, and the end of who leads it.
     terminal.types(&format!("/{TOPIC}/0\r\r"))?;
     let path = format!("/v1/topics/{TOPIC}/partitions/0/segments");
-    terminal.until("a chain", |shows| shows.contains("must have a batch"))?;
+    terminal.until("a chain", |shows| shows.contains("write quorum"))?;
     let before = document(&cluster, &path)?;
     terminal.until("the chain as told", |shows| chain_is_as_told(shows, &before))?;
     let leader = cluster.leader(1, TOPIC, 0)?;
@@ -329,15 +327,15 @@ fn a_mouse_that_is_taken_chooses_opens_and_orders() -> Result<()> {
     click(&mut terminal, at)?;
     terminal.types("m")?;
     terminal.until("the mouse", |shows| shows.contains("MOUSE ON"))?;
-    ensure!(!terminal.shows().contains("must have a batch"), "what is not taken does nothing");
+    ensure!(!terminal.shows().contains("write quorum"), "what is not taken does nothing");
     let title = place(&terminal.shows(), "SEGMENTS").context("it is there")?;
     click(&mut terminal, title)?;
     terminal.until("another order", |shows| shows.contains("partitions by segments"))?;
     click(&mut terminal, title)?;
-    terminal.until("turned around", |shows| shows.contains("turned around"))?;
+    terminal.until("turned around", |shows| shows.contains("reversed"))?;
     click(&mut terminal, (8, 5))?;
     click(&mut terminal, (8, 5))?;
-    terminal.until("a chain", |shows| shows.contains("must have a batch"))?;
+    terminal.until("a chain", |shows| shows.contains("write quorum"))?;
     terminal.types("m\x03")?;
     let (status, _) = terminal.ended()?;
     ensure!(status.success(), "it ended with {status}");
@@ -356,7 +354,7 @@ fn what_was_recorded_is_played_stepped_through_and_left() -> Result<()> {
     // Held, and stepped back: what came meanwhile is counted.
     terminal.types("[[")?;
     terminal.until("the past", |shows| shows.contains("FROZEN 12:40:0"))?;
-    terminal.until("what came", |shows| shows.contains("(+2 came)"))?;
+    terminal.until("what came", |shows| shows.contains("(+2 new)"))?;
     terminal.types("L")?;
     terminal.until("now", |shows| shows.contains("LIVE"))?;
     // A killed console leaves what it wrote.
@@ -395,7 +393,7 @@ fn keys_that_do_two_things_end_it_before_it_begins() -> Result<()> {
         std::process::Command::new(console()?).args(["--demo", "--config", path]).output()?;
     assert_eq!(asked.status.code(), Some(2));
     let said = String::from_utf8(asked.stderr)?;
-    ensure!(said.contains("q is the key of both back and sort"), "{said}");
+    ensure!(said.contains("q is assigned to both back and sort"), "{said}");
     Ok(())
 }
 

@@ -55,7 +55,7 @@ fn roll_over(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     let before = newest()?;
     terminal.types(&format!(":rollover {TOPIC}/0\r"))?;
     terminal.until("the plan of a rollover", |shows| {
-        shows.contains(&format!("Plan: rollover {TOPIC}/0")) && shows.contains("[ leave ]")
+        shows.contains(&format!("Plan: rollover {TOPIC}/0")) && shows.contains("[ cancel ]")
     })?;
     // The way out is chosen at first.
     terminal.types("\r")?;
@@ -63,7 +63,7 @@ fn roll_over(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     assert_eq!(told(cluster, "rollover")?.0, 0);
 
     terminal.types(&format!(":rollover {TOPIC}/0\r"))?;
-    terminal.until("the plan again", |shows| shows.contains("[ leave ]"))?;
+    terminal.until("the plan again", |shows| shows.contains("[ cancel ]"))?;
     terminal.types(&format!("{RIGHT}\r"))?;
     let (_, one) = loop {
         let (number, one) = told(cluster, "rollover")?;
@@ -95,7 +95,7 @@ fn drain(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
     assert_eq!((&two["state"], &two["holding"]["open"]), (&"draining".into(), &0.into()), "{two}");
 
     terminal.types(":undrain n2\r")?;
-    terminal.until("the plan of an undrain", |shows| shows.contains("[ leave ]"))?;
+    terminal.until("the plan of an undrain", |shows| shows.contains("[ cancel ]"))?;
     terminal.types(&format!("{RIGHT}\r"))?;
     until_done(terminal, "undrain", "n2")
 }
@@ -161,7 +161,8 @@ fn a_cluster_in_production_is_not_changed_before_it_is_unlocked() -> Result<()> 
     let mut terminal = Terminal::start(&console()?, &arguments, LARGE)?;
     terminal.until("production", |shows| shows.contains("PRODUCTION") && shows.contains("3/3"))?;
     terminal.types(":transfer n2\r")?;
-    terminal.until("why not", |shows| shows.contains("this is read-only; :rw unlocks it"))?;
+    terminal
+        .until("why not", |shows| shows.contains("the console is read-only; :rw unlocks it"))?;
     assert_eq!(document(&cluster, "/v1/operations")?["items"], serde_json::json!([]));
 
     let leader = document(&cluster, "/v1/raft")?["leader"].as_i64().context("a leader")?;

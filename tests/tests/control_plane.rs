@@ -210,7 +210,10 @@ fn a_config_that_was_set_is_in_force_with_the_answer() -> Result<()> {
     ensure!(broker.set("t", "message.timestamp.type", "LogAppendTime")? == 0);
     let (code, _, stamp) = broker.write("t", &[1], 10)?;
     ensure!(code == 0 && stamp > 1_700_000_000_000, "stamped {stamp}");
-    ensure!(broker.set("t", "cleanup.policy", "compact")? == ResponseError::InvalidConfig.code());
+    ensure!(broker.set("t", "cleanup.policy", " compact, delete ")? == 0);
+    ensure!(broker.describe(4, "t", "cleanup.policy")?.as_deref() == Some("compact,delete"));
+    let keyless = broker.write("t", &[1], 10)?.0;
+    ensure!(keyless == ResponseError::InvalidRecord.code(), "{keyless}");
 
     for version in versions(Api::AlterConfigs) {
         let value = format!("{}", 5_000 + version);
@@ -279,10 +282,12 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
             let told = &answer.topics[0].partitions[0];
             Ok((told.error_code, told.end_offset))
         };
-        ensure!(ask(1, -1)? == (0, 4), "version {version}: {:?}", ask(1, -1)?);
+        // One leader wrote all of it.
+        ensure!(ask(1, -1)? == (0, 8), "version {version}: {:?}", ask(1, -1)?);
         ensure!(ask(current, current)? == (0, 8), "version {version}");
         ensure!(ask(current + 1, -1)? == (0, -1), "version {version}");
-        ensure!(ask(1, current - 1)?.0 == ResponseError::FencedLeaderEpoch.code());
+        ensure!(ask(1, current - 1)? == (0, 8), "version {version}: the leader stayed");
+        ensure!(ask(1, 0)?.0 == ResponseError::FencedLeaderEpoch.code());
         ensure!(ask(1, current + 1)?.0 == ResponseError::UnknownLeaderEpoch.code());
     }
     for (version, to) in [(0, 3), (1, 5), (2, -1)] {
@@ -313,9 +318,14 @@ fn producer_ids_are_never_given_twice_and_transactions_are_refused() -> Result<(
             let answer = broker.client.ask(version, &request)?;
             ensure!((answer.error_code, answer.producer_epoch) == (0, 0), "{answer:?}");
             ensure!(given.insert(answer.producer_id.0), "life {life}: given twice: {answer:?}");
-            let named = request.with_transactional_id(Some(TransactionalId(text("t"))));
-            let code = broker.client.ask(version, &named)?.error_code;
-            ensure!(code == ResponseError::InvalidRequest.code(), "version {version}: {code}");
+            for (id, refusal) in [
+                ("t", ResponseError::TransactionalIdAuthorizationFailed),
+                ("", ResponseError::InvalidRequest),
+            ] {
+                let named = request.clone().with_transactional_id(Some(TransactionalId(text(id))));
+                let code = broker.client.ask(version, &named)?.error_code;
+                ensure!(code == refusal.code(), "version {version}, {id:?}: {code}");
+            }
         }
         broker.node.kill()?;
         broker.node.restart()?;

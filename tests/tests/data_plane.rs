@@ -154,7 +154,7 @@ fn a_batch_that_is_not_sound_gets_kafkas_error_and_nothing_is_stored() -> Result
         ("too large", sound(100_000), ResponseError::MessageTooLarge),
         (
             "a timestamp of tomorrow",
-            with(2, |h| h.max_timestamp.0 += 86_400_000),
+            with(2, |h| h.base_timestamp.0 += 86_400_000),
             ResponseError::InvalidTimestamp,
         ),
     ];

@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Node, NodeSettings, raw::RawClient, text::TextClient};
+use walrus_tests::{Node, NodeSettings, load::Load, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -93,7 +93,7 @@ fn a_flipped_byte_in_a_segment_is_named_and_never_served() -> Result<()> {
     assert!(sound.error_code == 0 && holds(&sound, "payload-10"), "other segments are served");
     let log = node.log();
     assert!(
-        log.contains("damaged bytes were found") && log.contains("offsets 4 to 5 are damaged"),
+        log.contains("corrupt data on disk") && log.contains("offsets 4 to 5 are damaged"),
         "{log}"
     );
     Ok(())
@@ -120,7 +120,7 @@ fn a_flipped_byte_in_the_wal_before_its_tail_is_named_and_never_served() -> Resu
     let damaged = fetch(&mut client, "flips", 4)?;
     assert_eq!(damaged.error_code, ResponseError::KafkaStorageError.code(), "{damaged:?}");
     let log = node.log();
-    assert!(log.contains("damaged records were found") && log.contains("from=4 to=5"), "{log}");
+    assert!(log.contains("the log has damaged records") && log.contains("from=4 to=5"), "{log}");
     Ok(())
 }
 
@@ -172,12 +172,34 @@ fn a_failed_flush_is_never_acked_and_ends_the_node_with_the_reason() -> Result<(
     tracing.wait()?;
     assert!(!status.success(), "{status}");
     let log = node.log();
-    assert!(log.contains("the node cannot go on"), "{log}");
+    assert!(log.contains("the node failed and stops"), "{log}");
 
     node.restart()?;
     let mut client = TextClient::connect(node.client_address())?;
     for entry in 0..10 {
         assert_eq!(client.ask(b"GET t")?, format!("OK {entry}").as_bytes());
     }
+    Ok(())
+}
+
+#[test]
+fn nothing_is_stored_twice_when_flushes_fail_under_an_idempotent_producer() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let load = Load::start_at(&node.cluster(), "once", 1)?;
+    for _ in 0..3 {
+        load.until_more(2_000)?;
+        // What was written is on the disk when its flush fails, so the next start finds it.
+        let Some(mut tracing) = fail_flushes(node.pid()?)? else {
+            println!("skipped: strace is not on this machine");
+            return Ok(());
+        };
+        let status = node.ended()?;
+        tracing.wait()?;
+        ensure!(!status.success(), "{status}");
+        node.restart()?;
+    }
+    load.until_more(2_000)?;
+    load.verify(&node.cluster())?;
     Ok(())
 }

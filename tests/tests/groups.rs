@@ -5,6 +5,7 @@
 
 use std::{
     collections::BTreeSet,
+    process::Command,
     sync::atomic::{AtomicUsize, Ordering},
     time::{Duration, Instant},
 };
@@ -15,10 +16,15 @@ use rdkafka::{
     consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext, Rebalance},
     producer::{BaseProducer, BaseRecord, Producer as _},
 };
-use walrus_load::topic::{self, Topics};
+use walrus_load::{
+    retry::retried,
+    topic::{self, Topics},
+};
 use walrus_tests::{
     Cluster, NodeSettings,
+    load::until,
     offsets::{VERSION, commit_request, committed as committed_alone},
+    program,
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{messages::FindCoordinatorRequest, protocol::StrBytes};
@@ -176,6 +182,31 @@ fn told_coordinator(client: &mut RawClient, group: &str) -> Result<Option<i32>> 
 }
 
 #[test]
+fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    make(&cluster)?;
+    produce(&cluster, 0..60)?;
+    // It does not subscribe, so no heartbeat finds out that the coordinator has moved.
+    let mut config = config(&cluster);
+    config.set("group.id", "readers").set("auto.offset.reset", "earliest");
+    let consumer: Member = config.create_with_context(Seen::default())?;
+    committed(&consumer)?;
+    let former = coordinator(&cluster, 1, "readers")?;
+    until("a drain that moves the coordinator", || {
+        let admin = cluster.node(1).admin_address();
+        let words = format!("--endpoint {admin} node drain {former} --yes");
+        let drain =
+            program("walrusctl").map(|ctl| Command::new(ctl).args(words.split(' ')).output());
+        drain.is_ok() && coordinator(&cluster, former, "readers").is_ok_and(|now| now != former)
+    })?;
+    let mut all = TopicPartitionList::new();
+    all.add_partition_range(TOPIC, 0, i32::try_from(PARTITIONS)? - 1);
+    consumer.assign(&all)?;
+    poll(&[&consumer], |came| Ok(came.len() == 60)).map(drop)
+}
+
+#[test]
 fn members_share_a_topic_and_the_next_ones_go_on_where_they_committed() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -292,7 +323,8 @@ fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Res
     let member = join(&cluster, "readers", &[])?;
     until_shared(&[&member])?;
     let before = rebalances(&member);
-    let bounds = || member.fetch_watermarks("__consumer_offsets", 0, PATIENCE);
+    let bounds =
+        || retried(PATIENCE, |limit| member.fetch_watermarks("__consumer_offsets", 0, limit));
     let until = Instant::now() + PATIENCE;
     let mut offset = 0;
     // Twice, so that a log which began with a state is written anew as well.

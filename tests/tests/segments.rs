@@ -3,10 +3,14 @@
 use std::{
     path::{Path, PathBuf},
     thread,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use rdkafka::{
+    ClientConfig,
+    producer::{BaseProducer, BaseRecord, Producer as _},
+};
 use walrus_load::{
     topic::{self, Topics},
     verify::{History, VerifyProducer, VerifySettings, read_back},
@@ -20,10 +24,12 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
+const PATIENCE: Duration = Duration::from_secs(60);
+
 fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
     let began = Instant::now();
     while !is_there() {
-        ensure!(began.elapsed() < Duration::from_secs(60), "{what} did not come");
+        ensure!(began.elapsed() < PATIENCE, "{what} did not come");
         thread::sleep(Duration::from_millis(5));
     }
     Ok(())
@@ -110,6 +116,57 @@ fn retention_by_generations_frees_the_files() -> Result<()> {
     Ok(())
 }
 
+/// The pruned segments that a node keeps: when each was pruned, its first offset, its file.
+fn kept(node: &Node) -> Vec<(u64, i64, PathBuf)> {
+    let folder = node.data_dir().join("node_1/user_data/pruned");
+    let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let parsed = files.filter_map(|file| {
+        let name = file.file_name().into_string().ok()?;
+        let mut parts = name.strip_suffix(".pruned")?.split('.');
+        Some((parts.next()?.parse().ok()?, parts.nth(2)?.parse().ok()?, file.path()))
+    });
+    parsed.collect()
+}
+
+#[test]
+fn what_retention_deletes_can_be_read_in_pruned_until_its_grace_time_is_over() -> Result<()> {
+    const GRACE_MS: u64 = 3_000;
+    let folder = tempfile::tempdir()?;
+    let settings = NodeSettings::default()
+        .env("WALRUS_MAX_SEGMENT_ENTRIES", 10)
+        .env("WALRUS_RETENTION_GENERATIONS", 2)
+        .env("WALRUS_MONITOR_CHECK_MS", 20)
+        .env("WALRUS_PRUNED_KEEP_MS", GRACE_MS);
+    let node = Node::start(&folder.path().join("data"), settings)?;
+    let mut client = TextClient::connect(node.client_address())?;
+    client.ask(b"REGISTER undo")?;
+    let mut put = |entries: std::ops::Range<u32>| -> Result<()> {
+        for entry in entries {
+            assert_eq!(client.ask(format!("PUT undo {entry}").as_bytes())?, b"OK");
+        }
+        Ok(())
+    };
+    put(0..25)?;
+    // A segment that is deleted before its records are in a file leaves none.
+    until("the files of the first segments", || segment_files(&node).len() >= 2)?;
+    put(25..60)?;
+    until("a deleted segment whose file has its records", || {
+        // A record batch begins with its first offset.
+        kept(&node).iter().any(|(_, first, file)| {
+            std::fs::read(file).is_ok_and(|bytes| bytes.starts_with(&first.to_be_bytes()))
+        })
+    })?;
+    let mut last = 0;
+    until("the end of the grace time", || {
+        let kept = kept(&node);
+        last = kept.iter().map(|(pruned_at, ..)| *pruned_at).fold(last, u64::max);
+        kept.is_empty()
+    })?;
+    let now = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?;
+    assert!(now >= last + GRACE_MS, "the last file went after {} ms", now - last);
+    Ok(())
+}
+
 #[test]
 fn deleting_a_topic_frees_everything() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -144,7 +201,10 @@ fn a_full_disk_refuses_producers_and_nobody_else() -> Result<()> {
     let node = Node::start(&data, settings)?;
     let mut client = TextClient::connect(node.client_address())?;
     let answer = String::from_utf8(client.ask(b"PUT t after")?)?;
-    assert!(answer.starts_with("ERR ") && answer.contains("reserve"), "{answer}");
+    assert!(
+        answer.starts_with("ERR ") && answer.contains("disk of the leader is full"),
+        "{answer}"
+    );
     assert_eq!(client.ask(b"GET t")?, b"OK before", "reads go on");
     assert_eq!(client.ask(b"REGISTER other")?, b"OK", "metadata goes on");
     Ok(())
@@ -162,6 +222,9 @@ fn partitions_that_a_crash_left_open_are_sealed_by_a_few_commands() -> Result<()
     }
     node.kill()?;
     node.restart()?;
+    // What is put off until somebody asks for it is no outage.
+    let (_, health) = node.admin_get("/v1/cluster/health")?;
+    ensure!(health.contains("\"verdict\":\"ok\""), "{health}");
     let before = applied(&node)?;
     let partitions = (0..i32::from(PARTITIONS))
         .map(|index| ListOffsetsPartition::default().with_partition_index(index).with_timestamp(-1))
@@ -198,4 +261,33 @@ fn applied(node: &Node) -> Result<i64> {
     let (_, metrics) = node.admin_get("/metrics")?;
     let line = metrics.lines().find_map(|line| line.strip_prefix("raft_applied_index "));
     Ok(line.context("no raft_applied_index")?.parse()?)
+}
+
+/// Many programs give their client seconds where it counts milliseconds: Kafka's retention takes such
+/// records for 56 years old.
+#[test]
+fn records_that_are_stamped_in_seconds_are_kept_for_as_long_as_others() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = NodeSettings::default().env("WALRUS_MONITOR_CHECK_MS", 20);
+    let node = Node::start(&folder.path().join("data"), settings)?;
+    let mut client = TextClient::connect(node.client_address())?;
+    let mut asks = RawClient::connect(node.client_address())?;
+    let bootstrap = node.client_address().to_string();
+    let producer: BaseProducer =
+        ClientConfig::new().set("bootstrap.servers", bootstrap).create()?;
+    for (topic, keep_ms, goes) in [("week", 604_800_000, false), ("second", 1_000, true)] {
+        let configs = [("segment.ms", 100), ("retention.ms", keep_ms)];
+        let configs = configs.map(|(key, value)| (key.to_owned(), value.to_string()));
+        topic::create(&node.cluster(), &Topics::one(topic, 1), 1, &configs)?;
+        until("more segments", || {
+            let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+            let seconds = i64::try_from(now.as_secs()).unwrap_or(0);
+            let record = BaseRecord::<(), _>::to(topic).payload("x").timestamp(seconds);
+            let sent = producer.send(record).is_ok() && producer.flush(PATIENCE).is_ok();
+            let is_gone = log_start(&mut asks, topic).is_ok_and(|start| start > 0);
+            let segments = current_segment(&mut client, topic).unwrap_or_default();
+            sent && segments >= 8 && is_gone == goes
+        })?;
+    }
+    Ok(())
 }

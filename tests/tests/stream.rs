@@ -15,7 +15,10 @@ use socket2::{Domain, Socket, Type};
 use walrus_admin::snapshot::Snapshot;
 use walrus_load::topic::{self, Topics};
 use walrus_tests::{
-    Cluster, Node, NodeSettings, folder, load::Load, stream::Stream, text::TextClient,
+    Cluster, Node, NodeSettings, folder,
+    load::{Load, until},
+    stream::Stream,
+    text::TextClient,
 };
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -32,7 +35,7 @@ fn post(node: &Node, path: &str, body: &Value) -> Result<Value> {
     stream.set_read_timeout(Some(PATIENCE))?;
     write!(
         stream,
-        "POST {path} HTTP/1.1\r\nHost: walrus\r\nConnection: close\r\n\
+        "POST {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     )?;
@@ -130,7 +133,7 @@ fn deltas_put_together_are_what_a_snapshot_tells() -> Result<()> {
             })
         };
         ensure!(
-            of("made, with 1 partition") && of("segment 2 at 1 led by n1 (operator)"),
+            of("created with 1 partition") && of("segment 2 at 1 led by n1 (operator)"),
             "{told:?}"
         );
     }
@@ -299,7 +302,7 @@ fn silent(at: SocketAddr, query: &str) -> Result<TcpStream> {
     socket.set_recv_buffer_size(4_096)?;
     socket.connect(&at.into())?;
     let mut stream = TcpStream::from(socket);
-    write!(stream, "GET /v1/stream?{query} HTTP/1.0\r\nHost: walrus\r\n\r\n")?;
+    write!(stream, "GET /v1/stream?{query} HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
     Ok(stream)
 }
 
@@ -364,7 +367,7 @@ fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<(
     let began = Instant::now();
     ensure!(node.terminate()?.success() && began.elapsed() < Duration::from_secs(15));
     let log = node.log();
-    ensure!(!log.contains("still under way"), "{log}");
+    ensure!(!log.contains("not closed cleanly"), "{log}");
     drop(stuck);
     Ok(())
 }
@@ -421,7 +424,12 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
     for at in 0..30 {
         text(&mut client, &format!("REGISTER topic-{at}"))?;
     }
-    let all = get(&node, "/v1/events")?;
+    // The node looks at each version of its metadata a moment after it answered.
+    let mut all = Value::Null;
+    until("all events", || {
+        all = get(&node, "/v1/events").unwrap_or_default();
+        all["items"].as_array().is_some_and(|items| items.len() >= 30)
+    })?;
     let (mut after, mut paged) = (0, Vec::new());
     loop {
         let page = get(&node, &format!("/v1/events?after={after}&limit=7"))?;
@@ -433,6 +441,5 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
         after = next;
     }
     assert_eq!(json!(paged), all["items"]);
-    ensure!(paged.len() >= 30, "{all}");
     Ok(())
 }

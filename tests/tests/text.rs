@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use rdkafka::{
     Message as _, Offset, TopicPartitionList,
-    consumer::{BaseConsumer, Consumer as _},
+    consumer::{BaseConsumer, CommitMode, Consumer as _},
     producer::{BaseProducer, BaseRecord, Producer as _},
 };
 use walrus_tests::{Node, NodeSettings, text::TextClient};
@@ -103,6 +103,26 @@ fn the_cursor_is_one_for_all_connections_and_survives_a_restart() -> Result<()> 
         seen.push(answer);
     }
     assert!(seen.ends_with(&[b"OK 4".to_vec(), b"OK 5".to_vec()]), "{seen:?}");
+    Ok(())
+}
+
+#[test]
+fn get_goes_on_where_a_kafka_client_commits_its_cursor() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let node = node(&folder)?;
+    let mut client = TextClient::connect(node.client_address())?;
+    for command in ["REGISTER logs", "PUT logs a", "PUT logs b", "PUT logs c"] {
+        assert_eq!(client.ask(command.as_bytes())?, b"OK");
+    }
+    assert_eq!(client.ask(b"GET logs")?, b"OK a");
+    let consumer: BaseConsumer =
+        node.cluster().consumer()?.set("group.id", "walrus.get.logs").create()?;
+    for (offset, expected) in [(2, b"OK c"), (0, b"OK a")] {
+        let mut list = TopicPartitionList::new();
+        list.add_partition_offset("logs", 0, Offset::Offset(offset))?;
+        consumer.commit(&list, CommitMode::Sync)?;
+        assert_eq!(client.ask(b"GET logs")?, expected);
+    }
     Ok(())
 }
 

@@ -1,94 +1,18 @@
-//! The wall clock of one node of three goes an hour forth and back under load. Nothing comes of it:
-//! leases, elections and the age of segments are counted by clocks that no one sets.
+//! Wall clocks that jump. An hour forth and back under load has no effect: leases, elections and the
+//! age of segments are counted by clocks that no one sets. A year ahead deletes nothing.
 
-use std::{
-    fs::{self, File},
-    os::unix::fs::FileExt as _,
-    path::{Path, PathBuf},
-    process::Command,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
-    Cluster, NodeSettings,
+    Cluster, Node,
+    clocks::Clocks,
     fault::{Victim, seeded},
     folder,
     load::until,
     reach::{Reach, load_on, verify},
+    text::TextClient,
 };
-
-/// Loaded before libc: adds the seconds that stand in a file to the wall clock, and to no other.
-const SHIFTED: &str = r#"
-#define _GNU_SOURCE
-#include <fcntl.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/syscall.h>
-#include <sys/time.h>
-#include <time.h>
-#include <unistd.h>
-static const volatile int64_t *shift;
-__attribute__((constructor)) static void find_shift(void) {
-    const char *path = getenv("SHIFT_FILE");
-    int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    void *page = file < 0 ? MAP_FAILED : mmap(NULL, sizeof *shift, PROT_READ, MAP_SHARED, file, 0);
-    if (page != MAP_FAILED) shift = page;
-}
-int clock_gettime(clockid_t clock, struct timespec *now) {
-    int failed = syscall(SYS_clock_gettime, clock, now);
-    if (!failed && shift && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
-        now->tv_sec += *shift;
-    return failed;
-}
-int gettimeofday(struct timeval *now, void *zone) {
-    struct timespec at;
-    (void)zone;
-    if (clock_gettime(CLOCK_REALTIME, &at)) return -1;
-    now->tv_sec = at.tv_sec;
-    now->tv_usec = at.tv_nsec / 1000;
-    return 0;
-}
-time_t time(time_t *now) {
-    struct timespec at;
-    if (clock_gettime(CLOCK_REALTIME, &at)) return -1;
-    if (now) *now = at.tv_sec;
-    return at.tv_sec;
-}
-"#;
-
-/// The clocks of the nodes.
-struct Clocks {
-    folder: PathBuf,
-}
-
-impl Clocks {
-    fn build(folder: &Path) -> Result<Self> {
-        let source = folder.join("shifted.c");
-        fs::write(&source, SHIFTED)?;
-        let mut cc = Command::new("cc");
-        cc.args(["-shared", "-fPIC", "-O1", "-o"]).arg(folder.join("shifted.so")).arg(&source);
-        let built = cc.status().context("a C compiler is needed")?;
-        ensure!(built.success(), "cc: {built}");
-        Ok(Self { folder: folder.to_owned() })
-    }
-
-    fn file(&self, id: i32) -> PathBuf {
-        self.folder.join(format!("shift-{id}"))
-    }
-
-    fn settings(&self, id: i32) -> NodeSettings {
-        NodeSettings::default()
-            .env("LD_PRELOAD", self.folder.join("shifted.so").display())
-            .env("SHIFT_FILE", self.file(id).display())
-    }
-
-    fn set(&self, id: i32, seconds: i64) -> Result<()> {
-        let file = File::options().create(true).truncate(false).write(true).open(self.file(id))?;
-        Ok(file.write_all_at(&seconds.to_ne_bytes(), 0)?)
-    }
-}
 
 /// How many seconds a node's wall clock is ahead, by when it says that its process was started.
 fn ahead(cluster: &Cluster, id: i32) -> Result<f64> {
@@ -126,5 +50,67 @@ fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
     }
     let reached = verify(load, &cluster, since)?;
     ensure!(reached == Reach::default(), "a wall clock had an effect: {reached}");
+    Ok(())
+}
+
+const YEAR_S: i64 = 400 * 86_400;
+
+/// What a node says of its files that go.
+fn gc(node: &Node) -> Result<serde_json::Value> {
+    let (_, body) = node.admin_get("/v1/gc")?;
+    let status: serde_json::Value = serde_json::from_str(&body)?;
+    Ok(status["items"][0]["gc"].clone())
+}
+
+fn is_paused(node: &Node) -> bool {
+    gc(node).is_ok_and(|gc| gc["pause"].is_object())
+}
+
+/// The first entry that is left of a topic that nobody has read yet.
+fn first(node: &Node, topic: &str) -> Result<String> {
+    let answer =
+        TextClient::connect(node.client_address())?.ask(format!("GET {topic}").as_bytes())?;
+    Ok(String::from_utf8(answer)?)
+}
+
+#[test]
+fn a_clock_that_jumps_a_year_ahead_deletes_nothing_until_it_is_confirmed() -> Result<()> {
+    let folder = folder()?;
+    let clocks = Clocks::build(folder.path())?;
+    clocks.set(1, 0)?;
+    let settings = clocks.settings(1).env("WALRUS_MONITOR_CHECK_MS", 50);
+    let mut node = Node::start(&folder.path().join("data"), settings)?;
+    let mut client = TextClient::connect(node.client_address())?;
+    for command in ["REGISTER a", "REGISTER b", "PUT a 1", "PUT b 1"] {
+        ensure!(client.ask(command.as_bytes())? == b"OK", "{command}");
+    }
+    clocks.set(1, YEAR_S)?;
+    until("the pause", || is_paused(&node))?;
+    let (_, health) = node.admin_get("/v1/cluster/health")?;
+    ensure!(
+        health.contains("retention_paused") && health.contains("walrusctl gc resume"),
+        "{health}"
+    );
+    let told = |what: &str| node.admin_get("/v1/events").is_ok_and(|(_, all)| all.contains(what));
+    until("the event", || told("its clock jumped ahead by 400 days"))?;
+    clocks.set(1, 0)?;
+    until("its end", || !is_paused(&node))?;
+    ensure!(first(&node, "a")? == "OK 1", "it is there");
+
+    // The same at a start, and this time the clock is said to be right.
+    ensure!(node.terminate()?.success(), "it stops");
+    clocks.set(1, YEAR_S)?;
+    node.restart()?;
+    until("the pause after a start", || is_paused(&node))?;
+    ensure!(TextClient::connect(node.client_address())?.ask(b"PUT b 2")? == b"OK", "it serves");
+    let gone = |gc: &serde_json::Value| {
+        [&gc["kept"]["segments"], &gc["freed_segments"]].iter().any(|n| n.as_u64() > Some(0))
+    };
+    until("a look at both topics", || gc(&node).is_ok_and(|gc| gc["look"]["partitions"] == 2))?;
+    ensure!(!gone(&gc(&node)?), "{:#}", gc(&node)?);
+    let (status, told) = node.admin_post("/v1/gc/resume", "{}")?;
+    ensure!(status == 200 && told.contains("RetentionResumed"), "{status} {told}");
+    until("the deletion", || gc(&node).is_ok_and(|gc| gone(&gc)))?;
+    ensure!(!is_paused(&node), "it goes on");
     Ok(())
 }

@@ -63,6 +63,8 @@ public final class Member {
             "auto.offset.reset", "earliest"));
         if (!args[4].equals("-")) {
             config.put("group.instance.id", args[4]);
+            // Another process has to be back within it, and a Java machine takes its time to start.
+            config.put("session.timeout.ms", 30_000);
         }
         var obeys = new Thread(Member::obey);
         obeys.setDaemon(true);

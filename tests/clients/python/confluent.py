@@ -128,6 +128,30 @@ def admin_round():
         time.sleep(0.1)
 
 
+def compacted():
+    """As Kafka Connect starts: topics are made compacted, looked up, written with keys and read."""
+    for name, partitions, policy in (
+            ("configs", 1, "compact"), ("offsets", 5, "compact"), ("sink", 1, "compact,delete")):
+        topic = cases.topic(f"connect-{name}")
+        new = NewTopic(topic, partitions, 1, config={"cleanup.policy": policy})
+        for future in admin.create_topics([new], operation_timeout=20).values():
+            future.result(30)
+        (described,) = admin.describe_configs([ConfigResource(ResourceType.TOPIC, topic)]).values()
+        found = described.result(20)["cleanup.policy"].value
+        assert found == policy, f"{topic}: {found}"
+        records.settled(cases.bootstrap, topic, partitions)
+        outcomes = []
+        producer = Producer({**BASE, "linger.ms": 0, "compression.type": "zstd"})
+        for key in (b"a", b"b", b"a", None):
+            producer.produce(topic, key=key, value=b"{}", partition=0,
+                             on_delivery=lambda error, _: outcomes.append(error and error.name()))
+            assert producer.flush(20) == 0
+        assert outcomes == [None, None, None, "INVALID_RECORD"], f"{topic}: {outcomes}"
+        reader = consumer()
+        assert reader.get_watermark_offsets(TopicPartition(topic, 0), timeout=20) == (0, 3)
+        reader.close()
+
+
 for codec in ("none", "gzip", "snappy", "lz4", "zstd"):
     round_trip(f"codec-{codec}", **{"compression.type": codec, "acks": "all"})
 for acks in ("0", "1", "all"):
@@ -136,3 +160,4 @@ round_trip("idempotent", **{"enable.idempotence": True})
 cases.run("lookup", lookup)
 cases.run("long-poll", long_poll)
 cases.run("admin", admin_round)
+cases.run("compacted", compacted)

@@ -24,7 +24,7 @@ import records
 
 PARTITIONS = 6
 #: Something is broken when a group needs so long: several session timeouts.
-PATIENCE_S = 60
+PATIENCE_S = 150
 #: A member that says good-bye is not missed for a session timeout (6 s).
 LEAVE_S = 5
 #: Between two records that are written while a group changes.

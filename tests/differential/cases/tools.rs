@@ -153,6 +153,9 @@ fn placing() -> Vec<Case> {
 
 fn cluster() -> Vec<Case> {
     vec![
+        case("update no feature", ALL, nothing, |_| {
+            UpdateFeaturesRequest::default().with_timeout_ms(PATIENCE_MS)
+        }),
         case("describe the metadata group", ALL, nothing, |_| quorum("__cluster_metadata", 0)),
         case("describe another partition of the metadata group", &[0, 2], nothing, |_| {
             quorum("__cluster_metadata", 1)
@@ -255,6 +258,11 @@ fn rights() -> Vec<Case> {
             AlterUserScramCredentialsRequest::default().with_upsertions(vec![one])
         }),
         case("change no password", &[0], nothing, |_| AlterUserScramCredentialsRequest::default()),
+        case("describe quotas", ALL, nothing, |_| DescribeClientQuotasRequest::default()),
+        case("log in where nobody does", ALL, nothing, |_| {
+            SaslHandshakeRequest::default().with_mechanism(text("SCRAM-SHA-256"))
+        }),
+        case("log in without a mechanism", ALL, nothing, |_| SaslAuthenticateRequest::default()),
     ]
 }
 

@@ -192,7 +192,12 @@ pub(super) fn describe_users(_: &World, _: i16) -> DescribeUserScramCredentialsR
 
 pub(super) fn alter_users(_: &World, _: i16) -> AlterUserScramCredentialsRequest {
     use alter_user_scram_credentials_request::ScramCredentialUpsertion;
-    let one = ScramCredentialUpsertion::default().with_name(text("u")).with_mechanism(1);
+    let one = ScramCredentialUpsertion::default()
+        .with_name(text("u"))
+        .with_mechanism(1)
+        .with_iterations(4096)
+        .with_salt(vec![7; 16].into())
+        .with_salted_password(vec![7; 32].into());
     AlterUserScramCredentialsRequest::default().with_upsertions(vec![one])
 }
 

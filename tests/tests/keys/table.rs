@@ -196,8 +196,32 @@ pub(super) fn of_tools() -> Vec<(Api, Ask)> {
             Api::AlterUserScramCredentials,
             alter_users,
             |r| r.results.iter().map(|one| one.error_code).collect(),
-            &[54],
+            &[0],
             AlterUserScramCredentialsRequest::default(),
+        ),
+        row(
+            Api::DescribeClientQuotas,
+            |_, _| DescribeClientQuotasRequest::default(),
+            |r| vec![r.error_code],
+            &[0],
+            DescribeClientQuotasRequest::default(),
+        ),
+        // Nobody logs in here.
+        row(
+            Api::SaslHandshake,
+            |_, _| SaslHandshakeRequest::default().with_mechanism(text("SCRAM-SHA-256")),
+            |r| vec![r.error_code],
+            &[34],
+            SaslHandshakeRequest::default(),
+        ),
+        row(
+            Api::SaslAuthenticate,
+            |_, _| {
+                SaslAuthenticateRequest::default().with_auth_bytes(b"n,,n=u,r=x".as_slice().into())
+            },
+            |r| vec![r.error_code],
+            &[34],
+            SaslAuthenticateRequest::default(),
         ),
         row(
             Api::DescribeQuorum,
@@ -247,6 +271,18 @@ pub(super) fn of_tools() -> Vec<(Api, Ask)> {
             |r| vec![r.error_code],
             &[117],
             PushTelemetryRequest::default(),
+        ),
+        row(
+            Api::UpdateFeatures,
+            |_, _| {
+                let name = text("walrus.version");
+                let update = update_features_request::FeatureUpdateKey::default();
+                let update = update.with_feature(name).with_max_version_level(2);
+                UpdateFeaturesRequest::default().with_feature_updates(vec![update])
+            },
+            |r| vec![r.error_code],
+            &[0],
+            UpdateFeaturesRequest::default(),
         ),
         row(
             Api::ListConfigResources,

@@ -1,9 +1,15 @@
 //! `docker-compose.yml` without Docker: every service's command line and health check as they stand
 //! in the file, on a machine of that name, with a folder of its own where its volume would be.
+//!
+//! Read next: `image.rs` for the Dockerfile, `makefile.rs` for the targets that drive compose.
+
+mod image;
+mod makefile;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs::{self, File},
+    net::SocketAddr,
     os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -14,12 +20,14 @@ use std::{
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_yaml::Value;
 use walrus_tests::{
-    Node, NodeSettings, folder,
+    folder,
     lab::{self, Host, Lab},
     load::until,
     program,
+    raw::RawClient,
     text::TextClient,
 };
+use walrus_wire::kafka_protocol::messages::MetadataRequest;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
@@ -117,7 +125,7 @@ impl<'a> Container<'a> {
             .arg(place.parent().context("not the root")?)
             .arg(place)
             .arg(&data)
-            .args(entrypoint()?)
+            .args(image::entrypoint()?)
             .args(&service.command)
             .arg("--config")
             .arg(&small);
@@ -188,18 +196,6 @@ impl Drop for Container<'_> {
     }
 }
 
-/// The lines of the Dockerfile, comments and continuations aside.
-fn dockerfile() -> Result<Vec<String>> {
-    let text = fs::read_to_string(Path::new(ROOT).join("Dockerfile"))?.replace("\\\n", " ");
-    Ok(text.lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect())
-}
-
-fn entrypoint() -> Result<Vec<String>> {
-    let lines = dockerfile()?;
-    let list = lines.iter().find_map(|line| line.strip_prefix("ENTRYPOINT "));
-    Ok(serde_json::from_str(list.context("an ENTRYPOINT")?)?)
-}
-
 #[test]
 fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> Result<()> {
     let test = "every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins";
@@ -237,6 +233,19 @@ fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> R
             "{nodes:?}"
         );
 
+        let health = health_from_outside(lab.host(1), folder.path())?;
+        let is_ok = health.starts_with("OK: 4 nodes") && health.contains("not reach n2, n3, n4");
+        ensure!(is_ok, "{health}");
+
+        // Each client finds all nodes by addresses of the network through which it came.
+        for (port, expected) in [
+            (9091, "node1:9091 node2:9092 node3:9093 node4:9094"),
+            (19091, "localhost:9091 localhost:9092 localhost:9093 localhost:9094"),
+        ] {
+            let found = brokers((lab.host(1).ip(), port).into())?;
+            ensure!(found == expected, "by port {port}: {found}");
+        }
+
         let ask = |container: &Container<'_>, words: &str| {
             let port = container.service.name.replace("node", "909").parse()?;
             TextClient::connect((container.host.ip(), port).into())?.ask(words.as_bytes())
@@ -249,14 +258,44 @@ fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> R
         ensure!(answers("PUT kept by all", b"OK"), "nobody takes an entry");
         until("the entry", || answers("GET kept", b"OK by all"))?;
         for container in all {
+            let log = container.log.clone();
             container.stop()?;
+            let log = fs::read_to_string(log)?;
+            let is_clean = !log.contains("ERROR") && !log.contains("is set and has no effect");
+            ensure!(is_clean, "nothing was wrong:\n{log}");
         }
         Ok(())
     })
 }
 
+/// What `walrusctl cluster health` says where nobody knows the names of the nodes, as on the host of
+/// containers.
+fn health_from_outside(node: &Host, folder: &Path) -> Result<String> {
+    let hosts = folder.join("hosts");
+    fs::write(&hosts, "127.0.0.1 localhost\n")?;
+    let script = "mount --bind \"$1\" /etc/hosts && shift && exec \"$@\"";
+    let output = Command::new("unshare")
+        .args(["--mount", "--", "sh", "-c", script, "sh"])
+        .arg(&hosts)
+        .arg(program("walrusctl")?)
+        .args(["--endpoint", &format!("{}:7071", node.ip()), "cluster", "health"])
+        .output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// The nodes' addresses, as Metadata gives them to a client that came by that address.
+fn brokers(at: SocketAddr) -> Result<String> {
+    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
+    let found = RawClient::connect(at)?.ask(12, &request)?.brokers;
+    let mut found: Vec<String> =
+        found.iter().map(|broker| format!("{}:{}", &*broker.host, broker.port)).collect();
+    found.sort();
+    Ok(found.join(" "))
+}
+
 #[test]
-fn no_container_is_privileged_or_root() -> Result<()> {
+fn no_container_is_privileged() -> Result<()> {
     let compose = compose()?;
     let forbidden = ["privileged", "cap_add", "network_mode", "pid", "ipc", "user", "devices"];
     for (name, service) in compose["services"].as_mapping().context("services")? {
@@ -266,17 +305,12 @@ fn no_container_is_privileged_or_root() -> Result<()> {
         ensure!(words(&service["cap_drop"])? == ["ALL"], "{name:?} keeps capabilities");
         let options = words(&service["security_opt"])?;
         ensure!(options == ["no-new-privileges:true"], "{name:?}: {options:?}");
-        // What is not authenticated is not published to other machines.
+        // The admin port of nodes without TLS is not published to other machines.
         for port in words(&service["ports"])? {
             let is_for_clients = port.starts_with("909");
             ensure!(is_for_clients || port.starts_with("127.0.0.1:707"), "{name:?}: {port}");
         }
     }
-    let lines = dockerfile()?;
-    let stage = lines.iter().rposition(|line| line.starts_with("FROM ")).context("a FROM")?;
-    let users: Vec<&str> =
-        lines[stage..].iter().filter_map(|line| line.strip_prefix("USER ")).collect();
-    ensure!(users == ["walrus"], "{users:?}");
     Ok(())
 }
 
@@ -290,74 +324,18 @@ fn the_names_that_users_know_are_there() -> Result<()> {
         ensure!(service["container_name"].as_str() == Some(container.as_str()));
         ensure!(service["image"].as_str() == Some("distributed-walrus-node"));
         ensure!(words(&service["networks"])? == ["walrus-net"]);
-        let port = format!("909{number}:909{number}");
+        // Clients on the host and in containers use the same port, by the name that they know.
+        let port = format!("909{number}:1909{number}");
         ensure!(words(&service["ports"])?.contains(&port), "{port} is not published");
+        let command = words(&service["command"])?;
+        for flag in [
+            format!("--client-port=909{number}"),
+            format!("--client-advertise=node{number}:909{number}"),
+            format!("--listener=host=0.0.0.0:1909{number},advertise=localhost:909{number}"),
+        ] {
+            ensure!(command.contains(&flag), "node{number} has no {flag}: {command:?}");
+        }
     }
     ensure!(words(&compose["services"]["node4"]["profiles"])? == ["hotjoin"]);
-
-    let makefile = fs::read_to_string(Path::new(ROOT).join("Makefile"))?;
-    let targets: BTreeSet<&str> = makefile
-        .lines()
-        .filter(|line| !line.starts_with(['\t', '#', '.']) && !line.contains('='))
-        .filter_map(|line| line.split_once(':'))
-        .flat_map(|(targets, _)| targets.split_whitespace())
-        .collect();
-    let known = "cluster-bootstrap cluster-up cluster-down cluster-restart cluster-logs cluster-clean \
-                 cluster-status cluster-hotjoin cluster-test-logs cluster-test-rollover \
-                 cluster-test-resilience cluster-test-recovery cluster-test-stress \
-                 cluster-test-multi-topic test";
-    for target in known.split_whitespace() {
-        ensure!(targets.contains(target), "the Makefile has no {target}: {targets:?}");
-    }
-    Ok(())
-}
-
-/// Runs a program to which io_uring is refused, as the default profile of containers does.
-const REFUSE_IO_URING: &str = r#"
-#include <errno.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
-#include <stddef.h>
-#include <stdio.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-int main(int argc, char **argv) {
-    struct sock_filter rules[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_io_uring_setup, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-    };
-    struct sock_fprog filter = { sizeof rules / sizeof *rules, rules };
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter)) {
-        perror("seccomp");
-        return 1;
-    }
-    execv(argv[1], argv + 1);
-    perror(argv[1]);
-    return 1;
-}
-"#;
-
-#[test]
-fn a_node_whose_container_refuses_io_uring_says_so_and_writes_without_it() -> Result<()> {
-    let folder = folder()?;
-    let (source, refuses) = (folder.path().join("refuses.c"), folder.path().join("refuses"));
-    fs::write(&source, REFUSE_IO_URING)?;
-    let built = Command::new("cc").arg("-o").arg(&refuses).arg(&source).status()?;
-    ensure!(built.success(), "cc: {built}");
-    let settings = NodeSettings { through: Some(refuses), ..NodeSettings::default() };
-    let mut node = Node::start(&folder.path().join("data"), settings)?;
-    let mut client = TextClient::connect(node.client_address())?;
-    ensure!(client.ask(b"REGISTER kept")? == b"OK" && client.ask(b"PUT kept it is")? == b"OK");
-    node.kill()?;
-    node.restart()?;
-    let mut client = TextClient::connect(node.client_address())?;
-    ensure!(client.ask(b"GET kept")? == b"OK it is");
-    let log = node.log();
-    let said = log.lines().filter(|line| line.contains("no io_uring here")).count();
-    ensure!(said == 2, "it is said once at each start:\n{log}");
-    ensure!(log.contains("pwrite+fdatasync"), "{log}");
     Ok(())
 }

@@ -1,0 +1,23 @@
+"""Settings with which a broker has a second port for clients: they log in there with SCRAM, and
+rules decide what they may do. Whoever comes by the first port may do everything.
+"""
+
+#: Added to Kafka's settings; of two lines with the same key the last one counts.
+KAFKA = """\
+listeners=PLAINTEXT://127.0.0.1:{open},{others}
+advertised.listeners=PLAINTEXT://127.0.0.1:{open},{others}
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT
+listener.name.users.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
+listener.name.users.scram-sha-256.sasl.jaas.config={module} required;
+listener.name.users.scram-sha-512.sasl.jaas.config={module} required;
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS;User:admin
+"""
+MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
+
+
+def add_to(kafka):
+    """Changes the settings of a Kafka node that has not started: `login_port` is the new one."""
+    others = f"USERS://127.0.0.1:{kafka.login_port},CONTROLLER://127.0.0.1:{kafka.controller_port}"
+    with kafka.config.open("a") as settings:
+        settings.write(KAFKA.format(open=kafka.client_port, others=others, module=MODULE))

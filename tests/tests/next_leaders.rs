@@ -1,0 +1,89 @@
+//! Clients of a killed leader ask another node at once who leads now. They are never sent back to
+//! the dead one: the answer waits until the next leaders are known.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, ensure};
+use walrus_tests::{Cluster, NodeSettings, folder, raw::RawClient, text::TextClient};
+use walrus_wire::kafka_protocol::{
+    messages::{MetadataRequest, TopicName, metadata_request::MetadataRequestTopic},
+    protocol::StrBytes,
+};
+
+const TOPICS: usize = 12;
+const CLUSTERS: usize = 2;
+/// How long an answer is held at least before it says that nobody leads.
+const HELD: Duration = Duration::from_millis(90);
+/// For so long after a kill answers are held.
+const LATELY: Duration = Duration::from_millis(500);
+/// The limit is only there so that a cluster without leaders ends the test.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Who leads each topic, as a connection is answered.
+fn leaders(client: &mut RawClient) -> Result<BTreeMap<String, i32>> {
+    let topic = |number| {
+        let name = TopicName(StrBytes::from_string(format!("t{number}")));
+        MetadataRequestTopic::default().with_name(Some(name))
+    };
+    let request = MetadataRequest::default().with_topics(Some((0..TOPICS).map(topic).collect()));
+    let answer = client.ask(9, &request)?;
+    let led = answer.topics.iter().map(|topic| {
+        let name = topic.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
+        (name, topic.partitions.first().map_or(-1, |partition| partition.leader_id.0))
+    });
+    Ok(led.collect())
+}
+
+#[test]
+fn nobody_is_sent_back_to_a_leader_that_was_killed() -> Result<()> {
+    for _ in 0..CLUSTERS {
+        let folder = folder()?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+        for number in 0..TOPICS {
+            let register = format!("REGISTER t{number}");
+            let made =
+                TextClient::connect(cluster.node(1).client_address())?.ask(register.as_bytes())?;
+            ensure!(made == b"OK", "{}", String::from_utf8_lossy(&made));
+        }
+        // Without it nothing is decided for half a second. Each of the others is killed once: one
+        // that comes back leads nothing for a while.
+        let controller = cluster.controller()?;
+        for victim in cluster.ids().into_iter().filter(|id| *id != controller) {
+            kill(&mut cluster, victim)?;
+            cluster.node_mut(victim).restart()?;
+            cluster.wait_until_all_are_shown()?;
+        }
+    }
+    Ok(())
+}
+
+/// Kills a node, and asks the others as soon as its clients know.
+fn kill(cluster: &mut Cluster, victim: i32) -> Result<()> {
+    let connect = |id: i32| RawClient::connect(cluster.node(id).client_address());
+    let mut served = connect(victim)?;
+    let led = leaders(&mut served)?.values().filter(|leader| **leader == victim).count();
+    ensure!(led > 0, "n{victim} leads nothing");
+    let alive: Vec<i32> = cluster.ids().into_iter().filter(|id| *id != victim).collect();
+    let mut clients: Vec<RawClient> = alive.iter().map(|id| connect(*id)).collect::<Result<_>>()?;
+    cluster.node(victim).signal("KILL")?;
+    ensure!(served.is_closed());
+    let killed = Instant::now();
+    for (client, id) in clients.iter_mut().zip(&alive) {
+        loop {
+            let asked = Instant::now();
+            let led = leaders(client)?;
+            let (held, took) = (asked.elapsed(), killed.elapsed());
+            let dead: Vec<_> = led.iter().filter(|(_, leader)| **leader == victim).collect();
+            ensure!(dead.is_empty(), "after {took:?} n{id} names n{victim}: {dead:?}");
+            if led.values().all(|leader| *leader != -1) {
+                break;
+            }
+            ensure!(took > LATELY || held >= HELD, "n{id} says after {held:?} that nobody leads");
+            ensure!(took < PATIENCE, "nobody leads at n{id}: {led:?}");
+        }
+    }
+    cluster.node_mut(victim).ended().map(drop)
+}

@@ -1,0 +1,142 @@
+//! Flushes that take long, on all nodes alike and on one: nobody is taken for dead for what all
+//! disks do, and a node whose disk is slow alone leads nothing.
+//!
+//! strace delays the flushes; without it the test is skipped.
+
+use std::{
+    fs::File,
+    io::Write as _,
+    path::Path,
+    process::{Child, Command, Stdio},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use walrus_tests::{
+    Cluster, NodeSettings, folder,
+    lab::leave_out,
+    load::{Load, PARTITIONS, until},
+};
+
+const TOPIC: &str = "slow";
+/// A disk whose flushes take longer is not quick: no leader goes there.
+const QUICK_MAX: Duration = Duration::from_millis(400);
+/// Of the controller, once it fenced a node.
+const FENCED: &str = "fencing a broker";
+
+/// Delays every flush of a process until it is dropped.
+struct Slow(Child);
+
+impl Slow {
+    fn begin(pid: u32, delay: Duration) -> Result<Self> {
+        let delay = format!("inject=fdatasync,fsync,syncfs:delay_enter={}", delay.as_micros());
+        let mut command = Command::new("strace");
+        command.args(["-f", "-qq", "-o", "/dev/null", "-p", &pid.to_string()]);
+        command.args(["-e", "trace=fdatasync,fsync,syncfs", "-e", &delay]);
+        command.stdin(Stdio::null()).stderr(Stdio::null());
+        Ok(Self(command.spawn().context("strace")?))
+    }
+}
+
+impl Drop for Slow {
+    fn drop(&mut self) {
+        // It detaches from the node, which goes on.
+        let ended = Command::new("kill").args(["-TERM", &self.0.id().to_string()]).status();
+        drop(ended.and_then(|_| self.0.wait()));
+    }
+}
+
+/// The longest flush of this machine's disk itself, until it is asked for.
+struct Probe {
+    stop: Arc<AtomicBool>,
+    longest: JoinHandle<Result<Duration>>,
+}
+
+impl Probe {
+    fn begin(folder: &Path) -> Self {
+        let (stop, path) = (Arc::new(AtomicBool::new(false)), folder.join("probe"));
+        let stopped = Arc::clone(&stop);
+        let longest = thread::spawn(move || {
+            let (mut file, mut longest) = (File::create(path)?, Duration::ZERO);
+            while !stopped.load(Ordering::Relaxed) {
+                let began = Instant::now();
+                file.write_all(&[0; 4096])?;
+                file.sync_data()?;
+                longest = longest.max(began.elapsed());
+                thread::sleep(Duration::from_millis(50));
+            }
+            Ok(longest)
+        });
+        Self { stop, longest }
+    }
+
+    fn end(self) -> Result<Duration> {
+        self.stop.store(true, Ordering::Relaxed);
+        self.longest.join().expect("the probe does not panic")
+    }
+}
+
+fn led_by(cluster: &Cluster, node: i32) -> Result<usize> {
+    let leaders = (0..).take(PARTITIONS).map(|index| cluster.leader(1, TOPIC, index));
+    let leaders = leaders.collect::<Result<Vec<i32>>>()?;
+    Ok(leaders.into_iter().filter(|leader| *leader == node).count())
+}
+
+fn fences(cluster: &Cluster) -> usize {
+    cluster.ids().into_iter().map(|id| cluster.node(id).log().matches(FENCED).count()).sum()
+}
+
+#[test]
+fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
+    if Command::new("strace").arg("-V").stdout(Stdio::null()).status().is_err() {
+        return leave_out("slow disks", "strace is not on this machine");
+    }
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let load = Load::start(&cluster, TOPIC, 3)?;
+    load.goes_on("at first")?;
+
+    // All stand still for longer than a single disk may.
+    let pids = cluster.ids().into_iter().map(|id| cluster.node(id).pid());
+    let slow = pids.map(|pid| Slow::begin(pid?, Duration::from_secs(3)));
+    let slow = slow.collect::<Result<Vec<_>>>()?;
+    thread::sleep(Duration::from_secs(7));
+    drop(slow);
+    load.goes_on("after all disks were slow")?;
+    ensure!(fences(&cluster) == 0, "nobody is quicker: {}", cluster.last_words());
+
+    // Slow flushes of all count for ten seconds.
+    thread::sleep(Duration::from_secs(10));
+    let victim = cluster.leader(1, TOPIC, 0)?;
+    let probe = Probe::begin(folder.path());
+    let slow = Slow::begin(cluster.node(victim).pid()?, Duration::from_millis(1_300))?;
+    let took = until("no partition led by the node with the slow disk", || {
+        led_by(&cluster, victim).is_ok_and(|led| led == 0)
+    });
+    let longest = probe.end()?;
+    if took.is_err() && longest > QUICK_MAX {
+        let why = format!("another program writes: this disk takes {longest:?} for a flush");
+        return leave_out("a disk that is slow alone", &why);
+    }
+    let took = took?;
+    println!("leaders left node {victim} after {took:?}");
+    load.goes_on("with one slow disk")?;
+    drop(slow);
+    // Flushes that queue up may take longer than a leader is given: then it is fenced already.
+    if fences(&cluster) > 0 {
+        println!("{:?}", load.verify(&cluster.client())?);
+        return Ok(());
+    }
+
+    let slow = Slow::begin(cluster.node(victim).pid()?, Duration::from_secs(600))?;
+    until("a fence of the node whose flush does not end", || fences(&cluster) == 1)?;
+    load.goes_on("with a disk that hangs")?;
+    drop(slow);
+    println!("{:?}", load.verify(&cluster.client())?);
+    Ok(())
+}
