@@ -72,6 +72,7 @@ public final class Member {
         try (var consumer = new KafkaConsumer<>(
                 config, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.subscribe(List.of(args[1]), new Owned());
+            boolean uncommitted = false;
             while (!leaving) {
                 if (paused) {
                     Thread.sleep(50);
@@ -80,11 +81,12 @@ public final class Member {
                 var got = consumer.poll(Duration.ofMillis(200));
                 got.forEach(one -> System.out.println("got " + one.partition() + " " + one.offset()));
                 try {
-                    if (!got.isEmpty()) {
+                    if (!got.isEmpty() || uncommitted) {
                         consumer.commitSync();
+                        uncommitted = false;
                     }
                 } catch (KafkaException rebalances) {
-                    // Who has the partition next reads them again.
+                    uncommitted = true;
                 }
             }
         }

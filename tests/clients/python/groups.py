@@ -3,7 +3,8 @@
 Each member is a process of its own. It is given bootstrap, topic, group, assignor and static id
 (or `-`); it obeys `pause`, `resume` and `leave` on its standard input; it tells `owns 0 1 2`
 whenever that changes, `got PARTITION OFFSET` for each record, and `left` at its end. It commits
-what it got at once.
+what it got at once, and repeats a commit that is refused: a cooperative member keeps partitions over a
+rebalance, so nobody else reads and commits their records.
 
   groups.py BOOTSTRAP PREFIX COMMANDS      COMMANDS is JSON: the command of each language's member
 """
@@ -68,8 +69,10 @@ class Member:
             [*commands[language], bootstrap, story.topic, story.group, story.assignor, instance],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.errors = []
-        threading.Thread(target=self._hear, daemon=True).start()
-        threading.Thread(target=self._complaints, daemon=True).start()
+        self.readers = [threading.Thread(target=read, daemon=True)
+                        for read in (self._hear, self._complaints)]
+        for reader in self.readers:
+            reader.start()
 
     def _hear(self):
         for line in self.process.stdout:
@@ -96,7 +99,7 @@ class Member:
     def leave(self):
         self.is_ending = True
         self.order("leave")
-        self.process.wait(PATIENCE_S)
+        self._wait()
         assert self.has_left, f"{self.name} ended badly: {self.errors[-3:]}"
         self.owned = set()
 
@@ -105,8 +108,14 @@ class Member:
         self.is_ending = True
         if self.process.poll() is None:
             os.kill(self.process.pid, signal.SIGKILL)
-            self.process.wait()
+        self._wait()
         self.owned = set()
+
+    def _wait(self):
+        """Waits for the end of the process, and until all that it has printed is read."""
+        self.process.wait(PATIENCE_S)
+        for reader in self.readers:
+            reader.join(PATIENCE_S)
 
 
 class Story:
@@ -174,12 +183,21 @@ class Story:
         self.until(lambda: wanted <= self.got, f"all {len(wanted)} records are read")
         return len(wanted)
 
-    def all_committed(self):
-        """As librdkafka reads it back."""
+    def committed(self):
+        """The group's offsets, as librdkafka reads them."""
         reader = Consumer({**BASE, "group.id": self.group})
         places = [TopicPartition(self.topic, index) for index in range(PARTITIONS)]
         committed = [place.offset for place in reader.committed(places, timeout=20)]
         reader.close()
+        return committed
+
+    def wait_for_commits(self):
+        """A member prints a record before it commits it. One that leaves between the two takes the
+        commit with it."""
+        self.until(lambda: self.committed() == self.ends, f"{self.ends} is committed")
+
+    def all_committed(self):
+        committed = self.committed()
         assert committed == self.ends, f"committed {committed}, written {self.ends}"
 
     def end(self):
@@ -219,6 +237,7 @@ def alone(language):
             b.order("resume")
             story.shared(a, b, what="two share after the pause")
         count = story.all_read()
+        story.wait_for_commits()
         a.leave()
         b.leave()
         story.all_committed()
@@ -266,6 +285,7 @@ def cooperates(language):
         c.kill()
         story.shared(a, b, what="two share again")
         count = story.all_read()
+        story.wait_for_commits()
         a.leave()
         b.leave()
         story.all_committed()
@@ -284,6 +304,7 @@ def mixes(one, other, assignor):
         c.leave()
         story.shared(a, b, what="two share again")
         count = story.all_read()
+        story.wait_for_commits()
         b.leave()
         story.shared(a, what="the one that stays has all")
         a.leave()
@@ -297,6 +318,7 @@ def mixes(one, other, assignor):
             last = story.join(language)
             story.until(lambda: new <= story.got, f"{language} reads what is new")
             assert story.got == new, f"{language} read {sorted(story.got - new)} again"
+            story.wait_for_commits()
             last.leave()
             story.all_committed()
         return f"{count} records"

@@ -31,6 +31,7 @@ async def main():
         auto_offset_reset="earliest", **settings)
     consumer.subscribe([given.topic], listener=Listener())
     await consumer.start()
+    uncommitted = False
     while not orders.leaving:
         if orders.paused:
             await asyncio.sleep(0.05)
@@ -39,11 +40,12 @@ async def main():
         for place, records in got.items():
             for one in records:
                 member.say("got", place.partition, one.offset)
-        if got:
+        if got or uncommitted:
             try:
                 await consumer.commit()
+                uncommitted = False
             except KafkaError:
-                pass  # The group rebalances: who has the partition next reads them again.
+                uncommitted = True  # The group rebalances.
     await consumer.stop()
     member.say("left")
 

@@ -37,6 +37,7 @@ def revoked(_, partitions):
 
 
 consumer.subscribe([given.topic], on_assign=assigned, on_revoke=revoked, on_lost=revoked)
+uncommitted = False
 while not orders.leaving:
     if orders.paused:
         time.sleep(0.05)
@@ -44,10 +45,11 @@ while not orders.leaving:
     messages = [one for one in consumer.consume(100, 0.2) if not one.error()]
     for one in messages:
         member.say("got", one.partition(), one.offset())
-    if messages:
+    if messages or uncommitted:
         try:
             consumer.commit(asynchronous=False)
+            uncommitted = False
         except KafkaException:
-            pass  # The group rebalances: who has the partition next reads them again.
+            uncommitted = True  # The group rebalances.
 consumer.close()
 member.say("left")

@@ -38,6 +38,7 @@ consumer = KafkaConsumer(
     # It computes checksums in Python: a fetch of the default size can take a second.
     max_partition_fetch_bytes=64 << 10, **settings)
 consumer.subscribe([given.topic], listener=Listener())
+uncommitted = False
 while not orders.leaving:
     if orders.paused:
         time.sleep(0.05)
@@ -46,10 +47,11 @@ while not orders.leaving:
     for place, records in got.items():
         for one in records:
             member.say("got", place.partition, one.offset)
-    if got:
+    if got or uncommitted:
         try:
             consumer.commit()
+            uncommitted = False
         except KafkaError:
-            pass  # The group rebalances: who has the partition next reads them again.
+            uncommitted = True  # The group rebalances.
 consumer.close()
 member.say("left")

@@ -78,9 +78,10 @@ func main() {
 		got.EachRecord(func(record *kgo.Record) {
 			fmt.Println("got", record.Partition, record.Offset)
 		})
-		if !got.Empty() {
-			// While the group rebalances it is refused: who has the partition next reads again.
-			_ = client.CommitUncommittedOffsets(context.Background())
+		// A commit is refused while the group rebalances.
+		for !got.Empty() && client.CommitUncommittedOffsets(context.Background()) != nil &&
+			ctx.Err() == nil {
+			time.Sleep(50 * time.Millisecond)
 		}
 	}
 	client.Close()
