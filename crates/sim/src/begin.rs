@@ -5,8 +5,9 @@ use walrus_types::chance::Chance;
 
 use crate::{
     client::{Client, Consumer},
+    disk::Disk,
     first::First,
-    node::{Disk, Node},
+    node::Node,
     raft::{FirstTopic, node_id, storage},
     rules::Rules,
     trace::Steps,

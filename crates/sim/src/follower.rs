@@ -8,8 +8,9 @@ use walrus_replication::{
 use walrus_types::{Offset, SegmentId, StorageId, batch::BatchHeader};
 
 use crate::{
+    disk::{Disk, Write},
     message::{Body, CopyOrder},
-    node::{Disk, Node, PendingFence, Write},
+    node::{Node, PendingFence},
     raft::Seg,
     world::World,
 };

@@ -20,6 +20,7 @@ mod client;
 mod clients;
 mod controller;
 mod counts;
+mod disk;
 mod election;
 mod faults;
 mod first;

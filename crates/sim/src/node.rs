@@ -1,139 +1,21 @@
-//! A node: its disk keeps what was flushed, a crash clears its memory, and its clock drifts.
+//! A node: a crash clears its memory, and its clock drifts.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use walrus_controller::liveness::{LeaseTimes, NodeLease, PartitionLease};
 use walrus_replication::{
-    Fences, Gaps, OnDisk, PartitionLeader, ReplicaId, ReplicaSegment, Senders, UptimeMs, Writer,
+    Fences, Gaps, PartitionLeader, ReplicaId, ReplicaSegment, Senders, UptimeMs, Writer,
 };
-use walrus_types::{
-    BrokerEpoch, NodeId, Offset, SegmentId, StorageId, TimestampMs, batch::BatchHeader,
-};
+use walrus_types::{BrokerEpoch, NodeId, Offset, SegmentId, batch::BatchHeader};
 
 use crate::{
     controller::Controller,
+    disk::Disk,
     election::Voter,
     message::{CopyOrder, Key},
     playbook::Shard,
     raft::Seg,
 };
-
-/// A write that is not flushed yet, in the order of the WAL.
-pub(crate) enum Write {
-    Batch {
-        seg: Seg,
-        end: Offset,
-    },
-    Fence(Writer),
-    /// The producer table beside a sealed segment.
-    State {
-        seg: Seg,
-        table: Vec<u8>,
-    },
-}
-
-struct Log {
-    batches: Vec<BatchHeader>,
-    durable: Offset,
-    /// All batches below this offset were compared with the committed ones.
-    checked: Offset,
-}
-
-impl Log {
-    fn between(&self, from: Offset, upto: Offset) -> &[BatchHeader] {
-        let first = self.batches.partition_point(|batch| batch.base_offset < from);
-        let end = self.batches.partition_point(|batch| batch.end() <= upto);
-        self.batches.get(first..end).unwrap_or_default()
-    }
-}
-
-pub(crate) struct Disk {
-    pub(crate) storage: StorageId,
-    /// The fences that were flushed.
-    pub(crate) fences: Fences,
-    pub(crate) states: BTreeMap<Seg, Vec<u8>>,
-    logs: BTreeMap<Seg, Log>,
-    pub(crate) queue: VecDeque<Write>,
-    /// Since when a flush hangs. A flush starts only if there is something to write.
-    pub(crate) hangs_since: Option<u64>,
-}
-
-impl Disk {
-    pub(crate) fn new(storage: StorageId) -> Self {
-        Self {
-            storage,
-            fences: Fences::default(),
-            states: BTreeMap::new(),
-            logs: BTreeMap::new(),
-            queue: VecDeque::new(),
-            hangs_since: None,
-        }
-    }
-
-    pub(crate) fn store(&mut self, part: usize, batch: BatchHeader) {
-        let (seg, end) = (Seg { part, epoch: batch.epoch }, batch.end());
-        let base = batch.base_offset;
-        let new = || Log { batches: Vec::new(), durable: base, checked: base };
-        let log = self.logs.entry(seg).or_insert_with(new);
-        let follows = log.batches.last().is_none_or(|last| last.end() == batch.base_offset);
-        assert!(follows, "a log has no gaps");
-        log.batches.push(batch);
-        self.queue.push_back(Write::Batch { seg, end });
-    }
-
-    /// The batches of a segment in `[from, upto)`, flushed or not.
-    pub(crate) fn batches(&self, seg: Seg, from: Offset, upto: Offset) -> &[BatchHeader] {
-        self.logs.get(&seg).map(|log| log.between(from, upto)).unwrap_or_default()
-    }
-
-    /// The batches of a segment below `upto` that this has not returned before, unless they were
-    /// cut off.
-    pub(crate) fn unchecked(&mut self, seg: Seg, upto: Offset) -> &[BatchHeader] {
-        let Some(log) = self.logs.get_mut(&seg) else { return &[] };
-        let from = log.checked;
-        log.checked = from.max(upto);
-        log.between(from, upto)
-    }
-
-    pub(crate) fn durable(&self, seg: Seg) -> Offset {
-        self.logs.get(&seg).map_or(Offset::ZERO, |log| log.durable)
-    }
-
-    pub(crate) fn flushed(&mut self, seg: Seg, end: Offset) {
-        if let Some(log) = self.logs.get_mut(&seg) {
-            let there = log.batches.last().map_or(log.durable, BatchHeader::end);
-            log.durable = log.durable.max(end.min(there));
-        }
-    }
-
-    pub(crate) fn cut(&mut self, seg: Seg, end: Offset) {
-        if let Some(log) = self.logs.get_mut(&seg) {
-            log.batches.retain(|batch| batch.end() <= end);
-            log.durable = log.durable.min(end);
-            log.checked = log.checked.min(end);
-        }
-    }
-
-    /// Loses everything that was not flushed.
-    pub(crate) fn crash(&mut self) {
-        self.queue.clear();
-        self.hangs_since = None;
-        for log in self.logs.values_mut() {
-            log.batches.retain(|batch| batch.end() <= log.durable);
-            log.checked = log.checked.min(log.durable);
-        }
-    }
-
-    pub(crate) fn on_disk(&self, seg: Seg, base: Offset) -> OnDisk {
-        let mut has = OnDisk::nothing(base);
-        for batch in self.batches(seg, base, Offset(i64::MAX)) {
-            has.end = batch.end();
-            has.bytes += u64::try_from(batch.batch_bytes).unwrap();
-            has.max_timestamp = TimestampMs(has.max_timestamp.0.max(batch.max_timestamp.0));
-        }
-        has
-    }
-}
 
 /// A producer that waits until its batch is committed.
 pub(crate) struct Waiting {

@@ -10,11 +10,12 @@ use walrus_types::{NodeId, Offset, SegmentId, chance::Chance};
 use crate::{
     client::{Client, Consumer},
     counts::Counts,
+    disk::Disk,
     first::First,
     invariants::Truth,
     message::Body,
     network::Network,
-    node::{Disk, Node, Waiting},
+    node::{Node, Waiting},
     playbook::{PlaybookEvent, PlaybookState},
     raft::{Raft, Seg, storage},
     rules::Rules,
