@@ -139,16 +139,17 @@ cluster-clean: ## Stop the nodes and delete their data
 cluster-test: cluster-test-logs cluster-test-rollover cluster-test-resilience cluster-test-recovery ## Test clusters
 
 cluster-test-logs: ## Entries and records, written at any node and read at any other
-	$(TESTS) --test text --test compose
+	$(TESTS) --test nodes -- text:: text_cluster::
+	$(TESTS) --test compose
 
 cluster-test-rollover: ## Rolls under load
-	$(TESTS) --test segments
+	$(TESTS) --test nodes -- segments::
 
 cluster-test-resilience: ## Nodes that are killed, frozen, cut off
-	$(TESTS) --test cluster --test fault_table --test partitions --test wall_clock
+	$(TESTS) --test nodes -- cluster:: fault_table:: partitions:: wall_clock::
 
 cluster-test-recovery: ## kill -9 under load, again and again
-	$(TESTS) --test crash
+	$(TESTS) --test nodes -- crash::
 
 # These two load the running cluster.
 cluster-test-stress: ## A minute of idempotent producing, all of it read back and held against its acks

@@ -86,7 +86,7 @@ impl World {
 }
 
 fn inside(test: &str, body: impl FnOnce() -> Result<()>) -> Result<()> {
-    lab::inside(test, &["walrusd"], body)
+    lab::inside(&format!("partitions::{test}"), &["walrusd"], body)
 }
 
 #[test]

@@ -169,7 +169,7 @@ fn brokers(at: SocketAddr) -> Result<Vec<String>> {
 
 #[test]
 fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Result<()> {
-    let test = "the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it";
+    let test = "kubernetes::the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it";
     lab::inside(test, &["walrusd", "walrusctl"], || {
         let manifest = Manifest::read()?;
         ensure!(manifest.mount_path("data") == Some("/var/lib/walrus"));

@@ -193,5 +193,9 @@ fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
 
 #[test]
 fn a_disk_that_fills_among_three_costs_no_send_and_no_commit() -> Result<()> {
-    lab::inside("a_disk_that_fills_among_three_costs_no_send_and_no_commit", &["walrusd"], run)
+    lab::inside(
+        "full_disk::a_disk_that_fills_among_three_costs_no_send_and_no_commit",
+        &["walrusd"],
+        run,
+    )
 }
