@@ -30,8 +30,8 @@ pub struct NodeSettings {
     pub env: Vec<(String, String)>,
     /// Further flags.
     pub flags: Vec<String>,
-    /// A program that becomes the node: it is given the node's command line.
-    pub through: Option<PathBuf>,
+    /// A command that becomes the node: it is given the node's command line.
+    pub through: Vec<PathBuf>,
     /// Another `walrusd` than the one of this checkout.
     pub walrusd: Option<PathBuf>,
 }
@@ -196,15 +196,14 @@ impl Node {
             Some(other) => other.clone(),
             None => program("walrusd")?,
         };
-        let first = self.settings.through.as_ref().unwrap_or(&walrusd);
+        let mut words = self.settings.through.iter().chain([&walrusd]);
+        let first = words.next().unwrap_or(&walrusd);
         let mut command = match &self.host {
             Some(host) => host.command(first),
             None => Command::new(first),
         };
-        if self.settings.through.is_some() {
-            command.arg(&walrusd);
-        }
         let child = command
+            .args(words)
             .args(["--node-id", &self.id.to_string()])
             .arg("--data-dir")
             .arg(&self.data_dir)

@@ -79,9 +79,10 @@ impl Terminal {
         let slave: OwnedFd = File::options().read(true).write(true).open(name.to_str()?)?.into();
         tcsetwinsize(&slave, winsize(size))?;
         let before = tcgetattr(&slave)?;
-        // It makes the terminal the program's own, and then becomes the program.
-        let child = Command::new("setsid")
-            .arg("--ctty")
+        // setsid makes the terminal the program's own, and then becomes the program. It must not inherit
+        // signals that are ignored here, as under nohup.
+        let child = Command::new("env")
+            .args(["--default-signal", "setsid", "--ctty"])
             .arg(program)
             .args(arguments)
             .env("TERM", "xterm-256color")
@@ -95,7 +96,7 @@ impl Terminal {
             .stdout(Stdio::from(slave.try_clone()?))
             .stderr(Stdio::from(slave.try_clone()?))
             .spawn()
-            .context("setsid of util-linux starts the program")?;
+            .context("env of coreutils starts the program")?;
         let screen = Arc::new(Mutex::new(vt100::Parser::new(cells(size.1)?, cells(size.0)?, 0)));
         let master = File::from(master);
         let (mut reader, shown) = (master.try_clone()?, Arc::clone(&screen));

@@ -132,7 +132,7 @@ fn a_node_whose_container_refuses_io_uring_says_so_and_writes_without_it() -> Re
     fs::write(&source, REFUSE_IO_URING)?;
     let built = Command::new("cc").arg("-o").arg(&refuses).arg(&source).status()?;
     ensure!(built.success(), "cc: {built}");
-    let settings = NodeSettings { through: Some(refuses), ..NodeSettings::default() };
+    let settings = NodeSettings { through: vec![refuses], ..NodeSettings::default() };
     let mut node = Node::start(&folder.path().join("data"), settings)?;
     let mut client = TextClient::connect(node.client_address())?;
     ensure!(client.ask(b"REGISTER kept")? == b"OK" && client.ask(b"PUT kept it is")? == b"OK");

@@ -24,11 +24,9 @@ fn a_hangup_without_a_terminal_reads_the_settings_and_opens_the_log_again() -> R
         fs::write(&file, format!("client:\n  idle-ms: {idle}\ntopics:\n  partitions: {port}\n"))
     };
     write("1h", "1")?;
-    let settings = NodeSettings {
-        // A session of its own has no terminal, wherever this test runs.
-        through: Some(PathBuf::from("/usr/bin/setsid")),
-        ..NodeSettings::default()
-    };
+    // No terminal, and SIGHUP is not ignored, wherever this test runs.
+    let through = ["env", "--default-signal", "setsid"].map(PathBuf::from).to_vec();
+    let settings = NodeSettings { through, ..NodeSettings::default() };
     let settings = settings.flag("--config", file.display()).flag("--log-file", log.display());
     let node = Node::start(&folder.path().join("data"), settings)?;
     fs::rename(&log, folder.path().join("w.log.1"))?;
