@@ -46,8 +46,6 @@ pub(crate) struct Driver {
     waiting: VecDeque<Waiting>,
     flights: VecDeque<Flight>,
     finished: Vec<GroupWritten>,
-    /// The filler was started.
-    filling: bool,
     failed: Option<WalFailed>,
 }
 
@@ -69,7 +67,6 @@ impl Driver {
             waiting: VecDeque::new(),
             flights: VecDeque::new(),
             finished: Vec::new(),
-            filling: false,
             failed: None,
         }
     }
@@ -123,10 +120,7 @@ impl Driver {
         self.open_files();
         let sizes = self.waiting.iter().map(|waiting| format::entry_bytes(&waiting.entry));
         let planned = self.core.plan(sizes);
-        let is_short = planned == Err(Blocked::Filling) || self.core.runs_short();
-        if is_short && !std::mem::replace(&mut self.filling, true) {
-            self.shared.filler.begin();
-        }
+        self.shared.filler.set_urgent(planned == Err(Blocked::Filling) || self.core.runs_short());
         self.shared.seen.lock().stats.ring_full = planned == Err(Blocked::RingFull);
         self.write(planned?);
         Ok(())

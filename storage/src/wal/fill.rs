@@ -7,6 +7,7 @@
 use std::{
     io,
     path::Path,
+    sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
@@ -24,7 +25,7 @@ const FIRST_BYTES_MAX: u64 = 256 << 10;
 const PIECE_BYTES: u64 = 4 << 20;
 /// The time before a failed file is tried again: the disk may have room then.
 const RETRY: Duration = Duration::from_secs(1);
-/// The filler pauses as long as it worked, at most this long, because appends need the disk too.
+/// The longest pause between two pieces.
 const REST_MAX: Duration = Duration::from_millis(100);
 
 /// The part of the first file that is filled before the log opens.
@@ -47,12 +48,27 @@ enum Wanted {
 pub(crate) struct Filler {
     wanted: Mutex<Wanted>,
     changed: Condvar,
+    /// The log will soon wait for the next file, or waits already.
+    is_urgent: AtomicBool,
 }
 
 impl Filler {
     /// Makes the filler create all files.
     pub(crate) fn begin(&self) {
         self.want(Wanted::Files);
+    }
+
+    /// Reports whether the log runs short of files. The first time this starts the filler.
+    pub(crate) fn set_urgent(&self, is_urgent: bool) {
+        if self.is_urgent.swap(is_urgent, Ordering::Relaxed) != is_urgent && is_urgent {
+            self.begin();
+        }
+    }
+
+    /// The pause after a piece: as long as the piece took, because appends need the disk too. None
+    /// if appends would wait for the filler.
+    pub(crate) fn pause(&self, worked: Duration) -> Duration {
+        if self.is_urgent.load(Ordering::Relaxed) { Duration::ZERO } else { worked.min(REST_MAX) }
     }
 
     pub(crate) fn stop(&self) {
@@ -85,7 +101,7 @@ impl Filler {
 pub(super) fn run(disk: &dyn Disk, dir: &Path, shape: &Shape, shared: &Shared) {
     let mut warned = false;
     while !shared.is_whole() && shared.filler.wait() {
-        let rest = |worked: Duration| shared.filler.rest(worked.min(REST_MAX));
+        let rest = |worked: Duration| shared.filler.rest(shared.filler.pause(worked));
         while let Err(error) = make_next(disk, dir, shape, shared, &rest) {
             if !warned {
                 let files = shared.files_made();

@@ -252,3 +252,32 @@ impl fmt::Debug for WalDriver {
         f.debug_struct("WalDriver").field("dir", &path_of(&self.dir, 0)).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        disk::SimDisk,
+        wal::{EntryHead, KIND_FIRST},
+    };
+
+    #[test]
+    fn files_are_created_without_pauses_only_while_the_log_waits_for_them() {
+        let config = WalConfig { file_bytes: 64 << 10, ..WalConfig::small() };
+        let disk = Arc::new(SimDisk::new(1));
+        let (wal, mut driver, _) =
+            Wal::open_inline(disk, Path::new("/wal"), config, &mut |_| Ok(())).unwrap();
+        let piece = Duration::from_millis(10);
+        assert_eq!(driver.shared.filler.pause(piece), piece, "nothing is appended");
+
+        let body = vec![7; 40 << 10].into();
+        let entry = Entry { kind: KIND_FIRST, head: EntryHead::new(&[]), body };
+        wal.append(entry, Box::new(|_durable| {})).unwrap();
+        assert!(!driver.take(WalStep::Begin), "only a quarter of the first file is ready");
+        assert_eq!(driver.shared.filler.pause(piece), Duration::ZERO);
+
+        while driver.take(WalStep::Fill) {}
+        assert!(driver.take(WalStep::Begin));
+        assert_eq!(driver.shared.filler.pause(piece), piece, "all files exist");
+    }
+}
