@@ -224,7 +224,7 @@ impl State {
     fn write(&mut self, file: usize, bytes: &[u8], at: u64) -> io::Result<()> {
         let end = at + bytes.len() as u64;
         let grows = end.saturating_sub(self.files[file].bytes().len() as u64);
-        if grows > self.bytes_left() {
+        if self.faults.bytes_max.is_some() && grows > self.bytes_left() {
             return Err(full());
         }
         if let Err(failed) = self.write_is_fine() {

@@ -51,8 +51,11 @@ impl SimFile {
     }
 
     pub(super) fn flush_all(&mut self) {
-        self.durable.clone_from(&self.bytes);
-        self.unflushed.clear();
+        self.durable.resize(self.bytes.len(), 0);
+        for sector in std::mem::take(&mut self.unflushed) {
+            let range = self.range(sector);
+            self.durable[range.clone()].copy_from_slice(&self.bytes[range]);
+        }
     }
 
     /// Flushes the range of one group write. Group writes never change the file's length.
@@ -175,7 +178,7 @@ mod tests {
         file.flush_all();
         file.write(&[2; 512], 0);
         file.forget_all();
-        file.flush(0, 0);
+        file.flush_all();
         assert_eq!(file.bytes, [2; 512]);
         assert_eq!(file.after_cut(&mut Chance::seeded(1)).bytes, [1; 512]);
     }
