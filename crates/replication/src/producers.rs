@@ -150,6 +150,15 @@ impl ProducerTable {
         self.high_watermark = self.high_watermark.max(high_watermark);
     }
 
+    /// Everything is committed, as at the end of a sealed segment: each producer keeps only its last
+    /// batches. A follower that has restarted or copied without a high watermark has all of them.
+    pub fn all_committed(&mut self) {
+        self.high_watermark = self.end;
+        for window in self.producers.values_mut() {
+            window.trim(self.end);
+        }
+    }
+
     /// Removes the batches past `end`, where the log was truncated.
     ///
     /// # Panics

@@ -160,6 +160,11 @@ impl Window {
         }
         self.batches.push_back(batch);
         self.seen = seen;
+        self.trim(high_watermark);
+    }
+
+    /// Drops the batches that no retry and no truncation can need any more.
+    pub(super) fn trim(&mut self, high_watermark: Offset) {
         while self.may_forget_first(high_watermark) {
             let gone = self.batches.pop_front().expect("a window is never empty");
             let same_epoch = self.first().epoch == gone.epoch;

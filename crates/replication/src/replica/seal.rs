@@ -129,7 +129,7 @@ impl ReplicaSegment {
         }
         *finished = true;
         if let Some(producers) = &mut self.producers {
-            producers.committed(*end);
+            producers.all_committed();
         }
         Some(*end)
     }

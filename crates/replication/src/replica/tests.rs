@@ -438,6 +438,20 @@ fn after_a_restart_it_goes_on_where_its_disk_ends() {
 }
 
 #[test]
+fn the_table_of_a_complete_segment_has_only_the_last_batches_of_each_producer() {
+    let Script { mut replica, .. } = start(2, OnDisk::nothing(Offset(10)));
+    // No high watermark arrives meanwhile, as after a restart or while the segment is copied.
+    for base in 10..1_010 {
+        replica.take(&batch(&format!("{base}+1"), 3));
+    }
+    assert_eq!(replica.sealed(Offset(1_010)).finish, None);
+    assert_eq!(replica.flushed(Offset(1_010)).finish, Some(Offset(1_010)));
+    let remembered = replica.producers().unwrap().remembered(ProducerId(5));
+    let bases: Vec<i64> = remembered.map(|batch| batch.base.0).collect();
+    assert_eq!(bases, [1_005, 1_006, 1_007, 1_008, 1_009]);
+}
+
+#[test]
 fn a_table_that_comes_later_must_know_all_that_is_here() {
     let me = ReplicaId { node: NodeId(2), storage: disk(2) };
     let nothing = OnDisk::nothing(Offset(10));
