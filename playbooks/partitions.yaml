@@ -52,7 +52,7 @@ phases:
         for: 20s
 
   bad lines:
-    lasts: 2m
+    lasts: 2m 30s
     steps:
       - at: 5s
         delay: random
@@ -65,6 +65,10 @@ phases:
       - at: 75s
         throttle: follower of orders/0
         to: 100KiB/s
+        for: 20s
+      - at: 110s
+        loss: leader of orders/0
+        share: 2%
         for: 20s
 
   calm:

@@ -67,6 +67,7 @@ phases:
         - {cut: random, for: 1m}
         - {delay: random, by: 100ms, for: 1m}
         - {reset: all, every: 5s, for: 30s}
+        - {loss: random, share: 2%, for: 1m}
         - {throttle: random, to: 200KiB/s, for: 1m}
 
   disks and clocks:

@@ -9,6 +9,7 @@ pub mod explain;
 pub mod judge;
 pub mod language;
 pub mod latencies;
+pub mod loss;
 pub mod parse;
 pub mod run;
 pub mod schema;

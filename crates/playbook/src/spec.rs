@@ -322,6 +322,11 @@ pub enum Fault {
         #[serde(with = "ms")]
         every: Duration,
     },
+    /// Loses packets between these nodes and the others; [`crate::loss`] says what that does.
+    Loss {
+        /// Lost packets per million.
+        per_million: u64,
+    },
     /// Limits the bandwidth between these nodes and the others.
     Throttle {
         /// Bytes per second in each direction.

@@ -18,6 +18,7 @@ impl Fault {
             Self::Cut => "cut",
             Self::Delay { .. } => "delay",
             Self::Reset { .. } => "reset",
+            Self::Loss { .. } => "loss",
             Self::Throttle { .. } => "throttle",
             Self::SlowDisk { .. } => "slow-disk",
             Self::FullDisk => "full-disk",
@@ -57,6 +58,9 @@ impl Fault {
             Self::Delay { by } => format!("delay the traffic of {whom} by {}", span(*by)),
             Self::Reset { every } => {
                 format!("reset the connections of {whom} about every {}", span(*every))
+            }
+            Self::Loss { per_million } => {
+                format!("lose {}% of the packets of {whom}", *per_million as f64 / 1e4)
             }
             Self::Throttle { bytes_per_second } => {
                 format!("limit the traffic of {whom} to {}/s", bytes(*bytes_per_second))

@@ -40,6 +40,7 @@ pub const fn injector(fault: &Fault) -> Injector {
         | Fault::Cut
         | Fault::Delay { .. }
         | Fault::Reset { .. }
+        | Fault::Loss { .. }
         | Fault::Throttle { .. } => Injector::Network,
         Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
             Injector::Hooks

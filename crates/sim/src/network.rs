@@ -3,6 +3,7 @@
 
 mod links;
 
+use walrus_playbook::loss;
 use walrus_types::NodeId;
 
 pub(crate) use self::links::Network;
@@ -20,6 +21,7 @@ impl World {
     pub(crate) fn mend_all(&mut self) {
         self.net.cut.clear();
         self.net.delayed.clear();
+        self.net.lossy.clear();
     }
 
     /// Resets the connections between two nodes. Messages on the way are lost.
@@ -34,9 +36,13 @@ impl World {
 
     /// The additional delay of a message.
     fn delay(&mut self, from: usize, to: usize) -> u64 {
-        let delayed = |at| self.net.delayed.get(at).filter(|(_, until)| *until > self.now);
-        let by = [&from, &to].into_iter().filter_map(delayed).map(|(by, _)| *by).max();
-        by.map_or(0, |by| self.rng.between(by, 2 * by))
+        let [by, per_million] = [&self.net.delayed, &self.net.lossy].map(|faults| {
+            let of_link = [from, to].into_iter().filter_map(|at| faults.get(&at));
+            of_link.filter(|(_, until)| *until > self.now).map(|(amount, _)| *amount).max()
+        });
+        // Each message is one packet.
+        let stall = per_million.map_or(0, |share| loss::stall(1, share, &mut self.rng).as_millis());
+        by.map_or(0, |by| self.rng.between(by, 2 * by)) + u64::try_from(stall).unwrap()
     }
 
     pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {

@@ -82,6 +82,13 @@ pub const FAULTS: &[Verb] = &[
         ],
     },
     Verb {
+        name: "loss",
+        kind: Kind::Who,
+        about: "loses packets between the nodes and the others: a connection stands still until TCP \
+                has sent the packet again",
+        keys: &[FOR, Key::new("share", Kind::Share, Refused, "packets that are lost")],
+    },
+    Verb {
         name: "throttle",
         kind: Kind::Who,
         about: "limits the bandwidth between the nodes and the others",

@@ -71,7 +71,7 @@ pub enum Kind {
     Rate,
     /// A number per second.
     Pace,
-    /// A share of all sends.
+    /// A share of all sends or packets.
     Share,
     /// Nodes: `leader of orders/0`.
     Who,

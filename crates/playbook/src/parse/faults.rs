@@ -142,6 +142,7 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
         "cut" => Fault::Cut,
         "delay" => Fault::Delay { by: fields.value(reading, "by", values::duration)? },
         "reset" => Fault::Reset { every: fields.value(reading, "every", values::duration)? },
+        "loss" => Fault::Loss { per_million: fields.value(reading, "share", values::share)? },
         "throttle" => {
             Fault::Throttle { bytes_per_second: fields.value(reading, "to", values::bandwidth)? }
         }

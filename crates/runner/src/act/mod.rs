@@ -93,6 +93,7 @@ impl Act<'_> {
             | Fault::Cut
             | Fault::Delay { .. }
             | Fault::Reset { .. }
+            | Fault::Loss { .. }
             | Fault::Throttle { .. } => network::inject(self, members, fault).await,
             Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
                 hooks::inject(self, members, fault).await

@@ -32,6 +32,7 @@ pub(super) async fn inject(
         }
         Fault::Delay { by } => (NetworkFault::Delay(*by), None),
         Fault::Reset { every } => (NetworkFault::Reset(*every), None),
+        Fault::Loss { per_million } => (NetworkFault::Loss(*per_million), None),
         Fault::Throttle { bytes_per_second } => (NetworkFault::Throttle(*bytes_per_second), None),
         other => {
             return Err(Error::new(Kind::Refused, other.name(), "this is not a network fault"));

@@ -18,6 +18,7 @@ use tokio::{
     sync::{Semaphore, mpsc, watch},
     time::{Instant, sleep, sleep_until},
 };
+use walrus_playbook::loss;
 use walrus_types::{NodeId, chance::Chance};
 
 use super::{Active, NetworkFault, owner::Owners};
@@ -93,6 +94,12 @@ async fn carry(
     }
 }
 
+/// Random numbers that differ from those of every other connection and direction.
+fn next_chance() -> Chance {
+    static SEEDS: AtomicU64 = AtomicU64::new(0);
+    Chance::seeded(SEEDS.fetch_add(1, Ordering::Relaxed))
+}
+
 /// One direction of a connection.
 #[derive(Debug)]
 struct Way {
@@ -113,7 +120,7 @@ async fn pump(mut input: ReadHalf<'_>, mut output: WriteHalf<'_>, mut way: Way) 
         }
     };
     let write = async move {
-        let mut chance = Chance::seeded(u64::from(std::process::id()));
+        let mut chance = next_chance();
         while let Some((at, chunk)) = receiver.recv().await {
             way.passes(at, chunk.len(), &mut chance).await;
             if chunk.is_empty() || output.write_all(&chunk).await.is_err() {
@@ -130,7 +137,7 @@ impl Way {
     async fn passes(&mut self, at: Instant, bytes: usize, chance: &mut Chance) {
         let Some((from, to)) = self.pair else { return };
         let share = chance.below(1_000);
-        let mut throttled: Option<Instant> = None;
+        let (mut throttled, mut stalled): (Option<Instant>, Option<Duration>) = (None, None);
         loop {
             let (mut is_cut, mut due) = (false, at);
             for active in self.rules.borrow_and_update().iter() {
@@ -146,6 +153,16 @@ impl Way {
                             let ms = by.as_millis();
                             format!("{bytes} bytes from {from} to {to} arrive {ms} ms later")
                         });
+                    }
+                    Some(NetworkFault::Loss(share)) => {
+                        let by = *stalled.get_or_insert_with(|| loss::stall(bytes, share, chance));
+                        due += by;
+                        if !by.is_zero() {
+                            active.saw(|| {
+                                let ms = by.as_millis();
+                                format!("a lost packet stalls {from} to {to} for {ms} ms")
+                            });
+                        }
                     }
                     Some(NetworkFault::Throttle(_)) if throttled.is_none() => {
                         let now = Instant::now();
@@ -176,8 +193,7 @@ impl Way {
 /// Waits until a fault resets the connection.
 async fn reset(pair: Option<(NodeId, NodeId)>, mut rules: Rules) {
     let Some((from, to)) = pair else { return std::future::pending().await };
-    static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
-    let mut chance = Chance::seeded(CONNECTIONS.fetch_add(1, Ordering::Relaxed));
+    let mut chance = next_chance();
     loop {
         let found =
             rules.borrow_and_update().iter().find_map(|active| match active.between(from, to) {

@@ -19,6 +19,8 @@ pub enum NetworkFault {
     Delay(Duration),
     /// Connections are reset after this average time.
     Reset(Duration),
+    /// So many packets per million are lost.
+    Loss(u64),
     /// Bytes per second, for each node and direction.
     Throttle(u64),
 }

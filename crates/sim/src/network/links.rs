@@ -19,6 +19,8 @@ pub(crate) struct Network {
     pub(crate) waiting: BTreeSet<(usize, NodeId)>,
     /// Nodes whose traffic is delayed: by how much, and until when.
     pub(crate) delayed: BTreeMap<usize, (u64, u64)>,
+    /// Nodes whose packets are lost: how many per million, and until when.
+    pub(crate) lossy: BTreeMap<usize, (u64, u64)>,
 }
 
 impl Network {

@@ -146,6 +146,7 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         | Fault::Cut
         | Fault::Delay { .. }
         | Fault::Reset { .. }
+        | Fault::Loss { .. }
         | Fault::SlowDisk { .. }
         | Fault::FailingDisk
         | Fault::Join
