@@ -1,11 +1,15 @@
-//! The disk of a node: it keeps what was flushed.
+//! The disk of a node: it keeps what was flushed. With an [`Engine`] the real storage engine decides
+//! when that is, and what a crash leaves.
 
 use std::collections::{BTreeMap, VecDeque};
 
-use walrus_replication::{Fences, OnDisk, Writer};
+use walrus_replication::{Fences, OnDisk, ProducerTable, Writer};
 use walrus_types::{Offset, StorageId, TimestampMs, batch::BatchHeader};
 
-use crate::raft::Seg;
+use crate::{
+    engine::{Ending, Engine, Recovered},
+    raft::Seg,
+};
 
 /// A write that is not flushed yet, in the order of the WAL.
 pub(crate) enum Write {
@@ -42,9 +46,10 @@ pub(crate) struct Disk {
     pub(crate) fences: Fences,
     pub(crate) states: BTreeMap<Seg, Vec<u8>>,
     logs: BTreeMap<Seg, Log>,
-    pub(crate) queue: VecDeque<Write>,
+    queue: VecDeque<Write>,
     /// Since when a flush hangs. A flush starts only if there is something to write.
     pub(crate) hangs_since: Option<u64>,
+    pub(crate) engine: Option<Box<Engine>>,
 }
 
 impl Disk {
@@ -56,6 +61,7 @@ impl Disk {
             logs: BTreeMap::new(),
             queue: VecDeque::new(),
             hangs_since: None,
+            engine: None,
         }
     }
 
@@ -68,6 +74,36 @@ impl Disk {
         assert!(follows, "a log has no gaps");
         log.batches.push(batch);
         self.queue.push_back(Write::Batch { seg, end });
+        if let Some(engine) = &mut self.engine {
+            engine.append(seg, &batch);
+        }
+    }
+
+    pub(crate) fn store_fence(&mut self, writer: Writer) {
+        self.queue.push_back(Write::Fence(writer));
+        if let Some(engine) = &mut self.engine {
+            engine.fence(writer);
+        }
+    }
+
+    /// Writes the producer table of a segment that is sealed and complete.
+    pub(crate) fn store_table(&mut self, seg: Seg, table: &ProducerTable) {
+        let (end, table) = (table.end(), table.encode());
+        if let Some(engine) = &mut self.engine {
+            engine.finish(seg, end, &table);
+        }
+        self.queue.push_back(Write::State { seg, table });
+    }
+
+    /// The number of writes that are not flushed.
+    pub(crate) fn unflushed(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Flushes the oldest write. After a failed flush none is flushed any more.
+    pub(crate) fn flush_next(&mut self) -> Option<Write> {
+        let write = self.queue.pop_front()?;
+        self.engine.as_mut().is_none_or(|engine| engine.flush_next()).then_some(write)
     }
 
     /// The batches of a segment in `[from, upto)`, flushed or not.
@@ -97,19 +133,68 @@ impl Disk {
 
     pub(crate) fn cut(&mut self, seg: Seg, end: Offset) {
         if let Some(log) = self.logs.get_mut(&seg) {
+            if let Some(engine) = &mut self.engine
+                && log.batches.last().is_some_and(|last| last.end() > end)
+            {
+                engine.truncate(seg, end);
+            }
             log.batches.retain(|batch| batch.end() <= end);
             log.durable = log.durable.min(end);
             log.checked = log.checked.min(end);
         }
     }
 
-    /// Loses everything that was not flushed.
+    /// Loses what was not flushed. An engine may recover a part of it.
     pub(crate) fn crash(&mut self) {
+        self.restart(Ending::PowerCut);
+    }
+
+    /// The process ends after it has flushed everything.
+    pub(crate) fn close(&mut self) {
+        if self.engine.is_some() {
+            self.restart(Ending::Clean);
+        }
+    }
+
+    /// Cuts the power, and checks everything that the engine has ever flushed.
+    pub(crate) fn check_engine(&mut self) {
+        if let Some(engine) = &mut self.engine {
+            engine.read_all_next();
+            self.crash();
+        }
+    }
+
+    fn restart(&mut self, ending: Ending) {
         self.queue.clear();
         self.hangs_since = None;
         for log in self.logs.values_mut() {
             log.batches.retain(|batch| batch.end() <= log.durable);
             log.checked = log.checked.min(log.durable);
+        }
+        let Some(engine) = &mut self.engine else { return };
+        let recovered = engine.restart(ending);
+        for writer in self.fences.records() {
+            assert!(engine.fences().covers(writer), "the storage engine lost a fence: {writer:?}");
+        }
+        self.fences = engine.fences().clone();
+        for Recovered { seg, batches, table } in recovered {
+            let flushed = self.states.remove(&seg);
+            assert!(
+                table.is_some() || flushed.is_none(),
+                "the storage engine lost a state: {seg:?}"
+            );
+            self.states.extend(table.map(|table| (seg, table)));
+            let Some(log) = self.logs.get_mut(&seg) else { continue };
+            for (at, flushed) in log.batches.iter().enumerate() {
+                let found = batches.get(at);
+                let is_kept = found == Some(flushed);
+                assert!(
+                    is_kept,
+                    "the storage engine lost {flushed:?} of {seg:?}; it has {found:?}"
+                );
+            }
+            log.durable = batches.last().map_or(log.durable, BatchHeader::end);
+            log.batches = batches;
         }
     }
 

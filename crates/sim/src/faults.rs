@@ -187,9 +187,7 @@ impl World {
             return;
         }
         if self.quiet || self.rng.one_in(2) {
-            while !self.nodes[at].disk.queue.is_empty() {
-                self.flush_one(at);
-            }
+            self.flush_and_close(at);
         } else {
             self.nodes[at].disk.crash();
         }

@@ -77,7 +77,7 @@ impl World {
         }
         let memory = &mut self.nodes[at].memory;
         if memory.fences.fence(writer) == FenceEffect::FlushThenAnswer {
-            self.nodes[at].disk.queue.push_back(Write::Fence(writer));
+            self.nodes[at].disk.store_fence(writer);
         }
         let fence = PendingFence { controller, writer, segments };
         let all = &mut self.nodes[at].memory.pending_fences;
@@ -257,20 +257,20 @@ impl World {
             return;
         }
         if node.disk_stuck.is_some() {
-            if !node.disk.queue.is_empty() {
+            if node.disk.unflushed() > 0 {
                 node.disk.hangs_since.get_or_insert(self.now);
             }
             return;
         }
         let (slow_ms, until) = node.slow_flush;
-        if until > self.now && !node.disk.queue.is_empty() {
+        if until > self.now && node.disk.unflushed() > 0 {
             let since = *node.disk.hangs_since.get_or_insert(self.now);
             if self.now < since + slow_ms {
                 return;
             }
         }
         node.disk.hangs_since = None;
-        let writes = self.rng.index(self.nodes[at].disk.queue.len() + 1);
+        let writes = self.rng.index(self.nodes[at].disk.unflushed() + 1);
         for _ in 0..writes {
             self.flush_one(at);
         }
@@ -278,10 +278,18 @@ impl World {
         self.settle_orders(at);
     }
 
+    /// Flushes everything before the process ends.
+    pub(crate) fn flush_and_close(&mut self, at: usize) {
+        while self.nodes[at].disk.unflushed() > 0 {
+            self.flush_one(at);
+        }
+        self.nodes[at].disk.close();
+    }
+
     pub(crate) fn flush_one(&mut self, at: usize) {
         let from = self.member(at);
         let Node { disk, memory, .. } = &mut self.nodes[at];
-        match disk.queue.pop_front() {
+        match disk.flush_next() {
             None => {}
             Some(Write::Fence(writer)) => {
                 disk.fences.fence(writer);
@@ -318,7 +326,7 @@ impl World {
         let Some(table) = memory.replicas[&seg].producers().cloned() else {
             return;
         };
-        disk.queue.push_back(Write::State { seg, table: table.encode() });
+        disk.store_table(seg, &table);
         if let Some(next) = memory.replicas.get_mut(&seg.next())
             && next.producers().is_none()
         {

@@ -9,7 +9,7 @@
 //! and everything that was sent must become readable.
 //!
 //! A seed alone gives a world with one partition and random faults. [`playbook`] simulates the load
-//! and the faults of a playbook.
+//! and the faults of a playbook, with the real storage engine under each node.
 //!
 //! Where to read next: `world.rs` for the events; `main.rs` is the program.
 
@@ -22,6 +22,7 @@ mod controller;
 mod counts;
 mod disk;
 mod election;
+mod engine;
 mod faults;
 mod first;
 mod follower;

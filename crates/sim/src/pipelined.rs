@@ -154,6 +154,9 @@ impl World {
         let ms = self.rng.between(1, 200);
         let node = &mut self.nodes[at];
         node.memory.log_failed = true;
+        if let Some(engine) = &node.disk.engine {
+            engine.fail();
+        }
         node.disk_stuck = Some(self.now + ms + 1);
         let writer = node.memory.writer;
         self.after(ms, Event::LogGone(at, writer));
@@ -169,7 +172,7 @@ impl World {
         let memory = &mut self.nodes[at].memory;
         memory.leads.clear();
         memory.replicas.clear();
-        let written = self.rng.index(self.nodes[at].disk.queue.len() + 1);
+        let written = self.rng.index(self.nodes[at].disk.unflushed() + 1);
         for _ in 0..written {
             self.flush_one(at);
         }

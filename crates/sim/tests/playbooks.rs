@@ -33,6 +33,7 @@ phases:
         - {cut: random, for: 5s}
         - {delay: random, by: 50ms, for: 5s}
         - {reset: random, every: 500ms, for: 5s}
+        - {loss: random, share: 5%, for: 5s}
         - {slow-disk: random, by: 50ms, for: 5s}
         - {failing-disk: random, for: 3s}
         - {drain: random, for: 8s}
@@ -128,6 +129,9 @@ const PLANTED: &[(&str, u64)] = &[
     ("table-forgotten", 40),
     ("uncommitted-served", 40),
     ("old-offset-committed", 40),
+    ("flush-skipped", 40),
+    ("released-before-flush", 40),
+    ("control-record-lost", 40),
 ];
 
 #[cfg(feature = "planted")]

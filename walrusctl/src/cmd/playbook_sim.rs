@@ -1,16 +1,11 @@
 //! `walrusctl playbook run --against sim`: simulates a playbook with one seed after another.
 
-use std::{
-    io::{self, IsTerminal as _, Write as _},
-    ops::ControlFlow,
-    thread,
-    time::Duration,
-};
+use std::{ops::ControlFlow, thread, time::Duration};
 
 use serde::Serialize;
 use walrus_admin::Kind;
 use walrus_playbook::spec::Playbook;
-use walrus_sim::playbook::{Limit, Parameters, Plan, Progress, Shrunk, search, shrink};
+use walrus_sim::playbook::{Limit, Parameters, Plan, ProgressLine, Shrunk, search, shrink};
 
 use crate::{
     cli::PlaybookRun,
@@ -83,18 +78,13 @@ pub(super) fn run(
         }
     };
     let threads = thread::available_parallelism().map_or(1, usize::from);
-    let is_live = !console.is_quiet() && io::stderr().is_terminal();
-    let mut tell = |progress: &Progress| {
-        // Standard error is a terminal here; if it is closed, the search ends.
-        if is_live && write!(io::stderr(), "\r{progress}\x1b[K").is_err() {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
-    };
+    let mut line = (!console.is_quiet()).then(ProgressLine::stderr);
     let first = Parameters { seed, ..Parameters::default() };
-    let (progress, found) = search(&plan, &first, limit, threads, &mut tell);
-    if is_live {
-        drop(writeln!(io::stderr()));
+    let (progress, found) = search(&plan, &first, limit, threads, &mut |so_far| {
+        line.as_mut().map_or(ControlFlow::Continue(()), |line| line.show(so_far))
+    });
+    if let Some(line) = line {
+        line.end();
     }
     if found.is_none() && progress.seeds == 0 {
         let why = format!("no simulation finished within {} s", progress.took.as_secs());

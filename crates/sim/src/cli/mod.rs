@@ -20,3 +20,13 @@ pub(crate) enum Command {
     /// Simulate a playbook with one seed after another until a check fails
     Playbook(playbook::Arguments),
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    #[test]
+    fn the_command_line_is_consistent() {
+        super::Arguments::command().debug_assert();
+    }
+}

@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    io::{self, IsTerminal as _, Write as _},
-    ops::ControlFlow,
+    io::{self, Write as _},
     path::PathBuf,
     process::ExitCode,
     thread,
@@ -11,7 +10,7 @@ use std::{
 };
 
 use walrus_playbook::parse::{self, Variables};
-use walrus_sim::playbook::{Limit, Parameters, Plan, Progress, play, search, shrink};
+use walrus_sim::playbook::{Limit, Parameters, Plan, ProgressLine, play, search, shrink};
 
 /// Time limit for leaving out faults that a failure does not need.
 const SHRINK: Duration = Duration::from_secs(60);
@@ -167,17 +166,9 @@ fn many(arguments: &Arguments, plan: &Plan, first: u64) -> io::Result<ExitCode> 
     };
     let mut out = io::stdout();
     writeln!(out, "seeds from {first} on")?;
-    let is_live = io::stderr().is_terminal();
-    let mut tell = |progress: &Progress| {
-        if is_live && write!(io::stderr(), "\r{progress}\x1b[K").is_err() {
-            return ControlFlow::Break(());
-        }
-        ControlFlow::Continue(())
-    };
-    let (progress, found) = search(plan, &arguments.parameters(first), limit, threads, &mut tell);
-    if is_live {
-        writeln!(io::stderr())?;
-    }
+    let (first, mut line) = (arguments.parameters(first), ProgressLine::stderr());
+    let (progress, found) = search(plan, &first, limit, threads, &mut |so_far| line.show(so_far));
+    line.end();
     writeln!(out, "{progress}")?;
     if found.is_none() && progress.seeds == 0 {
         writeln!(

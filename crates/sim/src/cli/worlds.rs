@@ -9,6 +9,7 @@ use std::{
 use walrus_sim::{Counts, run as run_world};
 
 #[derive(Debug, clap::Args)]
+#[group(id = "worlds")]
 pub(crate) struct Arguments {
     /// How many seeds to simulate
     #[arg(long, default_value_t = 1, value_name = "N")]

@@ -11,6 +11,7 @@ use walrus_types::NodeId;
 
 use super::{Happened, PlaybookEvent, ms};
 use crate::{
+    engine::Engine,
     node::{Node, Process},
     world::{By, Event, World},
 };
@@ -137,6 +138,9 @@ impl World {
             Fault::Delay { by } => {
                 self.net.delayed.insert(at, (ms(*by), until));
             }
+            Fault::Loss { per_million } => {
+                self.net.lossy.insert(at, (*per_million, until));
+            }
             Fault::SlowDisk { by } => self.nodes[at].slow_flush = (ms(*by), until),
             Fault::FailingDisk => {
                 self.nodes[at].down_until = until;
@@ -208,9 +212,7 @@ impl World {
         if !self.nodes[at].is_up() {
             return;
         }
-        while !self.nodes[at].disk.queue.is_empty() {
-            self.flush_one(at);
-        }
+        self.flush_and_close(at);
         let ms = self.rng.between(300, 1500);
         self.go_down(at, ms);
     }
@@ -277,7 +279,8 @@ impl World {
 
     /// Adds a node with an empty disk.
     fn join(&mut self) {
-        let disk = self.new_disk();
+        let mut disk = self.new_disk();
+        disk.engine = Some(Box::new(Engine::new(self.rng.draw())));
         let id = self.nodes.iter().map(|node| node.id.0).max().unwrap() + 1;
         let rate = self.rng.between(960, 1040);
         let mut node = Node::new(NodeId(id), disk, rate);

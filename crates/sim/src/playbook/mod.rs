@@ -5,15 +5,16 @@
 //! seed after another until a check fails. [`shrink`] then leaves out every fault that the failure
 //! does not need.
 //!
-//! Not simulated: the content of batches (there are only headers), the files of the storage engine,
-//! Kafka's protocol, retention, repair of sealed segments, and the wall clock. Producers send a few
-//! batches per second, whatever the rate in the playbook.
+//! Each node writes through the real storage engine to a simulated disk (`engine.rs`). Not simulated:
+//! the records in batches, Kafka's protocol, retention, repair of sealed segments, and the wall clock.
+//! Producers send a few batches per second, whatever the rate in the playbook.
 
 mod faults;
 mod groups;
 mod history;
 mod members;
 mod plan;
+mod progress;
 mod search;
 mod shrink;
 mod state;
@@ -35,6 +36,7 @@ pub(crate) use self::{
 };
 pub use self::{
     plan::{Plan, Unplayable},
+    progress::ProgressLine,
     search::{Found, Limit, Progress, search},
     shrink::{Shrunk, shrink},
     state::Happened,
@@ -128,6 +130,9 @@ fn finish(mut world: World, as_clients: bool) -> Option<SimulationResult> {
         is_whole = world.play_playbook();
         if is_whole {
             world.read_back();
+            for node in &mut world.nodes {
+                node.disk.check_engine();
+            }
         }
     });
     mute(false);

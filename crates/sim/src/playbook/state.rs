@@ -14,6 +14,7 @@ use super::{GroupMember, History, Offsets, Parameters, Plan, ms};
 use crate::{
     begin,
     client::{Client, Consumer},
+    engine::Engine,
     first::First,
     raft::FirstTopic,
     rules::Rules,
@@ -36,7 +37,10 @@ impl World {
         let timeline = Timeline::new(&plan.playbook, parameters.seed);
         let begun_at = ms(parameters.from);
         let ends = ms(parameters.until.unwrap_or(timeline.ends).min(timeline.ends));
-        let nodes = begin::nodes(usize::try_from(plan.nodes).unwrap(), &mut rng);
+        let mut nodes = begin::nodes(usize::try_from(plan.nodes).unwrap(), &mut rng);
+        for node in &mut nodes {
+            node.disk.engine = Some(Box::new(Engine::new(rng.draw())));
+        }
         let topics = plan.topics();
         let mut playbook = PlaybookState {
             actions: timeline.actions,
