@@ -1,8 +1,12 @@
 //! Seeds as tests: the same first worlds each time, then others for a while, and every planted bug.
 //!
-//! `WALRUS_SIM_SECONDS` is how long to continue with other seeds.
+//! `WALRUS_SIM_SECONDS` is how long to continue with other seeds, on two threads.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::atomic::{AtomicU64, Ordering},
+    thread,
+    time::{Duration, Instant},
+};
 
 use walrus_sim::{Counts, run};
 
@@ -20,14 +24,25 @@ fn the_first_seeds_hold_and_cover_every_event() {
 #[test]
 fn every_invariant_holds_for_random_seeds() {
     let seconds = std::env::var("WALRUS_SIM_SECONDS").ok().and_then(|text| text.parse().ok());
-    let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(50)));
+    let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(25)));
     let first = 1000 + u64::from(std::process::id()) * 1_000_000;
-    let (mut seeds, mut counts) = (0, Counts::default());
-    while begun.elapsed() < limit {
-        counts.add(&run(first + seeds, false).unwrap_or_else(|failure| panic!("{failure}")));
-        seeds += 1;
-    }
-    println!("seeds {first} to {}: {seeds} worlds, {counts}", first + seeds - 1);
+    let next = AtomicU64::new(first);
+    let search = || {
+        let mut counts = Counts::default();
+        while begun.elapsed() < limit {
+            let seed = next.fetch_add(1, Ordering::Relaxed);
+            counts.add(&run(seed, false).unwrap_or_else(|failure| panic!("{failure}")));
+        }
+        counts
+    };
+    let counts = thread::scope(|scope| {
+        let other = scope.spawn(search);
+        let mut counts = search();
+        counts.add(&other.join().expect("its failure is printed above"));
+        counts
+    });
+    let end = next.into_inner();
+    println!("seeds {first} to {}: {} worlds, {counts}", end - 1, end - first);
 }
 
 const ONCE_FAILED: [u64; 7] =
