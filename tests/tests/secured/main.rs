@@ -132,8 +132,12 @@ fn each_user_does_what_the_rules_and_the_role_allow() -> Result<()> {
     ensure!(status == Some(4), "a viewer changes nothing: {status:?}");
 
     let mallory = context(&nodes[0], &certs, "mallory", "correct horse")?;
-    let (status, said) = mallory.fails(&format!("produce orders {kafka}"), "paid\n")?;
-    ensure!(status == Some(4) && said.contains("user or password"), "{status:?} {said}");
+    let shell = format!("shell --addr {}", nodes[0].bootstrap());
+    for command in [format!("produce orders {kafka}"), shell] {
+        let (status, said) = mallory.fails(&command, "STATE orders\n")?;
+        let is_refused = status == Some(4) && said.contains("user or password");
+        ensure!(is_refused, "{command}: {status:?} {said}");
+    }
 
     admin.ok("user delete alice --yes", "")?;
     let (status, _) = alice.fails(&format!("produce orders {kafka}"), "paid\n")?;

@@ -53,6 +53,14 @@ enum Lost {
     Other,
 }
 
+/// Why there is no connection.
+enum NotConnected {
+    /// Another attempt may succeed.
+    Unreachable(String),
+    /// A node has refused the login, and every other one would.
+    LoginRefused(String),
+}
+
 impl<'a> Connection<'a> {
     /// Does not connect yet.
     pub(super) fn new(
@@ -111,7 +119,11 @@ impl<'a> Connection<'a> {
                     }
                     return Ok(stream);
                 }
-                Err(why) => why,
+                Err(NotConnected::Unreachable(why)) => why,
+                Err(NotConnected::LoginRefused(why)) => {
+                    let refused = Failure::new(Exit::Forbidden, "the node refused the login", why);
+                    return Err(refused.next("check user and password-file of the context"));
+                }
             };
             if Instant::now() >= until {
                 return Err(Failure::new(Exit::Unreachable, "no node responds", why).next(
@@ -127,7 +139,7 @@ impl<'a> Connection<'a> {
     }
 
     /// Tries every address once, starting with the last one that worked.
-    async fn connect(&mut self) -> Result<Stream, String> {
+    async fn connect(&mut self) -> Result<Stream, NotConnected> {
         let last = self.at.iter().cloned();
         let others = self.addresses.iter().filter(|other| Some(*other) != self.at.as_ref());
         let mut first = None;
@@ -139,27 +151,36 @@ impl<'a> Connection<'a> {
                 self.credentials.begin(address.host(), stream).await
             };
             let why = match timeout(CONNECT_MAX, connecting).await {
-                Ok(Ok(stream)) => {
-                    let stream = self.log_in(stream).await?;
-                    self.at = Some(address);
-                    return Ok(stream);
-                }
+                Ok(Ok(stream)) => match self.log_in(stream).await {
+                    Ok(stream) => {
+                        self.at = Some(address);
+                        return Ok(stream);
+                    }
+                    Err(NotConnected::Unreachable(why)) => why,
+                    Err(refused @ NotConnected::LoginRefused(_)) => return Err(refused),
+                },
                 Ok(Err(why)) => why.to_string(),
                 Err(_elapsed) => format!("no connection within {CONNECT_MAX:?}"),
             };
             first.get_or_insert(format!("{address}: {why}"));
         }
-        Err(first.unwrap_or_else(|| "the cluster has no client port".into()))
+        let why = first.unwrap_or_else(|| "the cluster has no client port".into());
+        Err(NotConnected::Unreachable(why))
     }
 
     /// Sends AUTH if there is a user.
-    async fn log_in(&self, mut stream: Stream) -> Result<Stream, String> {
+    async fn log_in(&self, mut stream: Stream) -> Result<Stream, NotConnected> {
         let Some((user, password)) = self.credentials.login() else { return Ok(stream) };
         let command = format!("AUTH {user} {}", password.expose());
         match self.exchange(&mut stream, command.as_bytes()).await {
             Ok((reply, true)) if reply == b"OK" => Ok(stream),
-            Ok((reply, _)) => Err(String::from_utf8_lossy(&reply).into_owned()),
-            Err(_lost) => Err("the node closed the connection at the login".into()),
+            Ok((reply, _)) => {
+                let why = reply.strip_prefix(b"ERR ").unwrap_or(&reply);
+                Err(NotConnected::LoginRefused(String::from_utf8_lossy(why).into_owned()))
+            }
+            Err(_lost) => {
+                Err(NotConnected::Unreachable("the node closed the connection at the login".into()))
+            }
         }
     }
 
