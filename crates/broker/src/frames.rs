@@ -49,6 +49,13 @@ pub enum FrameError {
     Stalled(Duration),
 }
 
+impl FrameError {
+    /// A frame is refused for this reason.
+    pub fn refused(why: impl ToString) -> Self {
+        Self::Refused(why.to_string())
+    }
+}
+
 /// A frame with its share of the request budget, which is returned on drop.
 #[derive(Debug)]
 pub struct Frame {
@@ -97,11 +104,11 @@ impl FrameReader {
     /// [`FrameError`]: the connection must be closed.
     pub async fn next(
         &mut self,
-        measure: impl Fn(&[u8]) -> Result<Measure, String>,
+        measure: impl Fn(&[u8]) -> Result<Measure, FrameError>,
     ) -> Result<Option<Frame>, FrameError> {
         let mut charge: Option<OwnedSemaphorePermit> = None;
         let need = loop {
-            let need = match measure(&self.buffer).map_err(FrameError::Refused)? {
+            let need = match measure(&self.buffer)? {
                 Measure::Frame(need) => break need,
                 Measure::Need(need) => need,
             };

@@ -203,16 +203,16 @@ async fn read_kafka(
     Ok(Ended::Quietly)
 }
 
-fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, String> {
-    frame::measure(bytes, limits).map_err(|refused| refused.to_string())
+fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, FrameError> {
+    frame::measure(bytes, limits).map_err(FrameError::refused)
 }
 
 /// The length of a login message without Kafka's header.
-fn measure_raw(bytes: &[u8]) -> Result<Measure, String> {
+fn measure_raw(bytes: &[u8]) -> Result<Measure, FrameError> {
     let Some(length) = bytes.first_chunk() else { return Ok(Measure::Need(LENGTH_BYTES)) };
     match usize::try_from(i32::from_be_bytes(*length)) {
         Ok(length) if length <= LOGIN_BYTES_MAX => Ok(Measure::Frame(LENGTH_BYTES + length)),
-        Ok(_) | Err(_) => Err("a login message is too long".into()),
+        Ok(_) | Err(_) => Err(FrameError::refused("a login message is too long")),
     }
 }
 
@@ -228,8 +228,7 @@ async fn read_text(
     loop {
         login.update(&client.session);
         let bytes_max = bytes_max.min(login.bytes_max());
-        let measure =
-            |bytes: &[u8]| text::measure(bytes, bytes_max).map_err(|refused| refused.to_string());
+        let measure = |bytes: &[u8]| text::measure(bytes, bytes_max).map_err(FrameError::refused);
         match login.in_time(reader.next(measure)).await {
             Ok(Some(Frame { bytes, charge })) => {
                 client.connection.count_received(bytes.len(), frontend.clock.uptime());

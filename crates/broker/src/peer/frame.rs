@@ -264,13 +264,14 @@ impl PeerReader {
     }
 }
 
-fn measure(bytes: &[u8], bytes_max: usize) -> Result<Measure, String> {
+fn measure(bytes: &[u8], bytes_max: usize) -> Result<Measure, FrameError> {
     let Some(length) = bytes.first_chunk::<LENGTH_BYTES>() else {
         return Ok(Measure::Need(LENGTH_BYTES));
     };
     let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
     if !(HEAD_BYTES..=bytes_max).contains(&length) {
-        return Err(format!("invalid frame length {length}: must be {HEAD_BYTES} to {bytes_max}"));
+        let why = format!("invalid frame length {length}: must be {HEAD_BYTES} to {bytes_max}");
+        return Err(FrameError::Refused(why));
     }
     Ok(Measure::Frame(LENGTH_BYTES + length))
 }
@@ -417,8 +418,8 @@ mod tests {
     #[test]
     fn a_frame_that_cannot_be_is_refused_before_its_body_is_read() {
         let of = |length: u32| measure(&length.to_be_bytes(), FRAME_BYTES_MAX);
-        assert_eq!(measure(&[0, 0], FRAME_BYTES_MAX), Ok(Measure::Need(LENGTH_BYTES)));
-        assert_eq!(of(10), Ok(Measure::Frame(14)));
+        assert_eq!(measure(&[0, 0], FRAME_BYTES_MAX).unwrap(), Measure::Need(LENGTH_BYTES));
+        assert_eq!(of(10).unwrap(), Measure::Frame(14));
         assert!(of(9).is_err() && of(0).is_err());
         assert!(of(u32::MAX).is_err() && of((256 << 20) + 1).is_err());
     }

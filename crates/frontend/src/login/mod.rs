@@ -55,7 +55,10 @@ pub fn new_secret() -> String {
 ///
 /// # Errors
 /// The calculation was aborted, because the node stops.
-pub async fn new_credentials(user: &str, password: String) -> Result<Vec<Change>, String> {
+pub async fn new_credentials(
+    user: &str,
+    password: String,
+) -> Result<Vec<Change>, tokio::task::JoinError> {
     let (user, password) = (user.to_owned(), Secret::new(password));
     let made = tokio::task::spawn_blocking(move || {
         let one = |mechanism| {
@@ -67,5 +70,5 @@ pub async fn new_credentials(user: &str, password: String) -> Result<Vec<Change>
         };
         Mechanism::ALL.map(one).to_vec()
     });
-    made.await.map_err(|why| why.to_string())
+    made.await
 }

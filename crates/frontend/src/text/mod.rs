@@ -171,23 +171,24 @@ async fn put(frontend: &Arc<Frontend>, name: &str, payload: Bytes) -> Reply {
     let begun = put::begin_here(frontend, &put.topic, put.partition, &put.payload).await;
     let receipt = match begun {
         Ok(receipt) => receipt,
-        Err(RequestError::NotHere(_)) => return Reply::Ready(told(put.anywhere(frontend).await)),
+        Err(RequestError::NotHere(_)) => {
+            return Reply::Ready(reply_to_put(put.anywhere(frontend).await));
+        }
         Err(RequestError::Failed(why)) => return ready(text::Reply::Err(&why)),
     };
     let frontend = Arc::clone(frontend);
     Reply::later(async move {
-        told(match put::judge(receipt.wait(put.deadline).await) {
-            Ok(()) => Ok(()),
+        reply_to_put(match put::judge(receipt.wait(put.deadline).await) {
             Err(RequestError::NotHere(_)) => put.anywhere(&frontend).await,
-            Err(RequestError::Failed(why)) => Err(why),
+            ended => ended,
         })
     })
 }
 
-fn told(outcome: Result<(), String>) -> Frames {
+fn reply_to_put(outcome: Result<(), RequestError>) -> Frames {
     match outcome {
         Ok(()) => text::Reply::Ok.encode().into(),
-        Err(why) => text::Reply::Err(&why).encode().into(),
+        Err(why) => text::Reply::Err(&why.to_string()).encode().into(),
     }
 }
 

@@ -49,13 +49,15 @@ impl Put {
     /// only if the entry is certainly not stored.
     ///
     /// # Errors
-    /// The message for the client. The entry may still be stored.
-    pub(super) async fn anywhere(&self, frontend: &Arc<Frontend>) -> Result<(), String> {
+    /// [`RequestError`]. After `Failed` the entry may still be stored.
+    pub(super) async fn anywhere(&self, frontend: &Arc<Frontend>) -> Result<(), RequestError> {
         let (topic, partition) = (self.topic.id(), PartitionIndex(self.partition));
         loop {
             let metadata = frontend.metadata();
             let chain = metadata.partition(TopicPartition { topic, partition });
-            let Some(chain) = chain else { return Err("the topic was deleted".into()) };
+            let Some(chain) = chain else {
+                return Err(RequestError::Failed("the topic was deleted".into()));
+            };
             let leader = chain.open().leader.node;
             let tried = if leader == frontend.identity.node {
                 here(frontend, &self.topic, self.partition, &self.payload, self.deadline).await
@@ -66,11 +68,10 @@ impl Put {
                 asked.map(|(_done, _nothing)| ())
             };
             match tried {
-                Ok(()) => return Ok(()),
                 Err(RequestError::NotHere(_)) if Instant::now() + LOOK_AGAIN < self.deadline => {
                     wait_for_change(frontend).await;
                 }
-                Err(RequestError::NotHere(why) | RequestError::Failed(why)) => return Err(why),
+                ended => return ended,
             }
         }
     }

@@ -72,7 +72,9 @@ pub(super) async fn set(
             let why = format!("the password is shorter than {PASSWORD_BYTES_MIN} bytes");
             return Err(bad(why).into());
         }
-        changes.extend(login::new_credentials(&name, password).await.map_err(bad)?);
+        let stops =
+            |_aborted| ApiError::new(Code::Stopping, "the node is stopping; use another one");
+        changes.extend(login::new_credentials(&name, password).await.map_err(stops)?);
     }
     match role.as_deref() {
         None => {}
