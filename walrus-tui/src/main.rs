@@ -63,7 +63,7 @@ fn show(args: &Args) -> Result<(), Failed> {
                 "--cast needs --demo or a recording; a live cluster cannot be written as a cast",
             ));
         }
-        let mut simulated = startup::simulated(args).map_err(wrong)?;
+        let mut simulated = startup::simulated(args);
         let frames = cast::demo(&mut app, &mut simulated, args.lasts);
         return write_cast(path, view.size, frames);
     }
@@ -75,7 +75,7 @@ fn show(args: &Args) -> Result<(), Failed> {
         ));
     }
     if view.once && args.demo {
-        let mut simulated = startup::simulated(args).map_err(wrong)?;
+        let mut simulated = startup::simulated(args);
         let file = args.record.as_deref().map(recording).transpose()?;
         once::play(&mut app, &mut simulated, once::DEMO_SECONDS, file.as_deref())
             .map_err(failed)?;
@@ -84,7 +84,7 @@ fn show(args: &Args) -> Result<(), Failed> {
     }
     let began = Instant::now();
     let source: Box<dyn Source> = if args.demo {
-        Box::new(Demo::of(startup::simulated(args).map_err(wrong)?))
+        Box::new(Demo::of(startup::simulated(args)))
     } else {
         let chosen = startup::chosen(args, &config).map_err(wrong)?;
         startup::send(&mut app, &chosen, &config);
@@ -156,7 +156,7 @@ fn keys(args: &Args) -> Result<(), Failed> {
 fn write_cast(
     path: &Path,
     size: (u16, u16),
-    mut frames: impl FnMut(&mut cast::Cast) -> Result<(), String>,
+    mut frames: impl FnMut(&mut cast::Cast) -> Result<(), cast::CastError>,
 ) -> Result<(), Failed> {
     let mut cast = cast::Cast::new(size).map_err(failed)?;
     frames(&mut cast).map_err(failed)?;

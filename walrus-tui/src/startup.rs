@@ -2,16 +2,29 @@
 
 use std::path::{Path, PathBuf};
 
-use walrus_client::context::{self, Asked, Chosen, Config, default_path};
+use walrus_client::context::{self, Asked, Chosen, Config, ConfigError, NoContext, default_path};
 
 use crate::{
     app::{App, Place, Target, command, guard::Guard},
     args::{Args, ColorsArg, Output, View},
-    input::keymap::Keymap,
+    input::keymap::{Keymap, KeysError},
     screen::Screen,
     source::simulated::{Simulated, Size},
     theme::{Colors, Theme},
 };
+
+/// Why the command line or the configuration file cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum StartupError {
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    #[error("[keys] in the configuration file: {0}")]
+    Keys(#[from] KeysError),
+    #[error(transparent)]
+    Context(#[from] NoContext),
+    #[error("{0:?} is not a partition: use TOPIC/PARTITION, like orders/0")]
+    NotAPartition(String),
+}
 
 /// An environment variable that is not empty.
 fn set(name: &str) -> Option<String> {
@@ -22,7 +35,7 @@ fn set(name: &str) -> Option<String> {
 ///
 /// # Errors
 /// The file is not valid; the message has the line.
-pub fn config(view: &View) -> Result<Config, String> {
+pub fn config(view: &View) -> Result<Config, StartupError> {
     let named = view.config.clone();
     let must_exist = named.is_some();
     let variable = |name| set(name).map(PathBuf::from);
@@ -30,23 +43,23 @@ pub fn config(view: &View) -> Result<Config, String> {
     let Some(path) = named.or_else(|| default_path(xdg.as_deref(), home.as_deref())) else {
         return Ok(Config::default());
     };
-    context::load(Path::new(&path), must_exist).map_err(|why| why.to_string())
+    Ok(context::load(Path::new(&path), must_exist)?)
 }
 
 /// The keymap, with the `[keys]` of the configuration file.
 ///
 /// # Errors
 /// An unknown action or key, or a key with two actions.
-pub fn keys(config: &Config) -> Result<Keymap, String> {
+pub fn keys(config: &Config) -> Result<Keymap, StartupError> {
     let named = config.keys.iter().map(|(name, keys)| (name.as_str(), keys.as_slice()));
-    Keymap::with(named).map_err(|why| format!("[keys] in the configuration file: {why}"))
+    Ok(Keymap::with(named)?)
 }
 
 /// Chooses the cluster.
 ///
 /// # Errors
 /// The context does not exist, or an endpoint is not valid.
-pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, String> {
+pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, StartupError> {
     let (endpoints, context) = (set("WALRUS_ENDPOINTS"), set("WALRUS_CONTEXT"));
     let asked = Asked {
         endpoints: &args.endpoint,
@@ -54,7 +67,7 @@ pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, String> {
         env_endpoints: endpoints.as_deref(),
         env_context: context.as_deref(),
     };
-    let mut chosen = config.choose(asked).map_err(|why| why.to_string())?;
+    let mut chosen = config.choose(asked)?;
     let tls_dir = args.tls_dir.clone().or_else(|| set("WALRUS_TLS_DIR"));
     chosen.context.login = chosen.context.login.with_own(tls_dir, set("WALRUS_TOKEN"));
     Ok(chosen)
@@ -64,15 +77,13 @@ pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, String> {
 ///
 /// # Errors
 /// The keys or the partition are not valid.
-pub fn app(view: &View, config: &Config) -> Result<App, String> {
+pub fn app(view: &View, config: &Config) -> Result<App, StartupError> {
     let mut app = App::new(theme(view, config));
     app.keys = keys(config)?;
     match (&view.partition, &view.group) {
         (Some(given), _) => {
             let name = command::partition(given);
-            let name = name.ok_or_else(|| {
-                format!("{given:?} is not a partition: use TOPIC/PARTITION, like orders/0")
-            })?;
+            let name = name.ok_or_else(|| StartupError::NotAPartition(given.clone()))?;
             app.places = vec![Place::Screen(Screen::Topics), Place::Partition(name)];
         }
         (None, Some(group)) => {
@@ -91,13 +102,10 @@ pub fn send(app: &mut App, chosen: &Chosen, config: &Config) {
 }
 
 /// Creates the simulated cluster of `--demo`.
-///
-/// # Errors
-/// A count does not fit into `usize`.
-pub fn simulated(args: &Args) -> Result<Simulated, String> {
-    let count = |given: u32| usize::try_from(given).map_err(|why| why.to_string());
-    let size = Size { nodes: count(args.nodes)?, partitions: count(args.partitions)? };
-    Ok(Simulated::new(args.seed, size))
+#[must_use]
+pub fn simulated(args: &Args) -> Simulated {
+    let size = Size { nodes: args.nodes as usize, partitions: args.partitions as usize };
+    Simulated::new(args.seed, size)
 }
 
 /// Flags take precedence over the environment, and that over the configuration file.

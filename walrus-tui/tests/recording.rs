@@ -380,7 +380,7 @@ fn a_file_that_is_there_is_left_alone() {
     let mut replay = Replay::open(&path).unwrap();
     assert!(matches!(replay.next_told(), Update::Kept(record) if record.at == UptimeMs(9)));
     assert!(matches!(replay.next_told(), Update::Ended(Ended::Whole)));
-    let why = Replay::open(&folder.path().join("none")).unwrap_err();
+    let why = Replay::open(&folder.path().join("none")).unwrap_err().to_string();
     assert!(why.contains("none: No such file"), "{why}");
 }
 

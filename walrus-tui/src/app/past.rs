@@ -7,6 +7,17 @@ use walrus_types::UptimeMs;
 use super::{player::Player, seek::PendingSeek};
 use crate::{model::Model, source::record::tape::Direction};
 
+/// Why a time cannot be shown.
+#[derive(Debug, thiserror::Error)]
+pub enum TimeError {
+    #[error("{0:?} is not a time: use a form like 12:03, 12:03:07, -90s or +5m")]
+    NotATime(String),
+    #[error("the recording is empty")]
+    EmptyRecording,
+    #[error("nothing is recorded yet")]
+    NothingYet,
+}
+
 /// Playback speed, in quarters of the original speed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Speed(u32);

@@ -145,22 +145,24 @@ impl Records {
         }
     }
 
-    /// Whether older records exist and can be read.
-    fn has_older(&self) -> Result<bool, String> {
-        let Some(page) = &self.page else { return Ok(false) };
+    fn older(&self) -> Older {
+        let Some(page) = self.page.as_ref().filter(|page| page.from > page.begin) else {
+            return Older::None;
+        };
         let bytes: usize = page.items.iter().map(Item::bytes).sum();
-        if page.from <= page.begin {
-            return Ok(false);
-        }
         if page.items.len() >= RECORDS_MAX || bytes >= BYTES_MAX {
-            let PartitionName { topic, partition } = &self.of;
-            return Err(format!(
-                "the limit of loaded records is reached; to see all: walrusctl consume {topic} \
-                 --partition {partition}"
-            ));
+            Older::OverLimit
+        } else {
+            Older::Readable
         }
-        Ok(true)
     }
+}
+
+/// The records before those that are loaded.
+enum Older {
+    None,
+    Readable,
+    OverLimit,
 }
 
 impl App {
@@ -239,10 +241,15 @@ impl App {
             return Vec::new();
         }
         let from = records.page.as_ref().map(|page| page.from);
-        match records.has_older() {
-            Ok(true) => self.read_records(from).into_iter().collect(),
-            Ok(false) => Vec::new(),
-            Err(why) => {
+        match records.older() {
+            Older::Readable => self.read_records(from).into_iter().collect(),
+            Older::None => Vec::new(),
+            Older::OverLimit => {
+                let PartitionName { topic, partition } = &records.of;
+                let why = format!(
+                    "the limit of loaded records is reached; to see all: walrusctl consume {topic} \
+                     --partition {partition}"
+                );
                 self.tell(why);
                 Vec::new()
             }

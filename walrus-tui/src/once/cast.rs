@@ -1,7 +1,7 @@
 //! Writes the console as an asciicast (version 2). Times are simulated, so the same command always
 //! writes the same file.
 
-use std::{cell::RefCell, fmt::Write as _, io, rc::Rc, time::Duration};
+use std::{cell::RefCell, io, rc::Rc, time::Duration};
 
 use ratatui::{
     Terminal, TerminalOptions, Viewport,
@@ -24,6 +24,15 @@ use crate::{
 const FRAMES_MAX: usize = 20_000;
 /// Timestamp in the header, constant so that the file is reproducible.
 const BEGAN: u64 = 1_767_268_800;
+
+/// Why a frame was not added.
+#[derive(Debug, thiserror::Error)]
+pub enum CastError {
+    #[error("the cast would have more than {FRAMES_MAX} frames: use a higher --speed")]
+    TooLong,
+    #[error("cannot draw a frame: {0}")]
+    Draw(#[from] io::Error),
+}
 
 /// A buffer with the bytes that the terminal receives.
 #[derive(Debug, Clone, Default)]
@@ -71,11 +80,9 @@ impl Cast {
     ///
     /// # Errors
     /// The terminal backend failed, or there are more than [`FRAMES_MAX`] frames.
-    pub fn draw(&mut self, app: &mut App, ms: u64) -> Result<(), String> {
+    pub fn draw(&mut self, app: &mut App, ms: u64) -> Result<(), CastError> {
         if self.frames == FRAMES_MAX {
-            return Err(format!(
-                "the cast would have more than {FRAMES_MAX} frames: use a higher --speed"
-            ));
+            return Err(CastError::TooLong);
         }
         let theme = app.theme;
         let drawn = self.terminal.draw(|frame| {
@@ -83,8 +90,8 @@ impl Cast {
             app.fit((area.width, area.height));
             frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
         });
-        drawn.map_err(|why| why.to_string())?;
-        self.terminal.backend_mut().flush().map_err(|why| why.to_string())?;
+        drawn?;
+        self.terminal.backend_mut().flush()?;
         let bytes = std::mem::take(&mut *self.sent.0.borrow_mut());
         let mut text = String::from_utf8_lossy(&bytes).into_owned();
         if self.frames == 0 {
@@ -93,8 +100,8 @@ impl Cast {
         self.frames += 1;
         let text = serde_json::Value::from(text);
         let (seconds, rest) = (ms / 1_000, ms % 1_000);
-        writeln!(self.written, "[{seconds}.{rest:03}, \"o\", {text}]")
-            .map_err(|why| why.to_string())
+        self.written += &format!("[{seconds}.{rest:03}, \"o\", {text}]\n");
+        Ok(())
     }
 
     /// The asciicast file.
@@ -109,7 +116,7 @@ pub fn demo(
     app: &mut App,
     simulated: &mut Simulated,
     lasts: Duration,
-) -> impl FnMut(&mut Cast) -> Result<(), String> {
+) -> impl FnMut(&mut Cast) -> Result<(), CastError> {
     move |cast| {
         let mut ms = 0;
         while Duration::from_millis(ms) <= lasts {
@@ -130,7 +137,7 @@ pub fn demo(
 pub fn replay<R: io::Read>(
     app: &mut App,
     recording: &mut Replay<R>,
-) -> impl FnMut(&mut Cast) -> Result<(), String> {
+) -> impl FnMut(&mut Cast) -> Result<(), CastError> {
     move |cast| {
         super::read(app, recording);
         let mut ms = 0;

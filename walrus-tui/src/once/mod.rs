@@ -13,7 +13,7 @@ use ratatui::{buffer::Buffer, layout::Rect};
 use walrus_types::UptimeMs;
 
 use crate::{
-    app::{App, Effect, Message, Place, lists::told_operations, records::Records},
+    app::{App, Effect, Message, Place, lists::told_operations, past::TimeError, records::Records},
     format::payload::whole,
     input::keymap::Key,
     model::{Fetched, change::Change},
@@ -21,7 +21,10 @@ use crate::{
     source::{
         DataRequest, Update,
         latest::{Item, Payload},
-        record::{Recorder, file::Writer},
+        record::{
+            EncodeError, Recorder,
+            file::{Stopped, Writer},
+        },
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },
@@ -30,6 +33,27 @@ use crate::{
 
 /// How long the simulated cluster runs before the frame is drawn.
 pub const DEMO_SECONDS: u64 = 100;
+
+/// Why there is no frame to draw.
+#[derive(Debug, thiserror::Error)]
+pub enum OnceError {
+    #[error("no data arrived in time")]
+    Late,
+    /// The connection to the cluster failed.
+    #[error("{0}")]
+    Lost(String),
+    #[error("the node does not support events")]
+    NoEvents,
+    /// The cluster or the recording lacks what the screen shows.
+    #[error("{0}")]
+    Missing(String),
+    #[error(transparent)]
+    Time(#[from] TimeError),
+    #[error(transparent)]
+    Encode(#[from] EncodeError),
+    #[error(transparent)]
+    Recording(#[from] Stopped),
+}
 
 /// Draws the console at this size.
 #[must_use]
@@ -122,30 +146,30 @@ fn failed(app: &App) -> Option<&str> {
 ///
 /// # Errors
 /// The source failed, or the data did not arrive within `patience`.
-pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Result<(), String> {
+pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Result<(), OnceError> {
     let began = std::time::Instant::now();
     let (mut snapshots, mut events) = (0, 0);
     loop {
         let rest = patience.saturating_sub(began.elapsed());
         let Ok(told) = told.recv_timeout(rest) else {
-            return Err("no data arrived in time".to_owned());
+            return Err(OnceError::Late);
         };
         if let Update::Lost { why, .. } = &told {
-            return Err(why.clone());
+            return Err(OnceError::Lost(why.clone()));
         }
         snapshots += u64::from(matches!(told, Update::Snapshot(_)));
         match &told {
             // Past events arrive after the first snapshot.
             Update::Events(Some(_)) if snapshots > 0 => events += 1,
             Update::Events(None) if *app.place() == Place::Screen(Screen::Events) => {
-                return Err("the node does not support events".to_owned());
+                return Err(OnceError::NoEvents);
             }
             _ => {}
         }
         let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
         app.update(Message::Update(told), now);
         if let Some(why) = failed(app) {
-            return Err(why.to_owned());
+            return Err(OnceError::Missing(why.to_owned()));
         }
         let model = &app.model;
         let is_whole = match app.place() {
@@ -177,16 +201,16 @@ pub fn play(
     simulated: &mut Simulated,
     seconds: u64,
     file: Option<&Mutex<Writer<File>>>,
-) -> Result<(), String> {
+) -> Result<(), OnceError> {
     let mut now = UptimeMs(0);
     let mut recorder = Recorder::default();
     let mut tell = |app: &mut App, told: Update, now: UptimeMs| {
         if let Some(file) = file {
-            let record = recorder.take(&told, now).map_err(|why| why.to_string())?;
+            let record = recorder.take(&told, now)?;
             file.lock().unwrap_or_else(PoisonError::into_inner).push(&record)?;
         }
         app.update(Message::Update(told), now);
-        Ok::<(), String>(())
+        Ok::<(), OnceError>(())
     };
     for _ in 0..seconds {
         simulated.step();
@@ -197,7 +221,7 @@ pub fn play(
         tell(app, simulated.tell(&detail), now)?;
     }
     if let Some(why) = failed(app) {
-        return Err(why.to_owned());
+        return Err(OnceError::Missing(why.to_owned()));
     }
     Ok(())
 }
@@ -240,11 +264,11 @@ pub fn at<R: std::io::Read>(
     app: &mut App,
     recording: &mut Replay<R>,
     time: Option<&str>,
-) -> Result<(), String> {
+) -> Result<(), OnceError> {
     read(app, recording);
     app.show_at(time)?;
     match failed(app) {
-        Some(why) => Err(why.to_owned()),
+        Some(why) => Err(OnceError::Missing(why.to_owned())),
         None => Ok(()),
     }
 }

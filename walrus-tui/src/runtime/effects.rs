@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::Write as _,
+    io::{self, Write as _},
     ops::ControlFlow,
     path::Path,
     sync::{Arc, Mutex, PoisonError, mpsc::SyncSender},
@@ -11,6 +11,7 @@ use std::{
 
 use tokio::sync::{oneshot, watch};
 use walrus_admin::Endpoint;
+use walrus_client::{CredentialsError, context::NoContext};
 use walrus_types::UptimeMs;
 
 use super::{
@@ -26,6 +27,17 @@ use crate::{
 
 /// Maximum length of a text for OSC 52. Most terminals ignore longer sequences.
 pub(super) const COPIED_MAX: usize = 74_994;
+
+/// Why the console stays with its cluster.
+#[derive(Debug, thiserror::Error)]
+enum SwitchError {
+    #[error(transparent)]
+    Context(#[from] NoContext),
+    #[error(transparent)]
+    Credentials(#[from] CredentialsError),
+    #[error("cannot start a thread: {0}")]
+    Thread(#[from] io::Error),
+}
 
 /// Carries out effects for the current source.
 pub(super) struct Effects {
@@ -107,7 +119,7 @@ impl Effects {
             }),
             Effect::Switch(name) => Some(match self.switch(&name, app) {
                 Ok(()) => format!("switched to {name}"),
-                Err(why) => why,
+                Err(why) => why.to_string(),
             }),
         };
         if let Some(said) = said {
@@ -203,13 +215,13 @@ impl Effects {
     }
 
     /// Switches to the cluster of another context.
-    fn switch(&mut self, name: &str, app: &mut App) -> Result<(), String> {
-        let chosen = self.settings.config.named(name).map_err(|why| why.to_string())?;
-        let source = Box::new(Cluster::of(&chosen).map_err(|why| why.to_string())?);
-        let running = listen::start(source, self.settings.began).map_err(|why| why.to_string())?;
+    fn switch(&mut self, name: &str, app: &mut App) -> Result<(), SwitchError> {
+        let chosen = self.settings.config.named(name)?;
+        let source = Box::new(Cluster::of(&chosen)?);
+        let running = listen::start(source, self.settings.began)?;
         self.number += 1;
         (self.wanted, self.access, self.reading) = (running.wanted, running.access, None);
-        self.listen(running.told).map_err(|why| why.to_string())?;
+        self.listen(running.told)?;
         app.set_target(Target::to(&chosen));
         self.ask(app);
         Ok(())
@@ -224,15 +236,13 @@ fn known(app: &App) -> Vec<Endpoint> {
 }
 
 /// Writes the screen to a new file. The extension selects the format.
-fn write(app: &mut App, path: &Path, size: (u16, u16)) -> Result<(), String> {
+fn write(app: &mut App, path: &Path, size: (u16, u16)) -> io::Result<()> {
     let form = path.extension().and_then(|form| form.to_str());
     let written = match form {
         Some("txt") => once::text(&once::picture(app, size)),
         Some("svg") => svg::svg(&once::picture(app, size)),
         Some("json") => format!("{:#}\n", once::json(app)),
-        _ => return Err("the file name must end in .txt, .json or .svg".to_owned()),
+        _ => return Err(io::Error::other("the file name must end in .txt, .json or .svg")),
     };
-    let file = File::options().write(true).create_new(true).open(path);
-    let mut file = file.map_err(|why| why.to_string())?;
-    file.write_all(written.as_bytes()).map_err(|why| why.to_string())
+    File::options().write(true).create_new(true).open(path)?.write_all(written.as_bytes())
 }

@@ -115,5 +115,5 @@ fn keep(recorder: &mut Recorder, recording: &Recording, told: &Update, now: Upti
         .file
         .as_ref()
         .map_or(Ok(()), |file| file.lock().unwrap_or_else(PoisonError::into_inner).push(&record));
-    Kept { told: Some(Update::Kept(record)), said: written.err() }
+    Kept { told: Some(Update::Kept(record)), said: written.err().map(|why| why.to_string()) }
 }

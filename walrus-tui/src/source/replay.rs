@@ -2,8 +2,8 @@
 
 use std::{
     fs::File,
-    io::{BufReader, Read},
-    path::Path,
+    io::{self, BufReader, Read},
+    path::{Path, PathBuf},
     sync::mpsc::SyncSender,
     time::Instant,
 };
@@ -18,6 +18,15 @@ use super::{
     },
 };
 
+/// Why a recording cannot be played.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error("{}: {}", .0.display(), .1)]
+    File(PathBuf, io::Error),
+    #[error("{}: {}", .0.display(), .1)]
+    Content(PathBuf, Broken),
+}
+
 /// An open recording.
 #[derive(Debug)]
 pub struct Replay<R>(Reader<R>);
@@ -27,11 +36,10 @@ impl Replay<BufReader<File>> {
     ///
     /// # Errors
     /// The file cannot be opened, is not a recording, or has a newer version.
-    pub fn open(path: &Path) -> Result<Self, String> {
-        let named = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
-        let file = File::open(path).map_err(|why| named(&why))?;
+    pub fn open(path: &Path) -> Result<Self, OpenError> {
+        let file = File::open(path).map_err(|why| OpenError::File(path.to_owned(), why))?;
         let file = BufReader::with_capacity(64 << 10, file);
-        Reader::new(file).map(Self).map_err(|why| named(&why))
+        Self::new(file).map_err(|why| OpenError::Content(path.to_owned(), why))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use walrus_types::{TimestampMs, UptimeMs};
 
-use super::{Pace, Past, Speed};
+use super::{Pace, Past, Speed, TimeError};
 use crate::{
     app::{App, player::Player},
     source::{
@@ -136,7 +136,7 @@ impl App {
     /// Goes to a time of day, or forward or back by a duration.
     pub(in crate::app) fn go_to_time(&mut self, typed: &str) {
         if let Err(why) = self.try_time(typed) {
-            self.tell(why);
+            self.tell(why.to_string());
         }
     }
 
@@ -144,8 +144,8 @@ impl App {
     ///
     /// # Errors
     /// The recording is empty, or the time is not valid.
-    pub fn show_at(&mut self, time: Option<&str>) -> Result<(), String> {
-        let first = self.tape.get(self.tape.first()).ok_or("the recording is empty")?;
+    pub fn show_at(&mut self, time: Option<&str>) -> Result<(), TimeError> {
+        let first = self.tape.get(self.tape.first()).ok_or(TimeError::EmptyRecording)?;
         self.now = first.at;
         match (time, self.tape.last()) {
             (Some(time), _) => self.try_time(time)?,
@@ -155,17 +155,15 @@ impl App {
         Ok(())
     }
 
-    fn try_time(&mut self, typed: &str) -> Result<(), String> {
-        let time = Time::of(typed).ok_or_else(|| {
-            format!("{typed:?} is not a time: use a form like 12:03, 12:03:07, -90s or +5m")
-        })?;
+    fn try_time(&mut self, typed: &str) -> Result<(), TimeError> {
+        let time = Time::of(typed).ok_or_else(|| TimeError::NotATime(typed.to_owned()))?;
         let found = match time {
             Time::OfDay(ms) => self.of_day(ms).and_then(|wall| self.tape.at_wall(wall)),
             Time::Before(ms) => self.tape.at(UptimeMs(self.from().0.saturating_sub(ms))),
             Time::After(ms) => self.tape.at(UptimeMs(self.from().0.saturating_add(ms))),
         };
         let found = found.or_else(|| self.tape.last().map(|_| self.tape.first()));
-        self.show(found.ok_or("nothing is recorded yet")?);
+        self.show(found.ok_or(TimeError::NothingYet)?);
         Ok(())
     }
 

@@ -9,6 +9,14 @@ use std::{
 use super::format;
 use crate::data::Record;
 
+/// A write failed, and nothing more is recorded.
+#[derive(Debug, thiserror::Error)]
+#[error("recording to {} has stopped: {why}", path.display())]
+pub struct Stopped {
+    path: PathBuf,
+    why: io::Error,
+}
+
 /// An open recording. `file` is `None` after an error.
 #[derive(Debug)]
 pub struct Writer<W> {
@@ -42,12 +50,12 @@ impl<W: Write> Writer<W> {
     ///
     /// # Errors
     /// The first write error. Further calls succeed and do nothing.
-    pub fn push(&mut self, record: &Record) -> Result<(), String> {
+    pub fn push(&mut self, record: &Record) -> Result<(), Stopped> {
         let Some(file) = &mut self.file else { return Ok(()) };
         let written = format::write(record, file).and_then(|()| file.flush());
         written.map_err(|why| {
             self.file = None;
-            format!("recording to {} has stopped: {why}", self.path.display())
+            Stopped { path: self.path.clone(), why }
         })
     }
 }
@@ -91,7 +99,8 @@ mod tests {
         let mut disk = Disk(Vec::new(), 14 + 250);
         let mut writer = Writer::new(&mut disk, "some.rec".into()).unwrap();
         let pushed: Vec<_> = (0..9).map(|at| writer.push(&record(at))).collect();
-        let said: Vec<&String> = pushed.iter().filter_map(|one| one.as_ref().err()).collect();
+        let errors = pushed.iter().filter_map(|one| one.as_ref().err());
+        let said: Vec<String> = errors.map(Stopped::to_string).collect();
         assert_eq!(said.len(), 1, "{said:?}");
         assert!(said[0].contains("some.rec") && said[0].contains("storage"), "{}", said[0]);
         let before = pushed.iter().position(Result::is_err).unwrap();
