@@ -1,10 +1,17 @@
-//! Warns about ports that other machines reach without TLS or login.
+//! Warns about ports that other machines reach without TLS or login, and about logins without rules.
 
 use tracing::warn;
-use walrus_config::{Config, HostPort, Tls};
+use walrus_config::{Config, HostPort, Rules, Tls};
 
 /// Logs each such port once, with both ways out.
 pub(crate) fn warn_of(config: &Config) {
+    if let Some(listener) = login_without_rules(config) {
+        warn!(
+            listener,
+            "this listener needs a login, but rules deny nothing, because security.login does not; \
+             next: set security.rules to applied, or to logged to accept it"
+        );
+    }
     if config.security.insecure {
         return;
     }
@@ -15,6 +22,14 @@ pub(crate) fn warn_of(config: &Config) {
              --tls-dir DIR --login scram; or accept it with --insecure"
         );
     }
+}
+
+/// A listener whose users may do everything, although nobody has chosen that.
+fn login_without_rules(config: &Config) -> Option<String> {
+    let is_unchosen = config.security.rules == Rules::Auto && config.rules() != Rules::Applied;
+    let mut listeners = config.client_listeners().into_iter();
+    let found = listeners.find(|listener| config.security_of(listener).1.are_required());
+    found.filter(|_| is_unchosen).map(|listener| listener.name)
 }
 
 /// The ports that are open for other machines without protection.
@@ -46,6 +61,27 @@ mod tests {
 
     use super::*;
 
+    fn config(text: &str) -> Config {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), text).unwrap();
+        let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
+        Config::load(&flags, &BTreeMap::new()).unwrap()
+    }
+
+    #[test]
+    fn a_login_of_one_listener_without_rules_is_named_unless_that_was_chosen() {
+        for (security, expected) in [
+            ("{}", Some("a")),
+            ("{login: scram}", None),
+            ("{rules: applied}", None),
+            ("{rules: logged}", None),
+        ] {
+            let text =
+                format!("listeners: {{a: {{bind: 'h:1', login: scram}}}}\nsecurity: {security}");
+            assert_eq!(login_without_rules(&config(&text)).as_deref(), expected, "{security}");
+        }
+    }
+
     #[test]
     fn only_ports_beyond_this_machine_that_lack_something_are_named() {
         let open = "client: {host: 0.0.0.0}\nadmin: {host: 0.0.0.0}\n";
@@ -60,11 +96,8 @@ mod tests {
                 "client without TLS, admin without TLS and login",
             ),
         ] {
-            let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(file.path(), text).unwrap();
-            let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-            let config = Config::load(&flags, &BTreeMap::new()).unwrap();
-            let found = exposed(&config).into_iter().map(|(port, _, why)| format!("{port} {why}"));
+            let found =
+                exposed(&config(text)).into_iter().map(|(port, _, why)| format!("{port} {why}"));
             assert_eq!(found.collect::<Vec<_>>().join(", "), expected, "{text}");
         }
     }

@@ -13,8 +13,8 @@ use walrus_admin::settings;
 use super::{
     AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig, ConfigError,
     Flags, GroupsConfig, KafkaKind, ListenersConfig, Live, LogConfig, Logins, MemoryConfig,
-    NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig, SecurityConfig, SegmentsConfig,
-    Source, StorageConfig, Tls, TopicsConfig, client_listeners, memory_limit,
+    NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig, Rules, SecurityConfig,
+    SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -184,6 +184,17 @@ impl Config {
     pub fn security_of(&self, listener: &ClientListener) -> (Tls, Logins) {
         let login = listener.login.as_ref().unwrap_or(&self.security.login);
         (listener.tls.unwrap_or(self.security.tls()), login.clone())
+    }
+
+    /// Whether and how rules are applied; never [`Rules::Auto`].
+    pub fn rules(&self) -> Rules {
+        let has_login = |listener| self.security_of(listener).1.are_possible();
+        match self.security.rules {
+            Rules::Auto if self.security.login.are_required() => Rules::Applied,
+            Rules::Auto if self.client_listeners().iter().any(has_login) => Rules::Logged,
+            Rules::Auto => Rules::Off,
+            chosen => chosen,
+        }
     }
 
     /// Most bytes that records, requests and responses take. The program itself, the indexes of

@@ -168,16 +168,6 @@ impl SecurityConfig {
         let default = if self.tls_dir.is_some() { Tls::Required } else { Tls::Off };
         self.tls.unwrap_or(default)
     }
-
-    /// Whether and how rules are applied.
-    pub fn rules(&self) -> Rules {
-        match self.rules {
-            Rules::Auto if self.login.are_required() => Rules::Applied,
-            Rules::Auto if self.login.are_possible() => Rules::Logged,
-            Rules::Auto => Rules::Off,
-            chosen => chosen,
-        }
-    }
 }
 
 /// Names with commas in them, separated by semicolons as Kafka does.
@@ -290,9 +280,9 @@ fn rights<'a>(
         Setting::new(
             "security.rules",
             "Whether rules (ACLs) are applied: auto, applied, logged or off",
-            "With auto they are applied if security.login makes clients log in. With logged nothing \
-             is denied, and the log shows what would be: use it before you apply rules to a running \
-             cluster.",
+            "With auto they are applied if security.login makes clients log in, and logged if only \
+             some clients or listeners have a login. With logged nothing is denied, and the log \
+             shows what would be: use it before you apply rules to a running cluster.",
             parsed(rules, "auto, applied, logged or off"),
         ),
         Setting::new(
@@ -343,12 +333,18 @@ mod tests {
             ("{tls-dir: d, login: scram}", Tls::Required, Rules::Applied),
             ("{tls-dir: d, tls: Optional, login: 'scram,none'}", Tls::Optional, Rules::Logged),
             ("{login: scram, rules: logged}", Tls::Off, Rules::Logged),
+            ("{}\nlisteners: {a: {bind: 'h:1', login: scram}}", Tls::Off, Rules::Logged),
+            (
+                "{login: scram}\nlisteners: {a: {bind: 'h:1', login: none}}",
+                Tls::Off,
+                Rules::Applied,
+            ),
         ] {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(file.path(), format!("security: {given}\n")).unwrap();
             let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-            let config = Config::load(&flags, &BTreeMap::new()).unwrap().security;
-            assert_eq!((config.tls(), config.rules()), (tls, rules), "{given}");
+            let config = Config::load(&flags, &BTreeMap::new()).unwrap();
+            assert_eq!((config.security.tls(), config.rules()), (tls, rules), "{given}");
         }
     }
 

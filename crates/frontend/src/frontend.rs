@@ -144,7 +144,7 @@ impl Frontend {
         let frontend = Arc::new(Self {
             sessions: Sessions::default(),
             groups: Groups::default(),
-            authorizer: Authorizer::new(&broker.config.security, Arc::clone(&audit)),
+            authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             audit,
             failed_logins: LogLimit::default(),
             clients: Clients::default(),

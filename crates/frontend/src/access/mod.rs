@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tracing::warn;
 use walrus_admin::in_shell;
 use walrus_broker::clock::Clock;
-use walrus_config::{Rules, SecurityConfig};
+use walrus_config::{Config, Rules};
 use walrus_security::{CLUSTER, Operation, Requester, ResourceType, Rights, Security, user};
 use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 
@@ -46,12 +46,12 @@ struct Denials {
 }
 
 impl Authorizer {
-    pub fn new(config: &SecurityConfig, audit: Arc<Audit>) -> Self {
+    pub fn new(config: &Config, audit: Arc<Audit>) -> Self {
         let (limit, count) = (LogLimit::default(), AtomicU64::new(0));
         Self {
             rules: config.rules(),
-            super_users: config.super_users.clone(),
-            allow_unprotected: config.allow_unprotected,
+            super_users: config.security.super_users.clone(),
+            allow_unprotected: config.security.allow_unprotected,
             current: Mutex::default(),
             denials: Arc::new(Denials { limit, count, audit }),
         }

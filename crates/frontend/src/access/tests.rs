@@ -23,7 +23,8 @@ fn access(rules: Rules, changes: &[Change], api: Api) -> Access {
     for change in changes {
         assert_eq!(security.apply(change), Ok(true));
     }
-    let config = SecurityConfig { rules, ..SecurityConfig::default() };
+    let mut config = Config::default();
+    config.security.rules = rules;
     let alice: Arc<str> = user("alice").into();
     let authorizer = Authorizer::new(&config, Arc::default());
     authorizer.access(&Arc::new(security), (&alice, HERE), api, Clock::start())

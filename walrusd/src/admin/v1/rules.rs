@@ -55,7 +55,7 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<RuleList> {
     parameters(&uri, &[])?;
     let metadata = operator.metadata();
     let items = metadata.security().rules().iter().map(shown).collect();
-    Ok(Reply(RuleList { mode: operator.config.security.rules().to_string(), items }))
+    Ok(Reply(RuleList { mode: operator.config.rules().to_string(), items }))
 }
 
 pub(super) async fn alter(
