@@ -83,7 +83,6 @@ impl fmt::Display for UnknownPartition {
 /// The cluster as one of its nodes shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
-    /// Its id.
     pub id: String,
     /// Who leads the metadata.
     pub controller: i32,

@@ -58,7 +58,6 @@ pub enum Update {
     },
     /// No node responds.
     Lost {
-        /// The error.
         why: String,
         /// Time of the next attempt.
         next_at: UptimeMs,

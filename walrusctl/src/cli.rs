@@ -158,7 +158,6 @@ pub struct Args {
         help_heading = GLOBAL
     )]
     pub answer_timeout: Duration,
-    /// The noun.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -177,7 +176,6 @@ pub enum Output {
 pub enum Command {
     /// Create, describe, alter and delete topics
     Topic {
-        /// The verb.
         #[command(subcommand)]
         verb: Topic,
     },
@@ -206,13 +204,11 @@ Examples:
     Consume(Consume),
     /// Check the health and status of the cluster, and upgrade it
     Cluster {
-        /// The verb.
         #[command(subcommand)]
         verb: Cluster,
     },
     /// List, drain and remove nodes
     Node {
-        /// The verb.
         #[command(subcommand)]
         verb: Node,
     },
@@ -228,67 +224,56 @@ Examples:
     Rollover(Rollover),
     /// Show the segments of a partition, and recover a partition that lost its replicas
     Segment {
-        /// The verb.
         #[command(subcommand)]
         verb: Segment,
     },
     /// Show the lag of consumer groups, reset and delete groups
     Group {
-        /// The verb.
         #[command(subcommand)]
         verb: Group,
     },
     /// Check recorded client histories for lost, duplicate or reordered records
     History {
-        /// The verb.
         #[command(subcommand)]
         verb: History,
     },
     /// Create users, and set what they may do through the admin API
     User {
-        /// The verb.
         #[command(subcommand)]
         verb: User,
     },
     /// Allow and deny users the use of topics, groups and the cluster
     Acl {
-        /// The verb.
         #[command(subcommand)]
         verb: Acl,
     },
     /// Create tokens for programs that use the admin API
     Token {
-        /// The verb.
         #[command(subcommand)]
         verb: Token,
     },
     /// Make certificates for nodes, clients and administrators
     Tls {
-        /// The verb.
         #[command(subcommand)]
         verb: Tls,
     },
     /// Show client connections
     Client {
-        /// The verb.
         #[command(subcommand)]
         verb: Client,
     },
     /// Show segment deletion: done, pending, blocked
     Gc {
-        /// The verb.
         #[command(subcommand)]
         verb: Gc,
     },
     /// Show and follow changes of the cluster
     Event {
-        /// The verb.
         #[command(subcommand)]
         verb: Event,
     },
     /// Show the metadata quorum (Raft), and move its leader
     Raft {
-        /// The verb.
         #[command(subcommand)]
         verb: Raft,
     },
@@ -303,7 +288,6 @@ Examples:
   walrusctl op wait 4711 --timeout 30m
   walrusctl op cancel 4711 --yes")]
     Op {
-        /// The verb.
         #[command(subcommand)]
         verb: Op,
     },
@@ -315,13 +299,11 @@ Examples:
   walrusctl playbook explain playbooks/smoke.yaml --seed 7
   walrusctl playbook run playbooks/smoke.yaml")]
     Playbook {
-        /// The verb.
         #[command(subcommand)]
         verb: Playbook,
     },
     /// Choose between named clusters
     Context {
-        /// The verb.
         #[command(subcommand)]
         verb: Context,
     },

@@ -70,7 +70,7 @@ pub async fn register(
     loop {
         let why = match raft.propose(&command).await {
             Ok(Reply::Registered(Ok(registered))) => {
-                info!(broker_epoch = %new.broker_epoch, "registered");
+                info!(broker_epoch = %new.broker_epoch, "registered with the controller");
                 return Ok(registered.index);
             }
             Ok(Reply::Registered(Err(RegisterRefusal::StaleBrokerEpoch { known, given })))

@@ -16,7 +16,6 @@ pub struct Span {
     /// The writer; see [`Entry::Writer`].
     #[serde(rename = "w")]
     pub writer: u64,
-    /// The partition.
     #[serde(rename = "p")]
     pub partition: i32,
     /// The number of the first record.
@@ -35,26 +34,22 @@ pub struct Span {
 pub enum Entry {
     /// A client that writes. Comes before everything else that names it.
     Writer {
-        /// When.
         t: u64,
         /// Its number, unique among all runs.
         id: u64,
         /// The workload that it belongs to.
         workload: String,
-        /// The topic.
         topic: String,
         /// What it was promised.
         promise: Promise,
     },
     /// A client that reads. Comes before everything else that names it.
     Reader {
-        /// When.
         t: u64,
         /// Its number, unique among all runs.
         id: u64,
         /// The workload that it belongs to.
         workload: String,
-        /// The topic.
         topic: String,
         /// The consumer group, if it is a member of one.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -66,7 +61,6 @@ pub enum Entry {
     /// Records were acknowledged, the first at offset `o`, the others directly after it. Without `o`
     /// the protocol returns no offset (the text protocol, `acks=0`).
     Acked {
-        /// When.
         t: u64,
         /// Which records.
         #[serde(flatten)]
@@ -77,27 +71,22 @@ pub enum Entry {
     },
     /// Records are not in the log and never will be, for certain.
     Refused {
-        /// When.
         t: u64,
         /// Which records.
         #[serde(flatten)]
         span: Span,
-        /// The error.
         why: String,
     },
     /// Nobody knows whether these records are in the log: a timeout, a lost connection.
     Unknown {
-        /// When.
         t: u64,
         /// Which records.
         #[serde(flatten)]
         span: Span,
-        /// The error.
         why: String,
     },
     /// Reader `r` starts to read a partition at this offset: it was assigned, or it sought.
     Starts {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -109,7 +98,6 @@ pub enum Entry {
     /// Reader `r` learns that its group has given a partition to another member, who may have been
     /// reading it for some time: this reader's session timed out. [`Entry::Stops`] follows.
     Lost {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -118,7 +106,6 @@ pub enum Entry {
     },
     /// Reader `r` no longer reads a partition.
     Stops {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -127,7 +114,6 @@ pub enum Entry {
     },
     /// Reader `r` received these records, the first from offset `o`, the others behind it.
     Read {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -141,7 +127,6 @@ pub enum Entry {
     /// Reader `r` sent a `GET` of the text protocol and received no reply. The broker may have sent a
     /// record in the lost reply, which no client then receives.
     Unanswered {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -149,14 +134,12 @@ pub enum Entry {
     /// A `GET` of reader `r` had the reply `EMPTY`, and was sent when every `PUT` of the run had its
     /// outcome: all records of the topic have been delivered.
     Emptied {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
     },
     /// Reader `r` received a record that no writer of this run made, or whose bytes are altered.
     Foreign {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -168,7 +151,6 @@ pub enum Entry {
     /// The log start offset and high watermark that a broker returned to reader `r`. Readers of the
     /// whole log request them before their first record and after their last one.
     Bounds {
-        /// When.
         t: u64,
         /// The reader.
         r: u64,
@@ -185,7 +167,6 @@ pub enum Entry {
     },
     /// A group's commit was acknowledged.
     Committed {
-        /// When.
         t: u64,
         /// The reader that committed.
         r: u64,
@@ -200,7 +181,6 @@ pub enum Entry {
     },
     /// A group's committed offset was read.
     Fetched {
-        /// When.
         t: u64,
         /// The reader that sent the request.
         r: u64,

@@ -46,10 +46,7 @@ pub enum SequenceError {
     /// The batch was committed so long ago that its offset is no longer known.
     /// `DUPLICATE_SEQUENCE_NUMBER`, which clients treat as success.
     #[error("duplicate of an old batch with sequence number {given}")]
-    DuplicateOld {
-        /// The batch's.
-        given: Sequence,
-    },
+    DuplicateOld { given: Sequence },
     /// A producer id without an epoch, a sequence number or records. `INVALID_RECORD`.
     #[error(
         "invalid batch of producer {producer}: epoch {epoch}, sequence number {sequence}, {records} records"

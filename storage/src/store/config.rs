@@ -54,7 +54,6 @@ impl Default for StoreConfig {
 pub struct StoreConfigError {
     /// The setting.
     pub key: &'static str,
-    /// Its value.
     pub value: u64,
     /// The bounds.
     pub why: &'static str,

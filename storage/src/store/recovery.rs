@@ -45,14 +45,12 @@ const BUFFERED_BYTES_MAX: u64 = 8 << 20;
 /// Offsets of a segment that were durable and are damaged on this disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Damage {
-    /// The segment.
     pub segment: SegmentId,
     /// The first damaged offset.
     pub from: Offset,
     /// The first readable offset after it. Equal to `from` when the extent of the damage is not
     /// known.
     pub to: Offset,
-    /// The cause.
     pub why: &'static str,
 }
 

@@ -58,7 +58,6 @@ pub(crate) enum RoomChange {
 pub(crate) struct DiskSpace {
     /// The free space of the file system.
     pub(crate) free: u64,
-    /// The reserve.
     pub(crate) reserve: u64,
     /// Bytes that will be written and are still part of `free`: batches that are not in their
     /// files, and files of the WAL that are not created yet.

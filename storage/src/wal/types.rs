@@ -103,7 +103,6 @@ pub type Done = Box<dyn FnOnce(Result<Lsn, WalFailed>) + Send>;
 pub struct WalFailed {
     /// The folder of the WAL.
     pub dir: Arc<PathBuf>,
-    /// The cause.
     #[source]
     pub what: Arc<WalFault>,
 }
@@ -129,7 +128,6 @@ pub enum WalFault {
     /// A new file could not be opened.
     #[error("the new file {} could not be opened: {source}", file.display())]
     Fill {
-        /// The file.
         file: PathBuf,
         /// The error of the system.
         source: io::Error,
@@ -268,7 +266,6 @@ pub enum WalOpenError {
     Config {
         /// The setting.
         key: &'static str,
-        /// Its value.
         value: u64,
         /// The bounds.
         why: &'static str,

@@ -44,7 +44,6 @@ pub struct Page {
 /// Why records could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadError {
-    /// The error.
     pub why: String,
     /// What to do next, besides a reload.
     pub next: Option<&'static str>,

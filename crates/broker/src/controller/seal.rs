@@ -141,7 +141,7 @@ impl<C: Cluster> Seal<C> {
             }
         }
         let took_ms = self.cluster.uptime().since(self.begun);
-        info!(node = %self.leader.node, broker_epoch = %self.leader.broker_epoch, took_ms, "sealed");
+        info!(node = %self.leader.node, broker_epoch = %self.leader.broker_epoch, took_ms, "all open segments of the fenced broker are sealed");
     }
 
     fn metadata(&self) -> Arc<Metadata> {

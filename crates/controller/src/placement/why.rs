@@ -30,7 +30,6 @@ pub enum Why {
     },
     /// Two replicas are in one rack, because there are too few racks.
     SharedRack {
-        /// One.
         node: NodeId,
         with: NodeId,
     },

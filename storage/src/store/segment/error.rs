@@ -44,7 +44,6 @@ pub enum AppendError {
     /// The bytes are not exactly one batch.
     #[error("{segment}: the data is not exactly one record batch: {source}")]
     NotABatch {
-        /// The segment.
         segment: SegmentId,
         /// The error of the check.
         source: BatchError,
@@ -52,7 +51,6 @@ pub enum AppendError {
     /// The epoch in the batch is not the segment's.
     #[error("{segment}: the batch has the leader epoch {given}")]
     OtherEpoch {
-        /// The segment.
         segment: SegmentId,
         /// The epoch in the batch.
         given: walrus_types::Epoch,
@@ -60,7 +58,6 @@ pub enum AppendError {
     /// The batch does not begin at the segment's end.
     #[error("{segment}: the next offset is {expected}, the batch starts at {given}")]
     NotNext {
-        /// The segment.
         segment: SegmentId,
         /// The segment's end.
         expected: Offset,
@@ -69,12 +66,7 @@ pub enum AppendError {
     },
     /// The segment is sealed.
     #[error("{segment} is sealed at {end}")]
-    Sealed {
-        /// The segment.
-        segment: SegmentId,
-        /// Its end.
-        end: Offset,
-    },
+    Sealed { segment: SegmentId, end: Offset },
     /// The files were pruned.
     #[error("{0} was pruned")]
     Pruned(SegmentId),
@@ -89,7 +81,6 @@ pub enum AppendError {
     /// The batch can never be appended.
     #[error("{segment}: a batch of {bytes} bytes is over the limit of {bytes_max}")]
     TooLarge {
-        /// The segment.
         segment: SegmentId,
         /// The length of the batch.
         bytes: usize,
@@ -120,7 +111,6 @@ pub enum ReadError {
     /// nothing after it is.
     #[error("{segment}: offsets {from} to {to} are damaged on disk; repair them from a replica")]
     Damaged {
-        /// The segment.
         segment: SegmentId,
         /// The first offset that cannot be read.
         from: Offset,
@@ -130,7 +120,6 @@ pub enum ReadError {
     /// The offset lies before the segment.
     #[error("{segment} does not hold offset {given}")]
     Below {
-        /// The segment.
         segment: SegmentId,
         /// The requested offset.
         given: Offset,
@@ -141,7 +130,6 @@ pub enum ReadError {
     /// The disk could not be read. A failed read never looks like an empty one.
     #[error("{segment}: reading failed: {source}")]
     Io {
-        /// The segment.
         segment: SegmentId,
         /// The error of the system.
         source: io::Error,
@@ -154,9 +142,7 @@ pub enum CutError {
     /// The segment ends before the requested end: the missing batches must be fetched first.
     #[error("{segment} ends at {end}, before {given}")]
     Short {
-        /// The segment.
         segment: SegmentId,
-        /// Its end.
         end: Offset,
         /// The requested end.
         given: Offset,
@@ -164,9 +150,7 @@ pub enum CutError {
     /// The segment is sealed at another end.
     #[error("{segment} is sealed at {end}, not at {given}")]
     Sealed {
-        /// The segment.
         segment: SegmentId,
-        /// Its end.
         end: Offset,
         /// The requested end.
         given: Offset,
@@ -174,7 +158,6 @@ pub enum CutError {
     /// The requested end lies inside a batch.
     #[error("{segment}: {given} lies inside a batch, the next boundary is {boundary}")]
     InsideBatch {
-        /// The segment.
         segment: SegmentId,
         /// The requested end.
         given: Offset,

@@ -31,7 +31,6 @@ pub enum Purpose {
 /// One named user of a segment.
 #[derive(Clone)]
 pub struct Holder {
-    /// The purpose.
     pub purpose: Purpose,
     /// The client or node, where it is known.
     pub whose: Option<HeldFor>,

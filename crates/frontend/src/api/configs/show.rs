@@ -64,7 +64,6 @@ pub struct Synonym {
     pub name: &'static str,
     /// The value in this source.
     pub value: Option<String>,
-    /// The source.
     pub source: Source,
 }
 

@@ -27,7 +27,7 @@ use crate::{admin::sources::Sources, node_stats, operator::Operator};
 pub(super) const WATCHERS_MAX: usize = 64;
 /// Kept messages of one view, at most.
 const FRAMES_MAX: usize = 16;
-/// A newer view than this is reused.
+/// A view that is younger than this is reused.
 const LOOK_FRESH_MS: u64 = 200;
 
 /// The state that watchers share.
