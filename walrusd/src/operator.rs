@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use walrus_broker::{Broker, tasks::Tasks};
+use walrus_broker::tasks::Tasks;
 use walrus_frontend::Frontend;
 
 use crate::{
@@ -69,12 +69,5 @@ impl Operator {
     /// Why certificates that have changed cannot be used.
     pub fn certificate_problem(&self) -> Option<String> {
         self.certificates.as_ref()?.problem()
-    }
-
-    /// The broker, if nothing else uses a part of the node any more.
-    pub fn into_broker(self: Arc<Self>) -> Option<Broker> {
-        let frontend = Arc::into_inner(self)?.frontend;
-        let broker = Arc::into_inner(frontend)?.broker;
-        Arc::into_inner(broker)
     }
 }

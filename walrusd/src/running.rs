@@ -266,16 +266,9 @@ async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
     if let Err(why) = operator.time.save(0) {
         warn!(%why, "cannot save the time, which the next start compares with the clock");
     }
-    let store = operator.store.clone();
-    match operator.into_broker() {
-        Some(broker) => broker.raft.shutdown().await,
-        // A task did not end. The metadata log survives this like a crash.
-        None => warn!(
-            "requests were still in progress, so the metadata log is not closed cleanly; the next \
-             start recovers it"
-        ),
-    }
-    close_store(store).await?;
+    // Also if a request still uses the node: a fenced one opens both logs again in this process.
+    operator.raft.shutdown().await;
+    close_store(operator.store.clone()).await?;
     data_dir.mark_clean()?;
     info!("stopped");
     Ok(())

@@ -285,8 +285,10 @@ impl MetadataNode {
         }
     }
 
-    /// Stops in order: finishes requests in progress and closes the WAL cleanly.
-    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+    /// Stops in order: finishes requests in progress and closes the WAL cleanly. Whoever still has the
+    /// node gets errors. Only after this may the same process open the folder again: until then Raft
+    /// writes to it, for example a vote.
+    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.end_tasks();
             self.stop.send_replace(true);

@@ -10,6 +10,7 @@ mod crash;
 mod data_plane;
 mod fault_table;
 mod faults;
+mod fenced;
 mod full_disk;
 mod groups;
 mod groups_lag;

@@ -96,8 +96,7 @@ fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
     Ok(())
 }
 
-/// A request to a node that does not respond must not outlive the stop: the metadata log would have
-/// to be recovered at the next start.
+/// A request to a node that does not respond does not delay the stop.
 #[test]
 fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
     let folder = folder()?;
@@ -108,6 +107,6 @@ fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
     ensure!(status == 200, "{status}: {body}");
     let status = cluster.node_mut(1).terminate()?;
     let log = cluster.node(1).log();
-    ensure!(status.success() && !log.contains("not closed cleanly"), "{status}:\n{log}");
+    ensure!(status.success() && !log.contains("did not end in time"), "{status}:\n{log}");
     cluster.node(3).thaw()
 }

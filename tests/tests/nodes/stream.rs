@@ -367,7 +367,7 @@ fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<(
     let began = Instant::now();
     ensure!(node.terminate()?.success() && began.elapsed() < Duration::from_secs(15));
     let log = node.log();
-    ensure!(!log.contains("not closed cleanly"), "{log}");
+    ensure!(!log.contains("did not stop cleanly"), "{log}");
     drop(stuck);
     Ok(())
 }

@@ -37,15 +37,19 @@ use crate::{
     types::{Entry, LogId, TypeConfig, Vote},
 };
 
+/// What to do about a log that cannot be used.
+const REPLACE: &str = "if other nodes have the metadata, replace this node as after a lost disk: \
+                       see docs/operate.md";
+
 /// Why the metadata log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum LogOpenError {
     #[error(transparent)]
     Wal(#[from] WalOpenError),
     /// Durable records are lost, and one of them may have been a vote.
-    #[error("the metadata log in {} is damaged: {what}", dir.display())]
+    #[error("the metadata log in {} is damaged: {what}\n  next: {REPLACE}", dir.display())]
     Damaged { dir: PathBuf, what: String },
-    #[error("the metadata log in {} is incomplete: {what}", dir.display())]
+    #[error("the metadata log in {} is incomplete: {what}\n  next: {REPLACE}", dir.display())]
     Inconsistent { dir: PathBuf, what: LogInconsistency },
 }
 
