@@ -1,5 +1,6 @@
 """kafka-python 3: pure Python, idempotent and acks=all by default."""
 
+import concurrent.futures
 import time
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
@@ -56,16 +57,26 @@ def group():
     records.settled(cases.bootstrap, topic, PARTITIONS)
 
     def member():
-        return KafkaConsumer(topic, bootstrap_servers=cases.bootstrap, group_id=f"{topic}-readers",
-                             enable_auto_commit=False, auto_offset_reset="earliest")
+        one = KafkaConsumer(topic, bootstrap_servers=cases.bootstrap, group_id=f"{topic}-readers",
+                            enable_auto_commit=False, auto_offset_reset="earliest")
+        # It may join before it has asked for the topic, and then assigns no partition.
+        one.partitions_for_topic(topic)
+        return one
 
     def poll(members, done):
-        seen, end = 0, records.deadline()
-        while not done(seen):
-            assert time.monotonic() < end, f"{seen} records, {[m.assignment() for m in members]}"
-            for one in members:
-                seen += sum(len(batch) for batch in one.poll(timeout_ms=200).values())
-        return seen
+        """Each member polls in a thread of its own. kafka-python drops a join that ends between two
+        polls and joins again, so members that take turns can rebalance without end."""
+        seen, end = [], records.deadline()
+
+        def polls(one):
+            while not done(len(seen)):
+                assert time.monotonic() < end, f"{len(seen)} records, {one.assignment()}"
+                for batch in one.poll(timeout_ms=1_000).values():
+                    seen.extend(batch)
+
+        with concurrent.futures.ThreadPoolExecutor(len(members)) as threads:
+            list(threads.map(polls, members))
+        return len(seen)
 
     members = [member(), member()]
     shares = lambda: [len(one.assignment()) for one in members]

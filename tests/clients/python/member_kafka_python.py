@@ -38,6 +38,8 @@ consumer = KafkaConsumer(
     # It computes checksums in Python: a fetch of the default size can take a second.
     max_partition_fetch_bytes=64 << 10, **settings)
 consumer.subscribe([given.topic], listener=Listener())
+# It may join before it has asked for the topic, and then assigns no partition.
+consumer.partitions_for_topic(given.topic)
 uncommitted = False
 while not orders.leaving:
     if orders.paused:
