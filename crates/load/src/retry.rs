@@ -1,9 +1,9 @@
-//! Repeats the single requests that librdkafka sends only once: for metadata and for offsets.
+//! Repeats the single requests that librdkafka sends only once: for metadata, offsets and topics.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rdkafka::error::{KafkaResult, RDKafkaErrorCode as Code};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -16,8 +16,12 @@ pub fn retried<T>(
     let began = Instant::now();
     loop {
         let result = request(patience);
+        let code = result.as_ref().err().and_then(|error| match error {
+            KafkaError::AdminOp(code) => Some(*code),
+            other => other.rdkafka_error_code(),
+        });
         let is_temporary = matches!(
-            result.as_ref().err().and_then(|error| error.rdkafka_error_code()),
+            code,
             Some(
                 Code::NotLeaderForPartition
                     | Code::LeaderNotAvailable
@@ -34,8 +38,6 @@ pub fn retried<T>(
 
 #[cfg(test)]
 mod tests {
-    use rdkafka::error::KafkaError;
-
     use super::*;
 
     #[test]
@@ -46,10 +48,12 @@ mod tests {
             (Code::NotLeaderForPartition, 0, false),
             (Code::TopicAuthorizationFailed, 60, false),
         ] {
-            let mut error = Some(KafkaError::MetadataFetch(first));
-            let result =
-                retried(Duration::from_secs(seconds), |_| error.take().map_or(Ok(()), Err));
-            assert_eq!(result.is_ok(), succeeds, "{first:?} {seconds}");
+            for kind in [KafkaError::MetadataFetch, KafkaError::AdminOp] {
+                let mut error = Some(kind(first));
+                let result =
+                    retried(Duration::from_secs(seconds), |_| error.take().map_or(Ok(()), Err));
+                assert_eq!(result.is_ok(), succeeds, "{:?} {seconds}", kind(first));
+            }
         }
     }
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail};
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication, TopicResult};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
-use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::error::{KafkaResult, RDKafkaErrorCode};
 use serde::Serialize;
 
 use crate::client::Cluster;
@@ -73,7 +73,7 @@ pub(crate) fn create_within(
         wanted.push(topic);
     }
     let admin: AdminClient<DefaultClientContext> = cluster.admin()?.create()?;
-    let results = block_on(admin.create_topics(&wanted, &options(time)))??;
+    let results = send(time, |options| admin.create_topics(&wanted, options))?;
     accept(results, RDKafkaErrorCode::TopicAlreadyExists)?;
     wait_until_led(cluster, topics, time)
 }
@@ -88,7 +88,7 @@ pub(crate) fn delete_within(time: Duration, cluster: &Cluster, topics: &Topics) 
     let names = topics.names();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let admin: AdminClient<DefaultClientContext> = cluster.admin()?.create()?;
-    let results = block_on(admin.delete_topics(&names, &options(time)))??;
+    let results = send(time, |options| admin.delete_topics(&names, options))?;
     accept(results, RDKafkaErrorCode::UnknownTopicOrPartition)
 }
 
@@ -103,14 +103,16 @@ fn accept(results: Vec<TopicResult>, tolerated: RDKafkaErrorCode) -> Result<()> 
     Ok(())
 }
 
-fn options(time: Duration) -> AdminOptions {
+/// Sends a request of the admin client, and again if its connection ends. The first one may have been
+/// carried out.
+fn send<T, F: Future<Output = KafkaResult<T>>>(
+    time: Duration,
+    request: impl Fn(&AdminOptions) -> F,
+) -> Result<T> {
     // Without an operation timeout Kafka responds before the topic exists.
-    AdminOptions::new().operation_timeout(Some(time)).request_timeout(Some(time))
-}
-
-fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
+    let options = AdminOptions::new().operation_timeout(Some(time)).request_timeout(Some(time));
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    Ok(runtime.block_on(future))
+    Ok(retried(time, |_| runtime.block_on(request(&options)))?)
 }
 
 fn wait_until_led(cluster: &Cluster, topics: &Topics, time: Duration) -> Result<()> {
