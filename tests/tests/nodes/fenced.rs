@@ -13,11 +13,11 @@ use walrus_tests::{
     load::{PATIENCE, until},
 };
 
-/// How often the process has the first file of its metadata log open.
-fn metadata_log_handles(node: &Node) -> Result<usize> {
-    let handles = fs::read_dir(format!("/proc/{}/fd", node.pid()?))?;
-    let files = handles.filter_map(|handle| fs::read_link(handle.ok()?.path()).ok());
-    Ok(files.filter(|file| file.ends_with("raft_meta/wal/0000.wal")).count())
+/// The number of write-ahead logs that the process has open. Each has a thread.
+fn open_logs(node: &Node) -> Result<usize> {
+    let threads = fs::read_dir(format!("/proc/{}/task", node.pid()?))?;
+    let name = |thread: fs::DirEntry| fs::read_to_string(thread.path().join("comm")).ok();
+    Ok(threads.flatten().filter_map(name).filter(|name| name.trim() == "wal").count())
 }
 
 /// Sends a request without its body, and waits until its handler asks for that.
@@ -40,15 +40,18 @@ fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> 
     let controller = cluster.controller()?;
     let victim = cluster.ids().into_iter().find(|id| *id != controller).context("three nodes")?;
     let node = cluster.node(victim);
-    let (before, starts) = (metadata_log_handles(node)?, node.log().matches("ready after").count());
-    ensure!(before > 0, "the log is open");
+    let starts = node.log().matches("ready after").count();
     let _request = begin_request(node)?;
 
     node.freeze()?;
     until("the fence", || cluster.shown_by(controller).is_ok_and(|shown| shown.nodes.len() == 2))?;
     node.thaw()?;
     until("the restart", || node.log().matches("ready after").count() > starts)?;
-    let after = metadata_log_handles(node)?;
-    ensure!(after == before, "{before} handles before, {after} now:\n{}", node.log());
+    let open = open_logs(node)?;
+    ensure!(
+        open == 2,
+        "{open} logs are open, not one of records and one of metadata:\n{}",
+        node.log()
+    );
     Ok(())
 }
