@@ -253,13 +253,7 @@ impl Cluster {
 
     /// The last lines that each node has logged, for whoever wonders why a test failed.
     pub fn last_words(&self) -> String {
-        let last = |node: &Node| {
-            let log = node.log();
-            let lines: Vec<&str> = log.lines().collect();
-            let last = lines[lines.len().saturating_sub(30)..].join("\n");
-            format!("-- node {}:\n{last}\n", node.id())
-        };
-        self.nodes.iter().map(last).collect()
+        self.nodes.iter().map(Node::last_words).collect()
     }
 
     /// Who leads the metadata, as a node says that runs.

@@ -23,6 +23,9 @@ use crate::lab::Host;
 /// How long a node may take to serve.
 const READY_MAX: Duration = Duration::from_secs(30);
 
+/// Lines of a node's log that a failed test shows.
+const LAST_LINES: usize = 30;
+
 /// What is not the default.
 #[derive(Debug, Clone, Default)]
 pub struct NodeSettings {
@@ -437,13 +440,26 @@ impl Node {
         std::fs::read_to_string(self.log_path()).unwrap_or_default()
     }
 
+    /// The last lines that it has logged, for whoever wonders why a test failed.
+    pub fn last_words(&self) -> String {
+        let log = self.log();
+        let lines: Vec<&str> = log.lines().collect();
+        let last = lines[lines.len().saturating_sub(LAST_LINES)..].join("\n");
+        format!("-- node {}:\n{last}\n", self.id)
+    }
+
     fn log_path(&self) -> PathBuf {
         self.data_dir.with_extension("log")
     }
 }
 
 impl Drop for Node {
+    #[expect(clippy::print_stdout, reason = "the test harness shows it if the test has failed")]
     fn drop(&mut self) {
+        // Benchmarks run on the main thread, and nothing hides their output.
+        if std::thread::current().name() != Some("main") {
+            println!("{}", self.last_words());
+        }
         if let Some(mut child) = self.child.take() {
             // It may have ended by itself; either way it is gone after this.
             drop(child.kill());
