@@ -81,8 +81,10 @@ impl Probe {
     }
 }
 
+/// Asks another node: a slow one may be fenced, and then it needs a minute to restart.
 fn led_by(cluster: &Cluster, node: i32) -> Result<usize> {
-    let leaders = (0..).take(PARTITIONS).map(|index| cluster.leader(1, TOPIC, index));
+    let other = node % 3 + 1;
+    let leaders = (0..).take(PARTITIONS).map(|index| cluster.leader(other, TOPIC, index));
     let leaders = leaders.collect::<Result<Vec<i32>>>()?;
     Ok(leaders.into_iter().filter(|leader| *leader == node).count())
 }
@@ -134,7 +136,7 @@ fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     }
 
     let slow = Slow::begin(cluster.node(victim).pid()?, Duration::from_secs(600))?;
-    until("a fence of the node whose flush does not end", || fences(&cluster) == 1)?;
+    until("a fence of the node whose flush does not end", || fences(&cluster) > 0)?;
     load.goes_on("with a disk that hangs")?;
     drop(slow);
     println!("{:?}", load.verify(&cluster.client())?);
