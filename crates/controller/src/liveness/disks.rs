@@ -57,12 +57,14 @@ impl Flushes {
         self.is_known
     }
 
-    pub(super) fn are_quick(&self, now: UptimeMs) -> bool {
-        self.is_known && !is_recent(self.past_quick, now)
+    /// Whether they were quick at `at`, and ever since.
+    pub(super) fn are_quick(&self, at: UptimeMs) -> bool {
+        self.is_known && !is_recent(self.past_quick, at)
     }
 
-    pub(super) fn are_slow(&self, now: UptimeMs) -> bool {
-        is_recent(self.past_slow, now)
+    /// The time of the last slow flush, if it still counts.
+    pub(super) fn slow_at(&self, now: UptimeMs) -> Option<UptimeMs> {
+        self.past_slow.filter(|at| is_recent(Some(*at), now))
     }
 }
 

@@ -238,15 +238,18 @@ impl Watch {
         seen.state == State::Serving && silent_ms <= self.terms.ttl_ms
     }
 
-    /// Nodes that should lead nothing, because their disks are slower than those of others. Empty
-    /// if fewer than half of all disks are quick, because then moving would not help.
+    /// Nodes that should lead nothing, because their disks are slower than those of others: at
+    /// least half of all disks were quick at the time of the slow flush. Otherwise moving would not
+    /// help.
     #[must_use]
     pub fn slow_disks(&self, now: UptimeMs) -> BTreeSet<NodeId> {
         let well = || self.nodes.iter().filter(|(_, seen)| self.is_well(seen, now));
-        let slow: BTreeSet<NodeId> =
-            well().filter(|(_, seen)| seen.flushes.are_slow(now)).map(|(id, _)| *id).collect();
-        let quick = well().filter(|(_, seen)| seen.flushes.are_quick(now)).count();
-        if quick * 2 >= well().count() { slow } else { BTreeSet::new() }
+        let was_alone = |at| {
+            let quick = well().filter(|(_, seen)| seen.flushes.are_quick(at)).count();
+            quick * 2 >= well().count()
+        };
+        let slow = well().filter(|(_, seen)| seen.flushes.slow_at(now).is_some_and(was_alone));
+        slow.map(|(id, _)| *id).collect()
     }
 
     /// The node to fence because its flush hangs, if all its partitions can continue without it.

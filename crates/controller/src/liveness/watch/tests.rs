@@ -166,6 +166,11 @@ fn a_disk_is_held_against_the_others() {
         let (slow, stuck) = disks(until, later);
         assert!(slow.is_empty() && stuck.is_none_or(|(_, others)| others.is_empty()), "{until}");
     }
+    // They hang together, and the flush of one ends last.
+    let last = |node, now: u64| if now < 3_000 || node == 1 && now < 3_500 { now } else { 0 };
+    for until in (0..15_000).step_by(100) {
+        assert_eq!(disks(until, last).0, [0; 0], "{until}");
+    }
     // A flush that took long is over: the leases stay away for a while.
     let once = |node, now: u64| if node == 1 && now == 1_500 { 1_400 } else { 0 };
     assert_eq!(disks(11_400, once), (vec![1], None));
