@@ -78,8 +78,9 @@ pub struct Previous<'a> {
     /// Its replicas, in the order of its record.
     pub replicas: &'a [ReplicaId],
     pub leader: NodeId,
-    /// Replicas that certainly lack a part of it. They copy the rest by themselves, and lead only
-    /// if no other replica can.
+    /// Replicas that may lack a part of it: they reported less, or had not responded when it was
+    /// sealed. They copy the rest by themselves, and lead only if no other replica can or if they
+    /// led it.
     pub short: &'a [NodeId],
 }
 
@@ -137,8 +138,27 @@ pub enum Refusal {
         w: usize,
     },
     /// The requested leader is not available.
-    #[error("{0} cannot be the leader of the partition now")]
-    NotAble(NodeId),
+    #[error("{0} cannot lead the partition: {1}")]
+    NotAble(NodeId, Obstacle),
+}
+
+/// Why a node that an operator names cannot lead a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Obstacle {
+    #[error("it is not in the cluster")]
+    Unknown,
+    #[error("it is down or sends no heartbeats")]
+    Down,
+    #[error("it is being drained")]
+    Draining,
+    #[error("its disk is full")]
+    DiskFull,
+    #[error("its disk is slower than those of the other brokers")]
+    DiskSlow,
+    #[error("it is not a replica")]
+    NoReplica,
+    #[error("it reaches only {reach} of the {write_quorum} replicas that it needs")]
+    NoQuorum { reach: usize, write_quorum: usize },
 }
 
 /// Places one segment. The same input always gives the same result.
@@ -152,11 +172,11 @@ pub fn place(nodes: &Nodes, request: &Request<'_>) -> Result<Placed, Refusal> {
     place_beside(nodes, request, &nodes::Load::default())
 }
 
-/// As [`place`], with a requested leader.
+/// As [`place`], with a leader that an operator names. A node that waits for leaderships after
+/// repeated fences (L1) is accepted: that wait only holds back automatic moves.
 ///
 /// # Errors
-/// [`Refusal::NotAble`] if it is not one of the replicas, may not lead, or could not commit; else
-/// as [`place`].
+/// [`Refusal::NotAble`], or as [`place`].
 ///
 /// # Panics
 /// When the target is zero.
@@ -169,8 +189,8 @@ pub fn place_led_by(
     let load = nodes::Load::default();
     let (replicas, mut why) = replicas::choose(nodes, request, &load);
     let w = write_quorum(replicas.len().max(1), request.min_insync);
-    if !lead::is_able(nodes, request, &replicas, leader) {
-        return Err(Refusal::NotAble(leader));
+    if let Some(obstacle) = lead::obstacle(nodes, request, &replicas, leader) {
+        return Err(Refusal::NotAble(leader, obstacle));
     }
     why.push(Why::Leads { node: leader, because: Lead::Named });
     Ok(placed(nodes, request.target, leader, &replicas, (w, why)))

@@ -214,7 +214,7 @@ impl From<&placement::Refusal> for Refusal {
             placement::Refusal::NobodyLives
             | placement::Refusal::LeaderGone(_)
             | placement::Refusal::CutOff { .. } => ResponseError::BrokerNotAvailable,
-            placement::Refusal::NotAble(_) => ResponseError::PreferredLeaderNotAvailable,
+            placement::Refusal::NotAble(..) => ResponseError::PreferredLeaderNotAvailable,
         };
         Self::new(code, refusal.to_string())
     }

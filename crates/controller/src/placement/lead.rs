@@ -4,8 +4,8 @@ use walrus_replication::write_quorum;
 use walrus_types::NodeId;
 
 use super::{
-    LeaderPolicy, Refusal, Request,
-    nodes::{Availability, Load, Node, Nodes, shuffle},
+    LeaderPolicy, Obstacle, Occasion, Refusal, Request,
+    nodes::{Availability, Load, Nodes, shuffle},
     replicas::own_successor,
     why::{Blemish, Lead, Why},
 };
@@ -45,19 +45,25 @@ pub(super) fn choose(
     Ok(leader)
 }
 
-/// Whether a replica can be the requested leader: it may lead, and could commit.
-pub(super) fn is_able(
+/// What keeps a node from being the requested leader, if anything does.
+pub(super) fn obstacle(
     nodes: &Nodes,
     request: &Request<'_>,
     replicas: &[NodeId],
     leader: NodeId,
-) -> bool {
+) -> Option<Obstacle> {
+    let Some(node) = nodes.get(leader) else { return Some(Obstacle::Unknown) };
     let w = write_quorum(replicas.len().max(1), request.min_insync);
-    let load = Load::default();
-    let choice = Choice { nodes, request, replicas, load: &load, w };
-    replicas.contains(&leader)
-        && nodes.get(leader).is_some_and(Node::takes_leases)
-        && choice.reach(leader) >= w
+    let reach = Choice { nodes, request, replicas, load: &Load::default(), w }.reach(leader);
+    let obstacles = [
+        (!node.is_alive(), Obstacle::Down),
+        (node.availability == Availability::Draining, Obstacle::Draining),
+        (node.disk_full, Obstacle::DiskFull),
+        (node.disk_slow, Obstacle::DiskSlow),
+        (!replicas.contains(&leader), Obstacle::NoReplica),
+        (reach < w, Obstacle::NoQuorum { reach, write_quorum: w }),
+    ];
+    obstacles.into_iter().find_map(|(applies, obstacle)| applies.then_some(obstacle))
 }
 
 struct Choice<'a> {
@@ -86,9 +92,17 @@ impl Choice<'_> {
             self.reach(id) < self.w,
             (draining, node.disk_full, node.disk_slow, !node.may_take_leases),
             self.nodes.cut(id, self.replicas),
-            (!self.was_replica(id), short),
+            (!self.was_replica(id), !self.has_restarted(id), short),
             self.by_policy(id),
         )
+    }
+
+    /// Whether this live node led the segment that a forced seal ended. It keeps the partition, even
+    /// if it was the last to respond: so a cluster that restarts as a whole is balanced at once, and
+    /// no leader moves under clients that have just connected.
+    fn has_restarted(&self, id: NodeId) -> bool {
+        let led = self.request.previous.is_some_and(|previous| previous.leader == id);
+        led && self.request.occasion == Occasion::Forced
     }
 
     fn was_replica(&self, id: NodeId) -> bool {
@@ -136,6 +150,7 @@ impl Choice<'_> {
         let led = self.request.previous.is_some_and(|previous| previous.leader == leader);
         match self.request.policy {
             _ if able.len() == 1 => Lead::Only,
+            _ if self.has_restarted(leader) => Lead::Keeps,
             LeaderPolicy::Keep if led => Lead::Keeps,
             LeaderPolicy::Rotate => Lead::Next,
             LeaderPolicy::Keep | LeaderPolicy::LeastLoaded => {

@@ -276,6 +276,33 @@ fn a_replica_that_lacks_a_part_of_the_sealed_segment_leads_only_if_nobody_else_c
 }
 
 #[test]
+fn a_restarted_leader_keeps_its_partition_even_if_it_responds_last() {
+    let (replicas, leader) = set("1* 2 3");
+    for (all, policy, expected) in [
+        ("1:leases=9 2 3", LeaderPolicy::LeastLoaded, "1* 2 3"),
+        ("1:leases=9 2 3", LeaderPolicy::Keep, "1* 2 3"),
+        ("1:leases=9 2 3", LeaderPolicy::Rotate, "1* 2 3"),
+        ("1:disk=2 2 3:leases=1", LeaderPolicy::Keep, "2* 3 1"),
+        ("1:slow 2 3:leases=1", LeaderPolicy::Keep, "1 2* 3"),
+        ("1:waits 2 3:leases=1", LeaderPolicy::Keep, "1 2* 3"),
+        ("1:silent=1 2 3:leases=1", LeaderPolicy::Keep, "1 2* 3"),
+    ] {
+        let request = Request {
+            partition: PartitionIndex(0),
+            target: 3,
+            min_insync: 2,
+            previous: Some(Previous { replicas: &replicas, leader, short: &[leader] }),
+            policy,
+            occasion: Occasion::Forced,
+            salt: 0,
+            assigned: &[],
+        };
+        let placed = place(&nodes(all), &request);
+        assert_eq!(say(&placed), format!("{expected} write_quorum=2"), "{all} | {policy:?}");
+    }
+}
+
+#[test]
 fn a_restarted_node_leads_in_its_new_life() {
     // M20: a placement names the broker epoch that is current.
     let mut all = nodes("1 2 3");
@@ -380,17 +407,22 @@ fn a_node_leads_by_name_when_it_is_a_replica_and_could_commit() {
         salt: 1,
         assigned: &[],
     };
-    let refused = |id: i32| format!("n{id} cannot be the leader of the partition now");
+    let refused = |id: i32, why: &str| format!("n{id} cannot lead the partition: {why}");
     for (all, id, expected) in [
         ("1 2 3:leases=9 4", 3, "1 2 3* write_quorum=2".to_owned()),
         ("1 2 3 4", 1, "1* 2 3 write_quorum=2".to_owned()),
-        ("1 2 3 4", 4, refused(4)),
-        ("1 2 3", 9, refused(9)),
-        ("1 2 3:silent=1 4", 3, refused(3)),
-        ("1 2 3:draining", 3, refused(3)),
-        ("1 2 3:full", 3, refused(3)),
-        ("1 2 3:slow", 3, refused(3)),
-        ("1:silent=1 2:silent=1 3", 3, refused(3)),
+        ("1 2 3:waits", 3, "1 2 3* write_quorum=2".to_owned()),
+        ("1 2 3 4", 4, refused(4, "it is not a replica")),
+        ("1 2 3", 9, refused(9, "it is not in the cluster")),
+        ("1 2 3:silent=1 4", 3, refused(3, "it is down or sends no heartbeats")),
+        ("1 2 3:draining", 3, refused(3, "it is being drained")),
+        ("1 2 3:full", 3, refused(3, "its disk is full")),
+        ("1 2 3:slow", 3, refused(3, "its disk is slower than those of the other brokers")),
+        (
+            "1:silent=1 2:silent=1 3",
+            3,
+            refused(3, "it reaches only 1 of the 2 replicas that it needs"),
+        ),
         ("1:fenced=1 2:fenced=1 3", 3, "3* write_quorum=1".to_owned()),
     ] {
         let placed = place_led_by(&nodes(all), &request, NodeId(id));

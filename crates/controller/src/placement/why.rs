@@ -103,7 +103,7 @@ pub enum Blemish {
 pub enum Lead {
     /// It lost its quorum and is its own successor.
     Itself,
-    /// It was the leader, and the policy keeps it.
+    /// It was the leader, and the policy keeps it or it has restarted.
     Keeps,
     /// The policy rotates.
     Next,

@@ -256,6 +256,7 @@ fn respond(parts: Vec<PartitionElection>, wants_all: bool) -> ElectLeadersRespon
 
 #[cfg(test)]
 mod tests {
+    use walrus_controller::placement;
     use walrus_metadata::{Command, Reply, Roll, SealedAt};
     use walrus_types::{Offset, TimestampMs};
     use walrus_wire::{kafka_protocol::messages::elect_leaders_request::TopicPartitions, response};
@@ -359,8 +360,9 @@ mod tests {
     fn an_impossible_election_returns_its_reason() {
         let mut metadata = cluster();
         let id = fake::partition(1);
-        let refuse =
-            |_, leader| Err(Refusal::from(&walrus_controller::placement::Refusal::NotAble(leader)));
+        let refuse = |_, leader| {
+            Err(Refusal::from(&placement::Refusal::NotAble(leader, placement::Obstacle::Down)))
+        };
         let judge_now = |metadata: &Metadata, kind| {
             let chain = metadata.partition(id).unwrap();
             judge_one(metadata, id, chain, kind, refuse).map(drop).map_err(|why| why.code)
