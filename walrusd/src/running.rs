@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 use tracing::{error, info, warn};
 use walrus_broker::{
     Broker, controller,
-    partition::{follower_events::probe, hand_over::hand_over},
+    partition::{follower_events::probe, hand_over::hand_over, resume::resume},
     tasks::Tasks,
 };
 use walrus_frontend::{
@@ -69,6 +69,8 @@ impl Running {
         // need it.
         let rolls = tokio::spawn(scheduled.rolls.run(Arc::clone(&operator.broker)));
         let ticks = tokio::spawn(scheduled.ticks.run(operator.clock));
+        // Clients that connect meanwhile wait in the backlog of the port.
+        resume(&operator.broker).await;
         health.ready();
         show(&operator, &data_dir, (&clients, peers.address(), admin.address()), begun);
         // After the node is ready, because this takes a second on a slow disk.

@@ -83,6 +83,11 @@ impl Lease {
         now.since(UptimeMs(self.contacted_ms.load(Ordering::Relaxed)))
     }
 
+    /// Whether a controller has ever extended the lease.
+    pub fn was_extended(&self) -> bool {
+        self.extended_ms.load(Ordering::Relaxed) > 0
+    }
+
     /// Milliseconds since a controller last extended the lease.
     pub fn since_extended_ms(&self, now: UptimeMs) -> u64 {
         now.since(UptimeMs(self.extended_ms.load(Ordering::Relaxed)))

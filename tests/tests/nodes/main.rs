@@ -24,6 +24,7 @@ mod next_leaders;
 mod partitions;
 mod released_data;
 mod repair;
+mod restarts;
 mod rolls;
 mod segments;
 mod signals;

@@ -21,6 +21,7 @@ pub mod read;
 mod refused;
 pub mod registry;
 pub mod remote_read;
+pub mod resume;
 pub mod roll;
 mod roll_queue;
 mod unavailable;
