@@ -103,9 +103,17 @@ impl Node {
 
     /// Waits for the end and returns the exit status and standard error.
     fn end(mut self) -> (i32, String) {
-        let mut err = String::new();
-        self.child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
-        (self.child.wait().unwrap().code().unwrap(), err)
+        let stderr = self.child.stderr.take().unwrap();
+        let err = thread::spawn(move || std::io::read_to_string(stderr).unwrap());
+        let begun = std::time::Instant::now();
+        while self.child.try_wait().unwrap().is_none() {
+            if begun.elapsed() > PATIENCE {
+                self.child.kill().unwrap();
+            }
+            thread::sleep(Duration::from_millis(5));
+        }
+        let (code, err) = (self.child.wait().unwrap().code(), err.join().unwrap());
+        (code.unwrap_or_else(|| panic!("the node did not end by itself:\n{err}")), err)
     }
 }
 

@@ -23,7 +23,8 @@ use super::{AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, 
 pub struct DiskFault {
     /// Every flush takes this much longer.
     pub flush_delay: Duration,
-    /// The next flush fails, later ones do not.
+    /// The next flush of a write-ahead log fails, later ones do not. Other flushes are spared: the
+    /// node survives the failure of some, such as that of a file which it is still creating.
     pub fail_next_flush: bool,
     /// The disk reports at most this much free space.
     pub free_bytes_max: Option<u64>,
@@ -60,15 +61,6 @@ impl DiskFaults {
     /// Limits `free_bytes` to what the fault allows.
     pub fn free(&self, free_bytes: u64) -> u64 {
         self.get().free_bytes_max.map_or(free_bytes, |max| free_bytes.min(max))
-    }
-
-    /// Delays or fails a flush of a file or folder.
-    fn flush(&self) -> io::Result<()> {
-        if self.take_failure() {
-            return Err(failed());
-        }
-        self.delay();
-        Ok(())
     }
 
     /// Sleeps for the additional time of a flush.
@@ -138,12 +130,12 @@ impl Disk for FaultyDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.faults.flush()?;
+        self.faults.delay();
         self.disk.sync_dir(dir)
     }
 
     fn sync_dirs(&self, dirs: &[PathBuf]) -> io::Result<()> {
-        self.faults.flush()?;
+        self.faults.delay();
         self.disk.sync_dirs(dirs)
     }
 
@@ -198,7 +190,7 @@ impl DiskFile for FaultyFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.faults.flush()?;
+        self.faults.delay();
         self.file.sync()
     }
 
@@ -290,7 +282,7 @@ mod tests {
     use crate::disk::{ALIGN_BYTES, SimDisk};
 
     #[test]
-    fn a_fault_holds_for_every_kind_of_flush_and_only_until_its_end() {
+    fn every_flush_is_slow_and_one_of_the_log_fails_until_the_fault_ends() {
         static FAULTS: DiskFaults = DiskFaults::none();
         let disk = FaultyDisk::new(Arc::new(SimDisk::new(1)), &FAULTS);
         let dir = Path::new("/d");
@@ -317,7 +309,7 @@ mod tests {
                 DiskFault { flush_delay: delay, fail_next_flush: true, free_bytes_max: Some(7) };
             FAULTS.set(fault, until);
             assert_eq!(disk.free_bytes(dir).unwrap(), 7);
-            assert!(flush().is_err(), "flush {at}");
+            assert_eq!(flush().is_err(), at == 0, "flush {at}");
             let began = Instant::now();
             assert!(flush().is_ok(), "only one fails: flush {at}");
             assert!(began.elapsed() >= delay, "flush {at}");
