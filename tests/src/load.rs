@@ -57,13 +57,26 @@ impl Load {
     /// # Errors
     /// As [`Load::start`].
     pub fn start_at(client: &client::Cluster, topic: &str, copies: i32) -> Result<Self> {
+        Self::with_rate(client, topic, copies, RATE)
+    }
+
+    /// As [`Load::start_at`], with so many records each second.
+    ///
+    /// # Errors
+    /// As [`Load::start`].
+    pub fn with_rate(
+        client: &client::Cluster,
+        topic: &str,
+        copies: i32,
+        rate: u32,
+    ) -> Result<Self> {
         let topics = Topics::one(topic, PARTITIONS);
         topic::create(client, &topics, copies, &[])?;
         let settings = VerifySettings {
             topic: topic.into(),
             partitions: PARTITIONS,
             value_bytes: 300,
-            rate: RATE.into(),
+            rate: rate.into(),
             linger_ms: 1.0,
             message_timeout_ms: 120_000,
         };

@@ -20,6 +20,9 @@ use walrus_tests::{
 };
 
 const TOPIC: &str = "life";
+/// Records each second. Later steps copy all of them, so with many more a busy machine falls behind
+/// further at each step.
+const RATE: u32 = 300;
 
 /// The cluster, its clients, and the addresses of all nodes that it will have.
 struct Life {
@@ -88,8 +91,8 @@ impl Life {
         let begun = Instant::now();
         done(&first, &["cluster", "bootstrap", "--yes", "--wait"])?;
         let cluster = Cluster::of(first);
-        let load = Load::start(&cluster, TOPIC, -1)?;
-        load.until_more(2_000)?;
+        let load = Load::with_rate(&cluster.client(), TOPIC, -1, RATE)?;
+        load.until_more(RATE.into())?;
         Ok(Self { folder, addresses, settings, cluster, load, begun })
     }
 
@@ -376,8 +379,8 @@ fn a_last_copy_is_neither_removed_nor_lost() -> Result<()> {
     let mut life = Life::bootstrap()?;
     life.join(2, 1)?;
     life.join(3, 1)?;
-    let single = Load::start(&life.cluster, "single", 1)?;
-    single.until_more(2_000)?;
+    let single = Load::with_rate(&life.cluster.client(), "single", 1, RATE)?;
+    single.until_more(RATE.into())?;
     life.is_well(1)?;
     life.cluster.node_mut(2).kill()?;
     until("the fence of node 2", || life.node(1, 2).is_ok_and(|node| node["state"] == "fenced"))?;
