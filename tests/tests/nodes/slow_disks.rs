@@ -136,7 +136,7 @@ fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     }
 
     let slow = Slow::begin(cluster.node(victim).pid()?, Duration::from_secs(600))?;
-    until("a fence of the node whose flush does not end", || fences(&cluster) > 0)?;
+    until("a fence of the node whose flush does not end", || fences(&cluster) == 1)?;
     load.goes_on("with a disk that hangs")?;
     drop(slow);
     println!("{:?}", load.verify(&cluster.client())?);
