@@ -107,6 +107,8 @@ pub enum Feature {
     RequestLane,
     /// The metadata has users, rules and tokens.
     Security,
+    /// Logs have transactional batches and markers, and the producer state has version 2.
+    Transactions,
 }
 
 impl Feature {
@@ -118,7 +120,8 @@ impl Feature {
             | Self::TopicConfigValues
             | Self::LeadershipEpochs
             | Self::RequestLane
-            | Self::Security => FeatureLevel(2),
+            | Self::Security
+            | Self::Transactions => FeatureLevel(2),
         }
     }
 }

@@ -48,6 +48,11 @@ pub enum AppendFailure {
     /// The producer epoch or the sequence number is wrong.
     #[error(transparent)]
     Sequence(#[from] SequenceError),
+    /// The coordinator could not be asked, or a marker came after its answer.
+    #[error(
+        "the transaction coordinator has not confirmed the transaction of this batch; try again"
+    )]
+    Unverified,
     /// The disk's reserve is reached. The node accepts records again when there is space.
     #[error("the disk of the leader is full; it accepts records again when there is free space")]
     DiskFull,
@@ -75,10 +80,13 @@ impl AppendFailure {
             | Self::DiskFull
             | Self::TooLarge { .. }
             | Self::Busy
+            | Self::Unverified
             | Self::Sequence(
                 SequenceError::InvalidEpoch { .. }
                 | SequenceError::OutOfOrder { .. }
-                | SequenceError::Malformed { .. },
+                | SequenceError::Malformed { .. }
+                | SequenceError::OutsideTransaction { .. }
+                | SequenceError::CoordinatorFenced { .. },
             ) => Stored::No,
             // A batch that arrived after the failure is not stored, but it may be the retry of one
             // that was in progress.
@@ -103,6 +111,7 @@ impl AppendFailure {
             | Self::TooFewCopiesAfterAppend
             | Self::DiskFull
             | Self::Busy
+            | Self::Unverified
             | Self::Storage(_)
             | Self::Unknown => true,
             Self::Deleted | Self::Sequence(_) | Self::TooLarge { .. } => false,
@@ -117,7 +126,10 @@ impl From<AppendRefusal> for AppendFailure {
             AppendRefusal::NotEnoughReplicas { live, min_insync } => {
                 Self::NotEnoughReplicas { live, min_insync }
             }
-            AppendRefusal::TooFarAhead | AppendRefusal::TooManyParked => Self::Busy,
+            AppendRefusal::TooFarAhead
+            | AppendRefusal::TooManyParked
+            | AppendRefusal::TooManyTransactions => Self::Busy,
+            AppendRefusal::Unverified => Self::Unverified,
             AppendRefusal::Sequence(error) => Self::Sequence(error),
         }
     }

@@ -72,7 +72,7 @@ impl<K: Ord> Gaps<K> {
 
     /// Records that a batch was refused.
     pub fn refused(&mut self, of: K, batch: &BatchHeader, why: &AppendFailure, now: UptimeMs) {
-        let is_idempotent = batch.producer_id != ProducerId::NONE;
+        let is_idempotent = batch.producer_id != ProducerId::NONE && batch.base_sequence.0 >= 0;
         if !is_idempotent || !why.is_retriable() || why.stored() != Stored::No {
             return;
         }

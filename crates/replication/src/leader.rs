@@ -19,6 +19,7 @@
 //! requests, and reports events in the order in which they happened. `leader/results.rs` has the
 //! results.
 
+mod permits;
 mod results;
 mod roll;
 
@@ -31,6 +32,8 @@ use crate::{
     tally::Tally,
 };
 
+pub use permits::Permit;
+use permits::Permits;
 pub use results::{
     Accepted, Acks, Advance, AppendRefusal, OffsetOutOfRange, PARKED_MAX, RollRefusal, Rolled,
     UNCOMMITTED_BATCHES_MAX,
@@ -83,6 +86,7 @@ pub struct PartitionLeader {
     cursors: Cursors,
     tally: Tally,
     producers: ProducerTable,
+    permits: Permits,
     first_append: Option<UptimeMs>,
     limits: Limits,
     bucket: TokenBucket,
@@ -109,12 +113,14 @@ impl PartitionLeader {
         let (known, base) = (producers.end(), segment.base);
         assert_eq!(known, base, "the producer table must end where the segment begins");
         producers.committed(base);
+        producers.begin_segment(base);
         let leader = Self {
             me,
             epoch: segment.epoch,
             cursors: Cursors::open(segment, log_start, base),
             tally: Tally::new(base),
             producers,
+            permits: Permits::default(),
             first_append: None,
             limits,
             bucket: TokenBucket::full(limits.roll.interval_ms, limits.roll.burst, now),
@@ -205,6 +211,11 @@ impl PartitionLeader {
         }
         if self.tally.uncommitted() >= UNCOMMITTED_BATCHES_MAX {
             return Err(AppendRefusal::TooFarAhead);
+        }
+        if batch.is_control() {
+            self.permits.void(batch.producer_id);
+        } else if batch.is_transactional() {
+            self.check_permit(batch.producer())?;
         }
         let batch = BatchHeader { base_offset: self.cursors.log_end(), ..*batch };
         let (base, end) = (batch.base_offset, batch.end());

@@ -5,7 +5,7 @@
 //! randomness. The broker reports events and carries out the results.
 //!
 //! Where to read next: [`PartitionLeader`] is the leader. It consists of [`Cursors`] (the log end
-//! of each replica, and the high watermark that follows), [`ProducerTable`] (idempotent producers)
+//! of each replica, and the high watermark that follows), [`ProducerTable`] (producers and transactions)
 //! and [`RollLimits`] with a [`TokenBucket`] (when to roll). [`Senders`] replicate to the
 //! followers. Each follower has a [`ReplicaSegment`], and its node has the [`Fences`]. [`isr`]
 //! reports replicas that are out of sync from the leader to all nodes.
@@ -32,9 +32,12 @@ pub use failure::{AppendFailure, Stored};
 pub use gaps::Gaps;
 pub use leader::{
     Accepted, Acks, Advance, AppendRefusal, Limits, OffsetOutOfRange, PARKED_MAX, PartitionLeader,
-    Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX,
+    Permit, Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX,
 };
-pub use producers::{DecodeError, ProducerTable, Remembered, SequenceError, Verdict};
+pub use producers::{
+    Aborted, DecodeError, LastMarker, OpenTransaction, ProducerTable, Remembered, SequenceError,
+    Transactions, Verdict,
+};
 pub use replica::{
     Append, FenceAnswer, FenceEffect, Fences, Flushed, Held, NoAnswer, OnDisk, Position, Refusal,
     ReplicaSegment, Sealing, Taken, Writer,

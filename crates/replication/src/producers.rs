@@ -5,12 +5,13 @@
 //! write the table next to the segment when it is sealed. So a retry is recognised whichever
 //! replica is the leader (M10).
 //!
-//! The rules for sequence numbers and epochs are Kafka's (KIP-98, KIP-360). Transactions and their
-//! markers are not supported yet. Where to read next: `producers/window.rs` has the rules for one
-//! producer, `producers/format.rs` the encoding; `leader.rs` checks each batch here before it
+//! The rules for sequence numbers and epochs are Kafka's (KIP-98, KIP-360). Where to read next:
+//! `producers/window.rs` has the rules for one producer, `producers/transactions.rs` those for
+//! transactions, `producers/format.rs` the encoding; `leader.rs` checks each batch here before it
 //! appends.
 
 mod format;
+mod transactions;
 mod window;
 
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ use walrus_types::{
 };
 
 pub use format::DecodeError;
+pub use transactions::{Aborted, LastMarker, OpenTransaction, Transactions};
 pub use window::Remembered;
 use window::Window;
 
@@ -52,6 +54,12 @@ pub enum SequenceError {
         "invalid batch of producer {producer}: epoch {epoch}, sequence number {sequence}, {records} records"
     )]
     Malformed { producer: ProducerId, epoch: ProducerEpoch, sequence: Sequence, records: i64 },
+    /// A batch without the transactional flag. `INVALID_TXN_STATE`.
+    #[error("producer {producer} has an open transaction, and the batch does not belong to it")]
+    OutsideTransaction { producer: ProducerId },
+    /// A marker of a former coordinator. `TRANSACTION_COORDINATOR_FENCED`.
+    #[error("coordinator epoch {given} is fenced by epoch {current}")]
+    CoordinatorFenced { given: i32, current: i32 },
 }
 
 /// The producers of one partition.
@@ -61,6 +69,7 @@ pub enum SequenceError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerTable {
     producers: BTreeMap<ProducerId, Window>,
+    transactions: Transactions,
     /// The log end: all batches below it were added.
     end: Offset,
     /// Batches below it are never truncated.
@@ -79,7 +88,9 @@ impl ProducerTable {
     /// An empty table for a log of which everything before `end` is committed.
     #[must_use]
     pub const fn starting_at(end: Offset) -> Self {
-        Self { producers: BTreeMap::new(), end, high_watermark: end, clock: TimestampMs::NONE }
+        let producers = BTreeMap::new();
+        let transactions = Transactions::none();
+        Self { producers, transactions, end, high_watermark: end, clock: TimestampMs::NONE }
     }
 
     /// Checks a client's batch. Changes nothing: [`ProducerTable::appended`] adds the batch.
@@ -95,12 +106,15 @@ impl ProducerTable {
             return Ok(Verdict::Fresh);
         }
         let (sequence, records) = (header.base_sequence, i64::from(header.last_offset_delta) + 1);
-        if epoch.0 < 0 || sequence.0 < 0 || records < 1 {
+        // Markers and the offsets of groups are written by brokers, without sequence numbers.
+        let is_unnumbered = header.is_transactional() && sequence == Sequence(-1);
+        if epoch.0 < 0 || (sequence.0 < 0 && !is_unnumbered) || records < 1 {
             return Err(SequenceError::Malformed { producer, epoch, sequence, records });
         }
+        self.transactions.check(header)?;
         match self.producers.get(&producer) {
-            None => Ok(Verdict::Fresh),
-            Some(window) => window.check(epoch, sequence, records),
+            Some(window) if !is_unnumbered => window.check(epoch, sequence, records),
+            Some(_) | None => Ok(Verdict::Fresh),
         }
     }
 
@@ -114,7 +128,9 @@ impl ProducerTable {
         assert!(base >= self.end && end > base, "added [{base}, {end}) after {}", self.end);
         self.end = end;
         self.clock = self.clock.max(header.max_timestamp);
-        // A negative sequence number with a producer id belongs to a transaction marker.
+        if header.is_transactional() {
+            self.transactions.appended(header);
+        }
         if !header.producer_id.is_some() || header.base_sequence.0 < 0 {
             return;
         }
@@ -145,12 +161,13 @@ impl ProducerTable {
             self.end
         );
         self.high_watermark = self.high_watermark.max(high_watermark);
+        self.transactions.committed(high_watermark);
     }
 
     /// Everything is committed, as at the end of a sealed segment: each producer keeps only its last
     /// batches. A follower that has restarted or copied without a high watermark has all of them.
     pub fn all_committed(&mut self) {
-        self.high_watermark = self.end;
+        self.committed(self.end);
         for window in self.producers.values_mut() {
             window.trim(self.end);
         }
@@ -168,6 +185,7 @@ impl ProducerTable {
         );
         if end < self.end {
             self.end = end;
+            self.transactions.undo_from(end);
             if !planted::is("tail-sequences-kept") {
                 self.producers.retain(|_, window| window.undo_from(end));
             }
@@ -175,7 +193,8 @@ impl ProducerTable {
     }
 
     /// Removes producers that have been idle for `expiration_ms` (`producer.id.expiration.ms`) and
-    /// have no uncommitted batch. Returns their number. Checks all producers, so call it rarely.
+    /// have no uncommitted batch and no open transaction. Returns their number. Checks all
+    /// producers, so call it rarely.
     ///
     /// Idle time is measured with the timestamps of the log, so that all replicas agree and a
     /// producer of old data does not expire (L25). `now` limits that time, so that one batch from
@@ -185,9 +204,38 @@ impl ProducerTable {
         let quiet_since = time.0.saturating_sub_unsigned(expiration_ms);
         let before = self.producers.len();
         let high_watermark = self.high_watermark;
-        self.producers
-            .retain(|_, window| window.seen().0 > quiet_since || window.end() > high_watermark);
+        let open = self.transactions.open();
+        self.producers.retain(|producer, window| {
+            window.seen().0 > quiet_since
+                || window.end() > high_watermark
+                || open.contains_key(producer)
+        });
+        self.transactions.expire(TimestampMs(quiet_since), high_watermark);
         before - self.producers.len()
+    }
+
+    /// The segment that the table describes begins at `base`: aborted transactions that ended
+    /// before it are forgotten.
+    pub fn begin_segment(&mut self, base: Offset) {
+        self.transactions.forget_aborted_before(base);
+    }
+
+    #[must_use]
+    pub const fn transactions(&self) -> &Transactions {
+        &self.transactions
+    }
+
+    /// Only what is needed to find aborted transactions.
+    #[must_use]
+    pub fn into_aborted(mut self) -> Transactions {
+        self.transactions.markers.clear();
+        self.transactions
+    }
+
+    /// `read_committed` consumers may read everything below it.
+    #[must_use]
+    pub fn last_stable(&self) -> Offset {
+        self.transactions.last_stable(self.high_watermark)
     }
 
     #[must_use]
@@ -217,15 +265,18 @@ impl ProducerTable {
     }
 
     /// At the limit, removes the sixteenth of the producers that wrote longest ago, so that a flood
-    /// of new producers does not search the table for each one.
+    /// of new producers does not search the table for each one. Those with an open transaction stay.
     fn make_room(&mut self) {
         if self.producers.len() < PRODUCERS_PER_PARTITION_MAX {
             return;
         }
-        let mut ends: Vec<Offset> = self.producers.values().map(Window::end).collect();
-        let (_, threshold, _) = ends.select_nth_unstable(PRODUCERS_PER_PARTITION_MAX / 16);
-        let threshold = *threshold;
-        self.producers.retain(|_, window| window.end() > threshold);
+        let open = self.transactions.open();
+        // Open ones sort last. Leaders keep their number far below the limit.
+        let age =
+            |producer: &ProducerId, window: &Window| (open.contains_key(producer), window.end());
+        let mut ages: Vec<_> = self.producers.iter().map(|(id, window)| age(id, window)).collect();
+        let threshold = *ages.select_nth_unstable(PRODUCERS_PER_PARTITION_MAX / 16).1;
+        self.producers.retain(|producer, window| age(producer, window) > threshold);
         assert!(self.producers.len() < PRODUCERS_PER_PARTITION_MAX, "no room was made");
     }
 }

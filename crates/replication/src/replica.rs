@@ -108,6 +108,7 @@ impl ReplicaSegment {
     ) -> Self {
         if let Some(producers) = &mut producers {
             producers.committed(segment.base);
+            producers.begin_segment(segment.base);
         }
         let named = segment.replicas.iter().find(|replica| replica.node == me.node);
         let named = named.expect("only a node with a replica opens the segment").storage;
@@ -328,7 +329,7 @@ impl ReplicaSegment {
         if producers.end() != self.end {
             return Err(self.end);
         }
-        self.producers = Some(producers);
+        self.producers.insert(producers).begin_segment(self.base);
         Ok(())
     }
 

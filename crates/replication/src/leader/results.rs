@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use walrus_types::{Epoch, Offset, TimestampMs};
+use walrus_types::{Epoch, Offset, TimestampMs, limits::OPEN_TRANSACTIONS_MAX};
 
 use crate::{
     producers::SequenceError,
@@ -67,6 +67,12 @@ pub enum AppendRefusal {
     /// [`PARKED_MAX`] is reached. Retriable: `NOT_LEADER_OR_FOLLOWER`.
     #[error("{PARKED_MAX} appends wait for the next segment")]
     TooManyParked,
+    /// The batch would open a transaction without a [`Permit`](super::Permit).
+    #[error("the transaction coordinator has not confirmed the transaction of this batch")]
+    Unverified,
+    /// [`OPEN_TRANSACTIONS_MAX`] is reached. Retriable.
+    #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions")]
+    TooManyTransactions,
     /// The producer epoch or the sequence number is wrong.
     #[error(transparent)]
     Sequence(#[from] SequenceError),

@@ -1,6 +1,6 @@
 //! How the leader's segment ends: by a roll, by a fence, or by a seal that another node proposed.
 
-use walrus_types::Offset;
+use walrus_types::{Offset, limits::ABORTED_PER_SEGMENT_MAX};
 
 use super::{PartitionLeader, Phase, RollRefusal, Rolled, SegmentFacts};
 use crate::{
@@ -18,6 +18,8 @@ impl PartitionLeader {
         let SegmentFacts { bytes, entries, first_append, .. } = self.facts();
         let age_ms = now.since(first_append?);
         let due = self.limits.roll.reached(bytes, entries, age_ms);
+        let is_full = self.producers.transactions().aborted_count() >= ABORTED_PER_SEGMENT_MAX;
+        let due = due.or(is_full.then_some(RollReason::Entries));
         due.filter(|_| self.phase == Phase::Open && self.bucket.has_token(now))
     }
 
@@ -169,6 +171,7 @@ impl PartitionLeader {
         self.epoch = next.epoch;
         self.cursors = Cursors::open(next, self.cursors.log_start(), log_end);
         self.producers.committed(end);
+        self.producers.begin_segment(end);
         self.tally = std::mem::replace(&mut self.tally, Tally::new(end)).carry_over();
         self.first_append = (end < log_end).then_some(now);
         self.phase = Phase::Open;

@@ -27,6 +27,7 @@ fn say(verdict: Result<Verdict, SequenceError>) -> String {
         Err(SequenceError::OutOfOrder { expected, .. }) => format!("expected {expected}"),
         Err(SequenceError::DuplicateOld { .. }) => "old".into(),
         Err(SequenceError::Malformed { .. }) => "malformed".into(),
+        Err(other) => other.to_string(),
     }
 }
 
