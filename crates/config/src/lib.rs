@@ -36,6 +36,7 @@ mod source;
 mod storage;
 pub mod topic;
 mod topics;
+mod transactions;
 mod variables;
 mod yaml;
 
@@ -58,3 +59,4 @@ pub use security::{Login, Logins, Rules, SecurityConfig, Tls};
 pub use source::Source;
 pub use storage::{MemoryConfig, StorageConfig, WalRing};
 pub use topics::{Durability, ProducersConfig, SegmentsConfig, TopicsConfig};
+pub use transactions::TransactionsConfig;

@@ -14,7 +14,8 @@ use super::{
     AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig, ConfigError,
     Flags, GroupsConfig, KafkaKind, ListenersConfig, Live, LogConfig, Logins, MemoryConfig,
     NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig, Rules, SecurityConfig,
-    SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig, client_listeners, memory_limit,
+    SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners,
+    memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -52,6 +53,8 @@ pub struct Config {
     pub segments: SegmentsConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
+    /// Transactions.
+    pub transactions: TransactionsConfig,
     /// Consumer groups.
     pub groups: GroupsConfig,
     /// The memory limit of the container or systemd unit, in bytes.
@@ -223,7 +226,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 16] {
+    fn sections(&mut self) -> [&mut dyn Section; 17] {
         let Self {
             node,
             cluster,
@@ -240,6 +243,7 @@ impl Config {
             topics,
             segments,
             producers,
+            transactions,
             groups,
             memory_limit: _,
             warnings: _,
@@ -248,8 +252,23 @@ impl Config {
             given: _,
         } = self;
         [
-            node, cluster, client, listeners, raft, admin, security, oauth, audit, log, storage,
-            memory, topics, segments, producers, groups,
+            node,
+            cluster,
+            client,
+            listeners,
+            raft,
+            admin,
+            security,
+            oauth,
+            audit,
+            log,
+            storage,
+            memory,
+            topics,
+            segments,
+            producers,
+            transactions,
+            groups,
         ]
     }
 

@@ -1,0 +1,361 @@
+//! The coordinator: all transactional ids of one partition of `__transaction_state`.
+//!
+//! The caller has four duties. It carries out the effects in their order. It sends a response only
+//! when [`Coordinator::uncommitted`] is `None` for its id, or that append is committed. It reports
+//! appends and markers when they are committed. And it calls [`Coordinator::tick`] at
+//! [`Coordinator::deadline`].
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use walrus_types::{
+    ProducerId, TimestampMs, UptimeMs,
+    marker::{Ending, Producer},
+    planted,
+};
+
+use crate::{
+    errors::TransactionError,
+    limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
+    record::Record,
+    transaction::{NamedPartition, Protocol, State, Transaction},
+};
+
+/// The time of an event, by two clocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct At {
+    /// For timeouts.
+    pub now: UptimeMs,
+    /// For records.
+    pub wall: TimestampMs,
+}
+
+/// Names an append. Later appends have greater numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AppendId(pub u64);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Effect {
+    /// Append this record, and call [`Coordinator::committed`] when it is committed.
+    Append { id: AppendId, record: Record },
+    /// Write markers until each partition has one, then call [`Coordinator::markers_written`].
+    WriteMarkers(Markers),
+}
+
+/// The markers that end a transaction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Markers {
+    pub transactional_id: String,
+    pub producer: Producer,
+    /// The number of the transaction.
+    pub serial: i64,
+    pub ending: Ending,
+    pub partitions: Vec<NamedPartition>,
+}
+
+/// Who sends a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sender<'a> {
+    pub transactional_id: &'a str,
+    pub producer: Producer,
+    /// The number of the producer's connection, which is greater for later ones. `None` if a broker
+    /// sends the request.
+    pub connection: Option<u64>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    transaction: Transaction,
+    /// Its newest record, unless that was loaded.
+    written: Option<AppendId>,
+    /// When its open transaction is aborted.
+    deadline: Option<UptimeMs>,
+    /// The newest connection on which its producer has sent a request.
+    connection: u64,
+}
+
+/// Invariant: `deadlines` has those of the entries, which have one exactly while they are `Ongoing`.
+#[derive(Debug)]
+pub struct Coordinator {
+    timeout_ms_max: u32,
+    ids: BTreeMap<String, Entry>,
+    deadlines: BTreeSet<(UptimeMs, String)>,
+    next_append: u64,
+    /// Appends that are not committed yet, with the markers that follow them.
+    in_flight: VecDeque<(AppendId, Option<Markers>)>,
+}
+
+/// The state after the records that were read so far.
+#[derive(Debug, Default)]
+pub struct Loader(BTreeMap<String, Transaction>);
+
+impl Loader {
+    /// Applies the next record of the log.
+    pub fn replay(&mut self, Record { transactional_id, value }: Record) {
+        match value {
+            Some(value) => self.0.insert(transactional_id, value),
+            None => self.0.remove(&transactional_id),
+        };
+    }
+
+    /// Creates the coordinator after all records were read. It writes the markers of all decided
+    /// transactions again.
+    #[must_use]
+    pub fn finish(self, timeout_ms_max: u32, at: At, out: &mut Vec<Effect>) -> Coordinator {
+        let mut coordinator = Coordinator {
+            timeout_ms_max,
+            ids: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            next_append: 0,
+            in_flight: VecDeque::new(),
+        };
+        for (id, transaction) in self.0 {
+            if !planted::is("markers-not-resumed") {
+                out.extend(markers(&id, &transaction).map(Effect::WriteMarkers));
+            }
+            coordinator.keep(&id, transaction, None, at);
+        }
+        coordinator
+    }
+}
+
+impl Coordinator {
+    /// InitProducerId: fences earlier producers of the id. `unused` is a producer id that nobody
+    /// has, if the last call asked for one.
+    ///
+    /// # Errors
+    /// [`TransactionError`]. With `Concurrent`, an open transaction may just have been aborted.
+    pub fn init(
+        &mut self,
+        (id, given): (&str, Option<Producer>),
+        (timeout_ms, unused): (i32, Option<ProducerId>),
+        at: At,
+        out: &mut Vec<Effect>,
+    ) -> Result<Producer, TransactionError> {
+        self.admit(id)?;
+        let max_ms = self.timeout_ms_max;
+        let timeout_ms = u32::try_from(timeout_ms).ok().filter(|ms| (1..=max_ms).contains(ms));
+        let timeout_ms = timeout_ms.ok_or(TransactionError::InvalidTimeout { max_ms })?;
+        let next = match self.ids.get(id) {
+            Some(entry) => entry.transaction.init(given, timeout_ms, unused)?,
+            None if self.ids.len() >= IDS_MAX => return Err(TransactionError::TooManyIds),
+            None => Transaction::new(unused.ok_or(TransactionError::NeedsProducerId)?, timeout_ms),
+        };
+        let answer = if next.state.is_open() {
+            Err(TransactionError::Concurrent)
+        } else {
+            Ok(next.producer)
+        };
+        self.change(id, next, at, out);
+        answer
+    }
+
+    /// Adds partitions to the producer's transaction. Returns the number of the transaction.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub fn add(
+        &mut self,
+        sender: Sender<'_>,
+        partitions: &[NamedPartition],
+        at: At,
+        out: &mut Vec<Effect>,
+    ) -> Result<i64, TransactionError> {
+        let next = self.of_sender(sender)?.add(sender.producer, partitions, at.wall)?;
+        let serial = next.started_at.0;
+        self.change(sender.transactional_id, next, at, out);
+        Ok(serial)
+    }
+
+    /// For each of `partitions`, the number of the open transaction if that includes it.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub fn verify(
+        &mut self,
+        sender: Sender<'_>,
+        partitions: &[NamedPartition],
+    ) -> Result<Vec<Option<i64>>, TransactionError> {
+        let transaction = self.of_sender(sender)?;
+        transaction.check_current(sender.producer)?;
+        let serial = |one| transaction.includes(one).then_some(transaction.started_at.0);
+        Ok(partitions.iter().map(serial).collect())
+    }
+
+    /// EndTxn. Returns the id and epoch for the next transaction.
+    ///
+    /// # Errors
+    /// [`TransactionError`].
+    pub fn end(
+        &mut self,
+        sender: Sender<'_>,
+        (ending, protocol, unused): (Ending, Protocol, Option<ProducerId>),
+        at: At,
+        out: &mut Vec<Effect>,
+    ) -> Result<Producer, TransactionError> {
+        let transaction = self.of_sender(sender)?;
+        let next = match protocol {
+            Protocol::V1 => transaction.end_v1(sender.producer, ending)?,
+            Protocol::V2 => transaction.end_v2(sender.producer, ending, unused)?,
+        };
+        let producer = next.next_producer();
+        self.change(sender.transactional_id, next, at, out);
+        Ok(producer)
+    }
+
+    /// Aborts the open transaction of an id as its timeout would. Returns whether there was one.
+    pub fn abort(&mut self, id: &str, at: At, out: &mut Vec<Effect>) -> bool {
+        let Some(open) = self.describe(id).filter(|one| one.state == State::Ongoing) else {
+            return false;
+        };
+        self.change(id, open.fenced(Some(open.producer)), at, out);
+        true
+    }
+
+    fn admit(&self, id: &str) -> Result<(), TransactionError> {
+        if !(1..=ID_BYTES_MAX).contains(&id.len()) {
+            return Err(TransactionError::InvalidId);
+        }
+        if self.in_flight.len() >= IN_FLIGHT_MAX {
+            return Err(TransactionError::Busy);
+        }
+        Ok(())
+    }
+
+    fn of_sender(&mut self, sender: Sender<'_>) -> Result<&Transaction, TransactionError> {
+        self.admit(sender.transactional_id)?;
+        let entry = self.ids.get_mut(sender.transactional_id);
+        let entry = entry.ok_or(TransactionError::UnknownProducer)?;
+        if let Some(connection) = sender.connection
+            && sender.producer == entry.transaction.producer
+        {
+            if connection < entry.connection && !planted::is("delayed-request-served") {
+                return Err(TransactionError::Overtaken);
+            }
+            entry.connection = connection;
+        }
+        Ok(&entry.transaction)
+    }
+
+    /// Makes `next` the state of the id and writes it, unless it is the same.
+    fn change(&mut self, id: &str, next: Transaction, at: At, out: &mut Vec<Effect>) {
+        if self.describe(id) == Some(&next) {
+            return;
+        }
+        let next = Transaction { updated_at: at.wall, ..next };
+        let mut then = markers(id, &next);
+        let written = self.append(id, Some(next.clone()), out);
+        if planted::is("markers-before-decision") {
+            out.extend(then.take().map(Effect::WriteMarkers));
+        }
+        self.in_flight.push_back((written, then));
+        self.keep(id, next, Some(written), at);
+    }
+
+    fn append(&mut self, id: &str, value: Option<Transaction>, out: &mut Vec<Effect>) -> AppendId {
+        self.next_append += 1;
+        let record = Record { transactional_id: id.to_owned(), value };
+        out.push(Effect::Append { id: AppendId(self.next_append), record });
+        AppendId(self.next_append)
+    }
+
+    fn keep(&mut self, id: &str, transaction: Transaction, written: Option<AppendId>, at: At) {
+        let old = self.ids.remove(id);
+        let same = old.as_ref().filter(|old| old.transaction.producer == transaction.producer);
+        let connection = same.map_or(0, |old| old.connection);
+        let before = old.and_then(|old| old.deadline);
+        let deadline = (transaction.state == State::Ongoing).then(|| {
+            let age_ms = u64::try_from(at.wall.0.saturating_sub(transaction.started_at.0));
+            let left_ms = u64::from(transaction.timeout_ms).saturating_sub(age_ms.unwrap_or(0));
+            before.unwrap_or(UptimeMs(at.now.0.saturating_add(left_ms)))
+        });
+        if deadline != before {
+            if let Some(before) = before {
+                self.deadlines.remove(&(before, id.to_owned()));
+            }
+            self.deadlines.extend(deadline.map(|deadline| (deadline, id.to_owned())));
+        }
+        self.ids.insert(id.to_owned(), Entry { transaction, written, deadline, connection });
+    }
+
+    /// The append that a response about this id has to wait for.
+    #[must_use]
+    pub fn uncommitted(&self, id: &str) -> Option<AppendId> {
+        let oldest = self.in_flight.front()?.0;
+        match self.ids.get(id) {
+            Some(entry) => entry.written.filter(|written| *written >= oldest),
+            // It may just have expired.
+            None => self.in_flight.back().map(|(newest, _)| *newest),
+        }
+    }
+
+    /// All appends up to `id` are committed.
+    pub fn committed(&mut self, id: AppendId, out: &mut Vec<Effect>) {
+        while let Some((_, then)) = self.in_flight.pop_front_if(|(append, _)| *append <= id) {
+            out.extend(then.map(Effect::WriteMarkers));
+        }
+    }
+
+    /// Every partition of an [`Effect::WriteMarkers`] has its marker, or was deleted.
+    pub fn markers_written(&mut self, id: &str, at: At, out: &mut Vec<Effect>) {
+        let Some(transaction) = self.describe(id) else { return };
+        if let State::Prepare(ending) = transaction.state {
+            self.change(id, transaction.completed(ending), at, out);
+        }
+    }
+
+    /// Aborts the transactions whose time is over, and returns their ids.
+    pub fn tick(&mut self, at: At, out: &mut Vec<Effect>) -> Vec<String> {
+        let over = self.deadlines.iter().take_while(|(deadline, _)| *deadline <= at.now);
+        let over: Vec<String> = over.map(|(_, id)| id.clone()).collect();
+        for id in &over {
+            self.abort(id, at, out);
+        }
+        over
+    }
+
+    /// When [`Coordinator::tick`] has to be called.
+    #[must_use]
+    pub fn deadline(&self) -> Option<UptimeMs> {
+        self.deadlines.first().map(|(deadline, _)| *deadline)
+    }
+
+    /// Deletes ids without an open transaction that have not changed since `quiet_since`.
+    pub fn expire(&mut self, quiet_since: TimestampMs, out: &mut Vec<Effect>) {
+        let is_over = |one: &Transaction| !one.state.is_open() && one.updated_at <= quiet_since;
+        let room = (IN_FLIGHT_MAX / 2).saturating_sub(self.in_flight.len());
+        let over = self.list().filter(|(_, one)| is_over(one)).take(room);
+        for id in over.map(|(id, _)| id.to_owned()).collect::<Vec<_>>() {
+            self.ids.remove(&id);
+            let written = self.append(&id, None, out);
+            self.in_flight.push_back((written, None));
+        }
+    }
+
+    /// The whole state as records. A log that begins with them needs no earlier records.
+    pub fn snapshot(&self) -> impl Iterator<Item = Record> {
+        self.list()
+            .map(|(id, one)| Record { transactional_id: id.to_owned(), value: Some(one.clone()) })
+    }
+
+    #[must_use]
+    pub fn describe(&self, id: &str) -> Option<&Transaction> {
+        self.ids.get(id).map(|entry| &entry.transaction)
+    }
+
+    /// All transactional ids, in their order.
+    pub fn list(&self) -> impl ExactSizeIterator<Item = (&str, &Transaction)> {
+        self.ids.iter().map(|(id, entry)| (id.as_str(), &entry.transaction))
+    }
+}
+
+/// The markers of a transaction whose result is decided.
+fn markers(id: &str, transaction: &Transaction) -> Option<Markers> {
+    let State::Prepare(ending) = transaction.state else { return None };
+    Some(Markers {
+        transactional_id: id.to_owned(),
+        producer: transaction.producer,
+        serial: transaction.started_at.0,
+        ending,
+        partitions: transaction.partitions.iter().cloned().collect(),
+    })
+}

@@ -1,0 +1,13 @@
+//! Limits of a coordinator, which has one partition of `__transaction_state`.
+
+/// Transactional ids of one coordinator.
+pub const IDS_MAX: usize = 100_000;
+
+/// The greatest length of a transactional id.
+pub const ID_BYTES_MAX: usize = 4_096;
+
+/// Partitions of one transaction. Each of its records lists them all.
+pub const PARTITIONS_MAX: usize = 20_000;
+
+/// Appends of one coordinator that are not committed yet. After that requests are refused.
+pub const IN_FLIGHT_MAX: usize = 4_096;

@@ -1,0 +1,260 @@
+//! One transactional id, and Kafka's rules for its requests.
+//!
+//! Each rule returns the next state and changes nothing, so a refusal leaves no trace.
+
+use std::collections::BTreeSet;
+
+use walrus_types::{
+    ProducerEpoch, ProducerId, TimestampMs,
+    marker::{Ending, Producer},
+    planted,
+};
+
+use crate::{errors::TransactionError, limits::PARTITIONS_MAX};
+
+/// Only markers have this epoch. A producer gets a new id instead.
+const EPOCH_SPENT: ProducerEpoch = ProducerEpoch(i16::MAX);
+
+/// A partition by the name of its topic, as Kafka's records have it.
+pub type NamedPartition = (String, i32);
+
+/// The rules by which a producer ends its transactions (`transaction.version`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Protocol {
+    /// One epoch for all transactions of a producer.
+    V1,
+    /// Each transaction has an epoch of its own (KIP-890).
+    V2,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    /// The producer has not begun a transaction.
+    Empty,
+    Ongoing,
+    /// The result is decided, and markers are being written.
+    Prepare(Ending),
+    /// All markers are committed.
+    Complete(Ending),
+}
+
+impl State {
+    /// Kafka's names of all states, by their number in a record. The last two never occur here.
+    pub const NAMES: [&str; 8] = [
+        "Empty",
+        "Ongoing",
+        "PrepareCommit",
+        "PrepareAbort",
+        "CompleteCommit",
+        "CompleteAbort",
+        "Dead",
+        "PrepareEpochFence",
+    ];
+
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Empty,
+        Self::Ongoing,
+        Self::Prepare(Ending::Commit),
+        Self::Prepare(Ending::Abort),
+        Self::Complete(Ending::Commit),
+        Self::Complete(Ending::Abort),
+    ];
+
+    pub(crate) fn number(self) -> u8 {
+        let found = (0..).zip(Self::ALL).find(|(_, state)| *state == self);
+        found.expect("ALL has every state").0
+    }
+
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES[usize::from(self.number())]
+    }
+
+    /// Whether partitions may have records of the transaction and no marker.
+    #[must_use]
+    pub const fn is_open(self) -> bool {
+        matches!(self, Self::Ongoing | Self::Prepare(_))
+    }
+}
+
+/// The state of a transactional id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Transaction {
+    pub producer: Producer,
+    /// The producer before its epoch was raised, if it may not know that yet. Its retry gets
+    /// `producer`. A producer that a successor has fenced is not kept here.
+    pub previous: Option<Producer>,
+    /// The producer id after this transaction, whose markers have the last epoch.
+    pub next_id: Option<ProducerId>,
+    pub timeout_ms: u32,
+    pub state: State,
+    pub partitions: BTreeSet<NamedPartition>,
+    pub updated_at: TimestampMs,
+    /// When the last transaction began. It rises with each one, so it is also its number.
+    pub started_at: TimestampMs,
+    /// How the last transaction was ended.
+    pub protocol: Protocol,
+}
+
+type Next = Result<Transaction, TransactionError>;
+
+impl Transaction {
+    /// A transactional id begins with epoch 0. Flink finds unused ids by that.
+    pub(crate) fn new(id: ProducerId, timeout_ms: u32) -> Self {
+        Self {
+            producer: Producer { id, epoch: ProducerEpoch(0) },
+            previous: None,
+            next_id: None,
+            timeout_ms,
+            state: State::Empty,
+            partitions: BTreeSet::new(),
+            updated_at: TimestampMs::NONE,
+            started_at: TimestampMs::NONE,
+            protocol: Protocol::V1,
+        }
+    }
+
+    /// The id and epoch for the producer's next transaction.
+    #[must_use]
+    pub fn next_producer(&self) -> Producer {
+        self.next_id.map_or(self.producer, |id| Producer { id, epoch: ProducerEpoch(0) })
+    }
+
+    /// InitProducerId. `given` is set by a producer that recovers from an error (KIP-360). An open
+    /// transaction is aborted first: the result is then in the state `Prepare`.
+    pub(crate) fn init(
+        &self,
+        given: Option<Producer>,
+        timeout_ms: u32,
+        unused: Option<ProducerId>,
+    ) -> Next {
+        let is_retry = given.is_some() && given == self.previous;
+        if !is_retry && given.is_some_and(|given| given != self.next_producer()) {
+            return Err(TransactionError::Fenced);
+        }
+        match self.state {
+            State::Prepare(_) => Err(TransactionError::Concurrent),
+            State::Ongoing if is_retry => Err(TransactionError::Fenced),
+            State::Ongoing => Ok(self.fenced(given)),
+            State::Empty | State::Complete(_) if is_retry => self.clone().usable(unused),
+            State::Empty | State::Complete(_) => {
+                Self { timeout_ms, state: State::Empty, ..self.raised(given) }.usable(unused)
+            }
+        }
+    }
+
+    /// Aborts the open transaction and takes its epoch from the producer.
+    pub(crate) fn fenced(&self, may_recover: Option<Producer>) -> Self {
+        let next =
+            if planted::is("fence-keeps-epoch") { self.clone() } else { self.raised(may_recover) };
+        Self { state: State::Prepare(Ending::Abort), ..next }
+    }
+
+    fn raised(&self, previous: Option<Producer>) -> Self {
+        let epoch = ProducerEpoch(self.producer.epoch.0.saturating_add(1));
+        Self { producer: Producer { epoch, ..self.producer }, previous, ..self.clone() }
+    }
+
+    /// Replaces a producer id whose epochs are spent.
+    fn usable(mut self, unused: Option<ProducerId>) -> Next {
+        if self.producer.epoch == EPOCH_SPENT {
+            self.next_id = Some(unused.ok_or(TransactionError::NeedsProducerId)?);
+            if !self.state.is_open() {
+                (self.producer, self.next_id) = (self.next_producer(), None);
+            }
+        }
+        Ok(self)
+    }
+
+    /// Checks that `given` may use the current or the next transaction.
+    pub(crate) fn check_current(&self, given: Producer) -> Result<(), TransactionError> {
+        let current = self.next_producer();
+        let known = [Some(current), Some(self.producer), self.previous];
+        if !known.into_iter().flatten().any(|known| known.id == given.id) {
+            return Err(TransactionError::UnknownProducer);
+        }
+        if given != current || given.epoch == EPOCH_SPENT {
+            return Err(TransactionError::Fenced);
+        }
+        Ok(())
+    }
+
+    /// Adds partitions, and begins a transaction if none is open.
+    pub(crate) fn add(&self, given: Producer, new: &[NamedPartition], now: TimestampMs) -> Next {
+        self.check_current(given)?;
+        let mut next = self.clone();
+        match self.state {
+            State::Prepare(_) => return Err(TransactionError::Concurrent),
+            State::Ongoing => {}
+            State::Empty | State::Complete(_) => {
+                next.state = State::Ongoing;
+                next.started_at = now.max(TimestampMs(self.started_at.0.saturating_add(1)));
+            }
+        }
+        next.partitions.extend(new.iter().cloned());
+        if next.partitions.len() > PARTITIONS_MAX {
+            return Err(TransactionError::TooManyPartitions);
+        }
+        Ok(next)
+    }
+
+    /// Whether the open transaction of `given` has this partition.
+    pub(crate) fn includes(&self, partition: &NamedPartition) -> bool {
+        self.state == State::Ongoing && self.partitions.contains(partition)
+    }
+
+    /// EndTxn of a producer that keeps its epoch.
+    pub(crate) fn end_v1(&self, given: Producer, ending: Ending) -> Next {
+        self.check_current(given)?;
+        match self.state {
+            State::Ongoing => {
+                Ok(Self { state: State::Prepare(ending), protocol: Protocol::V1, ..self.clone() })
+            }
+            State::Prepare(decided) if decided == ending => Err(TransactionError::Concurrent),
+            State::Complete(decided) if decided == ending => Ok(self.clone()),
+            State::Empty | State::Prepare(_) | State::Complete(_) => {
+                Err(TransactionError::InvalidState)
+            }
+        }
+    }
+
+    /// EndTxn of a producer that gets a new epoch. It may abort without an open transaction,
+    /// because it cannot know whether one of its batches has begun one.
+    pub(crate) fn end_v2(
+        &self,
+        given: Producer,
+        ending: Ending,
+        unused: Option<ProducerId>,
+    ) -> Next {
+        if Some(given) == self.previous {
+            return match self.state {
+                State::Empty | State::Ongoing => Err(TransactionError::Fenced),
+                State::Prepare(decided) if decided == ending => Err(TransactionError::Concurrent),
+                State::Complete(decided) if decided == ending => self.clone().usable(unused),
+                State::Prepare(_) | State::Complete(_) => Err(TransactionError::InvalidState),
+            };
+        }
+        self.check_current(given)?;
+        match (self.state, ending) {
+            (State::Prepare(_), _) => Err(TransactionError::Concurrent),
+            (State::Empty | State::Complete(_), Ending::Commit) => {
+                Err(TransactionError::InvalidState)
+            }
+            (State::Ongoing, _) | (State::Empty | State::Complete(_), Ending::Abort) => {
+                let (state, protocol) = (State::Prepare(ending), Protocol::V2);
+                Self { state, protocol, ..self.raised(Some(given)) }.usable(unused)
+            }
+        }
+    }
+
+    /// All markers are committed.
+    pub(crate) fn completed(&self, ending: Ending) -> Self {
+        Self {
+            producer: self.next_producer(),
+            next_id: None,
+            state: State::Complete(ending),
+            partitions: BTreeSet::new(),
+            ..*self
+        }
+    }
+}
