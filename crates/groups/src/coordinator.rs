@@ -7,18 +7,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_types::UptimeMs;
+use walrus_types::{
+    UptimeMs,
+    marker::{Marker, Producer},
+};
 
 use crate::{
     effects::{Answer, AppendId, Effect, Outcome, Waiter},
     errors::GroupError,
     group::Group,
-    in_flight::{Context, InFlight},
+    in_flight::{Change, Context, InFlight},
     limits::{
         GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits, MEMBER_BYTES_MAX, OFFSETS_MAX, PROTOCOLS_MAX,
     },
     member::bytes_of,
-    offsets::{CommittedOffset, IsGone},
+    offsets::{CommittedOffset, GroupsInTransactions, IsGone},
     records::Record,
     requests::{At, Commit, Identity, Join, Leaver, Sync},
     views::{Described, Listed},
@@ -33,19 +36,20 @@ pub struct Coordinator {
     timers: BTreeSet<(UptimeMs, String)>,
     in_flight: InFlight,
     offsets: usize,
+    in_transactions: GroupsInTransactions,
 }
 
 impl Coordinator {
     pub(crate) fn restored(
         limits: GroupLimits,
-        groups: BTreeMap<String, Group>,
+        (groups, in_transactions): (BTreeMap<String, Group>, GroupsInTransactions),
         at: At,
         out: &mut Vec<Effect>,
     ) -> Self {
         let offsets = groups.values().map(|group| group.offsets.len()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
         let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
-        let mut coordinator = Self { limits, groups, timers, in_flight, offsets };
+        let mut coordinator = Self { limits, groups, timers, in_flight, offsets, in_transactions };
         for id in &ids {
             coordinator.with_group(id, at, out, |group, context| group.shrink_if_over(context));
         }
@@ -195,12 +199,45 @@ impl Coordinator {
 
     /// OffsetCommit. The response is an effect. The caller has checked that the topics exist.
     pub fn commit(&mut self, commit: Commit, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
+        self.commit_in((commit, None), waiter, at, out);
+    }
+
+    /// As [`Coordinator::commit`]. With a producer it is TxnOffsetCommit: the offsets take effect
+    /// when its transaction is committed.
+    pub fn commit_in(
+        &mut self,
+        (commit, transaction): (Commit, Option<Producer>),
+        waiter: Waiter,
+        at: At,
+        out: &mut Vec<Effect>,
+    ) {
         let id = commit.group.clone();
         if let Err(error) = self.admit_commit(&commit, at) {
             return out.push(Effect::Answer { waiter, answer: Answer::Commit(Err(error)) });
         }
         let room = OFFSETS_MAX.saturating_sub(self.offsets);
-        self.with_group(&id, at, out, |group, context| group.commit(commit, room, waiter, context));
+        self.with_group(&id, at, out, |group, context| {
+            group.commit((commit, transaction), room, waiter, context)
+        });
+    }
+
+    /// Appends the marker of a transaction. The response, an effect, follows when the offsets of
+    /// the transaction can be read.
+    pub fn end_transaction(
+        &mut self,
+        (producer, marker): (Producer, Marker),
+        waiter: Waiter,
+        at: At,
+        out: &mut Vec<Effect>,
+    ) {
+        if self.in_flight.is_full() {
+            return out
+                .push(Effect::Answer { waiter, answer: Answer::Marker(Err(GroupError::Busy)) });
+        }
+        let change =
+            Change::Ended { waiter: Some(waiter), producer: producer.id, ending: marker.ending };
+        let mut context = Context { at, limits: &self.limits, in_flight: &mut self.in_flight, out };
+        context.append("", change, vec![Record::Marker { producer, marker }]);
     }
 
     fn admit_commit(&mut self, commit: &Commit, at: At) -> Result<(), GroupError> {
@@ -256,6 +293,20 @@ impl Coordinator {
     pub fn appended(&mut self, id: AppendId, outcome: Outcome, at: At, out: &mut Vec<Effect>) {
         let append = self.in_flight.settle(id);
         let group = append.group.clone();
+        let is_committed = outcome == Outcome::Committed;
+        if let Change::Ended { waiter, producer, ending } = append.change {
+            let groups = is_committed.then(|| self.in_transactions.remove(&producer)).flatten();
+            for id in groups.unwrap_or_default() {
+                self.with_group(&id, at, out, |group, _| group.offsets.end(producer, ending));
+            }
+            let answer = Answer::Marker(append.change.refusal_for(outcome).map_or(Ok(()), Err));
+            return out.extend(waiter.map(|waiter| Effect::Answer { waiter, answer }));
+        }
+        if let Change::Committed { transaction: Some(producer), .. } = append.change
+            && is_committed
+        {
+            self.in_transactions.entry(producer.id).or_default().insert(group.clone());
+        }
         let gone = self
             .with_group(&group, at, out, |group, context| group.appended(append, outcome, context));
         if gone.expect("a group with appends in flight is not removed") {
@@ -356,6 +407,14 @@ impl Coordinator {
     /// All committed offsets of a group, by topic and partition.
     pub fn offsets(&self, group: &str) -> impl Iterator<Item = (&str, i32, &CommittedOffset)> {
         self.groups.get(group).into_iter().flat_map(|group| group.offsets.iter())
+    }
+
+    /// The partitions for which an open transaction has an offset of the group.
+    #[must_use]
+    pub fn unstable(&self, group: &str) -> BTreeSet<(&str, i32)> {
+        let pending = self.groups.get(group).into_iter().flat_map(|group| group.offsets.pending());
+        let all = pending.map(|(named, ..)| named).chain(self.in_flight.pending_of(group));
+        all.map(|(topic, partition)| (topic.as_str(), *partition)).collect()
     }
 
     pub fn list(&self) -> impl Iterator<Item = Listed> {

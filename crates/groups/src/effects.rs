@@ -37,6 +37,8 @@ pub enum Outcome {
     Refused,
     /// The records are not in the log, because they have too many bytes.
     TooLarge,
+    /// The records are not in the log, because their producer or its coordinator has a successor.
+    Fenced,
 }
 
 /// The response to a client.
@@ -52,6 +54,8 @@ pub enum Answer {
     DeleteOffsets(Result<Vec<Result<(), OffsetError>>, GroupError>),
     /// To DeleteGroups, for one group.
     DeleteGroup(Result<(), GroupError>),
+    /// To a transaction coordinator that sent a marker.
+    Marker(Result<(), GroupError>),
 }
 
 /// The member belongs to the next generation.

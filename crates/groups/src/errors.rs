@@ -54,6 +54,8 @@ pub enum GroupError {
     NotFound,
     #[error("the group has members: stop them first")]
     NonEmpty,
+    #[error("a newer producer uses the transactional id, or the transaction has timed out")]
+    ProducerFenced,
 }
 
 /// Why one offset of a request was refused. The other ones were not.

@@ -183,7 +183,10 @@ impl Group {
         let value = self.persisted.clone();
         let members =
             value.map(|value| Record::Group { group: self.id.clone(), value: Some(value) });
-        offsets.chain(members)
+        let pending = self.offsets.pending().map(|(named, producer, offset)| {
+            Record::PendingOffset { producer, key: self.key(named.clone()), value: offset.clone() }
+        });
+        offsets.chain(pending).chain(members)
     }
 
     /// When [`Group::tick`] has to be called.

@@ -7,10 +7,13 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use walrus_types::UptimeMs;
+use walrus_types::{
+    ProducerId, UptimeMs,
+    marker::{Ending, Producer},
+};
 
 use crate::{
-    effects::{Answer, AppendId, Effect, JoinRefusal, Waiter},
+    effects::{Answer, AppendId, Effect, JoinRefusal, Outcome, Waiter},
     errors::{GroupError, OffsetError},
     limits::{GroupLimits, IN_FLIGHT_MAX},
     member::Member,
@@ -28,9 +31,12 @@ pub(crate) enum Change {
     Replaced(Box<Replacement>),
     /// The group has lost its last member. No client waits for this.
     Emptied { value: GroupValue },
-    /// Offsets are committed.
+    /// A transaction ends, in all groups.
+    Ended { waiter: Option<Waiter>, producer: ProducerId, ending: Ending },
+    /// Offsets are committed, or become part of a transaction.
     Committed {
         waiter: Option<Waiter>,
+        transaction: Option<Producer>,
         offsets: Vec<(NamedPartition, CommittedOffset)>,
         results: Vec<Result<(), OffsetError>>,
     },
@@ -64,7 +70,19 @@ impl Change {
                 Some((waiter.take()?, Answer::DeleteOffsets(Err(error))))
             }
             Self::Deleted { waiter } => Some((waiter.take()?, Answer::DeleteGroup(Err(error)))),
+            Self::Ended { waiter, .. } => Some((waiter.take()?, Answer::Marker(Err(error)))),
             Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } => None,
+        }
+    }
+
+    /// The error for the client if the records are not in the log.
+    pub(crate) fn refusal_for(&self, outcome: Outcome) -> Option<GroupError> {
+        match (self, outcome) {
+            (_, Outcome::Committed) => None,
+            (Self::Committed { .. }, Outcome::TooLarge) => Some(GroupError::CommitTooLarge),
+            (_, Outcome::TooLarge) => Some(GroupError::TooLarge),
+            (_, Outcome::Refused) => Some(GroupError::NotAvailable),
+            (_, Outcome::Fenced) => Some(GroupError::ProducerFenced),
         }
     }
 }
@@ -148,10 +166,28 @@ impl InFlight {
 
     /// The partitions whose offsets the group's appends commit.
     pub(crate) fn partitions_of(&self, group: &str) -> impl Iterator<Item = &NamedPartition> {
+        self.commits_of(group, false)
+    }
+
+    /// Those of [`InFlight::partitions_of`] that belong to transactions.
+    pub(crate) fn pending_of<'a>(
+        &'a self,
+        group: &str,
+    ) -> impl Iterator<Item = &'a NamedPartition> {
+        self.commits_of(group, true)
+    }
+
+    fn commits_of<'a>(
+        &'a self,
+        group: &str,
+        only_pending: bool,
+    ) -> impl Iterator<Item = &'a NamedPartition> {
         let own = self.queue.iter().filter(move |append| append.group == group);
-        own.flat_map(|append| match &append.change {
+        own.flat_map(move |append| match &append.change {
+            Change::Committed { transaction: None, .. } if only_pending => &[],
             Change::Committed { offsets, .. } => offsets.as_slice(),
             Change::Assigned { .. }
+            | Change::Ended { .. }
             | Change::Replaced(_)
             | Change::Emptied { .. }
             | Change::Forgotten { .. }

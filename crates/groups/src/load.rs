@@ -7,7 +7,7 @@ use crate::{
     effects::Effect,
     group::Group,
     limits::GroupLimits,
-    offsets::Offsets,
+    offsets::{GroupsInTransactions, Offsets},
     records::{GroupValue, Record},
     requests::At,
 };
@@ -16,6 +16,7 @@ use crate::{
 #[derive(Debug, Default)]
 pub struct Loader {
     groups: BTreeMap<String, Loaded>,
+    in_transactions: GroupsInTransactions,
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +41,16 @@ impl Loader {
             Record::Group { group, value } => {
                 self.groups.entry(group).or_default().value = value;
             }
+            Record::PendingOffset { producer, key, value } => {
+                self.in_transactions.entry(producer.id).or_default().insert(key.group.clone());
+                let group = self.groups.entry(key.group).or_default();
+                group.offsets.stage((key.topic, key.partition), (producer, value));
+            }
+            Record::Marker { producer, marker } => {
+                for id in self.in_transactions.remove(&producer.id).unwrap_or_default() {
+                    self.groups.entry(id).or_default().offsets.end(producer.id, marker.ending);
+                }
+            }
         }
     }
 
@@ -52,6 +63,6 @@ impl Loader {
             (id, group)
         });
         let groups = groups.filter(|(_, group)| !group.is_vacant()).collect();
-        Coordinator::restored(limits, groups, at, out)
+        Coordinator::restored(limits, (groups, self.in_transactions), at, out)
     }
 }

@@ -1,8 +1,11 @@
-//! The committed offsets of a group.
+//! The committed offsets of a group, and those that wait for the end of a transaction.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_types::TimestampMs;
+use walrus_types::{
+    ProducerId, TimestampMs,
+    marker::{Ending, Producer},
+};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedOffset {
@@ -26,33 +29,87 @@ pub type IsGone<'a> = &'a dyn Fn(&str, i32) -> bool;
 /// A partition by the name of its topic: clients commit offsets by name.
 pub(crate) type NamedPartition = (String, i32);
 
-/// Invariant: `count` is the number of offsets; each topic in the map has at least one.
+/// The groups for which each producer has offsets in its open transaction.
+pub(crate) type GroupsInTransactions = BTreeMap<ProducerId, BTreeSet<String>>;
+
+/// The order of the log decides: a pending offset is dropped when a later one is committed.
+/// Records that only repeat the state, as those of a snapshot do, change nothing.
+///
+/// Invariant: `count` is the number of committed offsets; no map has an empty entry.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
     topics: BTreeMap<String, BTreeMap<i32, CommittedOffset>>,
     count: usize,
+    /// The offsets of open transactions, oldest first.
+    pending: BTreeMap<NamedPartition, Vec<(Producer, CommittedOffset)>>,
 }
 
 impl Offsets {
     pub(crate) fn len(&self) -> usize {
-        self.count
+        self.count + self.pending.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.count == 0
+        self.len() == 0
     }
 
     pub(crate) fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.topics.get(topic)?.get(&partition)
     }
 
-    pub(crate) fn set(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
+    pub(crate) fn set(&mut self, named: NamedPartition, offset: CommittedOffset) {
+        if !self.pending.is_empty() && self.get(&named.0, named.1) != Some(&offset) {
+            self.pending.remove(&named);
+        }
+        self.put(named, offset);
+    }
+
+    /// Adds an offset that is committed when the transaction of `producer` is.
+    pub(crate) fn stage(&mut self, named: NamedPartition, new: (Producer, CommittedOffset)) {
+        let pending = self.pending.entry(named).or_default();
+        if !pending.contains(&new) {
+            pending.retain(|(producer, _)| producer.id != new.0.id);
+            pending.push(new);
+        }
+    }
+
+    /// Commits or drops the offsets of a transaction.
+    pub(crate) fn end(&mut self, producer: ProducerId, ending: Ending) {
+        let mut committed = Vec::new();
+        self.pending.retain(|named, pending| {
+            if let Some(at) = pending.iter().position(|(of, _)| of.id == producer) {
+                let (_, offset) = pending.remove(at);
+                if ending == Ending::Commit {
+                    pending.drain(..at);
+                    committed.push((named.clone(), offset));
+                }
+            }
+            !pending.is_empty()
+        });
+        for (named, offset) in committed {
+            self.put(named, offset);
+        }
+    }
+
+    /// The offsets of open transactions; those of one partition in the order of the log.
+    pub(crate) fn pending(
+        &self,
+    ) -> impl Iterator<Item = (&NamedPartition, Producer, &CommittedOffset)> {
+        self.pending.iter().flat_map(|(named, pending)| {
+            pending.iter().map(move |(producer, offset)| (named, *producer, offset))
+        })
+    }
+
+    fn put(&mut self, (topic, partition): NamedPartition, offset: CommittedOffset) {
         if self.topics.entry(topic).or_default().insert(partition, offset).is_none() {
             self.count += 1;
         }
     }
 
     pub(crate) fn forget(&mut self, topic: &str, partition: i32) {
+        if !self.pending.is_empty() {
+            self.pending.remove(&(topic.to_owned(), partition));
+        }
         let Some(partitions) = self.topics.get_mut(topic) else { return };
         if partitions.remove(&partition).is_some() {
             self.count -= 1;

@@ -1,6 +1,6 @@
 //! Offsets: commits, deletion and expiry.
 
-use walrus_types::{TimestampMs, planted};
+use walrus_types::{TimestampMs, marker::Producer, planted};
 
 use super::{Group, Phase};
 use crate::{
@@ -26,7 +26,7 @@ impl Group {
     /// Handles a commit. `room` is how many new offsets the coordinator can store.
     pub(crate) fn commit(
         &mut self,
-        commit: Commit,
+        (commit, transaction): (Commit, Option<Producer>),
         room: usize,
         waiter: Waiter,
         context: &mut Context<'_>,
@@ -36,7 +36,9 @@ impl Group {
             instance: commit.instance.as_deref(),
             generation: commit.generation,
         };
-        let checked = self.check_commit(identity).and_then(|()| self.check_bytes(&commit));
+        let checked = self
+            .check_commit(identity, transaction.is_some())
+            .and_then(|()| self.check_bytes(&commit));
         if let Err(error) = checked {
             return context.answer(waiter, Answer::Commit(Err(error)));
         }
@@ -66,9 +68,12 @@ impl Group {
         if offsets.is_empty() {
             return context.answer(waiter, Answer::Commit(Ok(results)));
         }
-        let record = |(named, offset): &(NamedPartition, CommittedOffset)| Record::Offset {
-            key: self.key(named.clone()),
-            value: Some(offset.clone()),
+        let record = |(named, offset): &(NamedPartition, CommittedOffset)| {
+            let (key, value) = (self.key(named.clone()), offset.clone());
+            match transaction {
+                Some(producer) => Record::PendingOffset { producer, key, value },
+                None => Record::Offset { key, value: Some(value) },
+            }
         };
         let records = offsets.iter().map(record).collect();
         let mut waiter = Some(waiter);
@@ -77,11 +82,12 @@ impl Group {
         {
             context.answer(waiter, Answer::Commit(Ok(results.clone())));
         }
-        self.append(context, Change::Committed { waiter, offsets, results }, records);
+        self.append(context, Change::Committed { waiter, transaction, offsets, results }, records);
     }
 
     /// Only members of the current generation may commit, or any client while there are no members.
-    fn check_commit(&self, identity: Identity<'_>) -> Result<(), GroupError> {
+    /// A transaction need not name a member: before KIP-447 its producer could not.
+    fn check_commit(&self, identity: Identity<'_>, in_transaction: bool) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
@@ -91,14 +97,14 @@ impl Group {
         let is_anonymous =
             identity.generation < 0 && identity.member.is_empty() && identity.instance.is_none();
         if is_anonymous {
-            return Err(GroupError::UnknownMember);
+            return if in_transaction { Ok(()) } else { Err(GroupError::UnknownMember) };
         }
         self.check_member(identity.member, identity.instance)?;
         if identity.generation != self.generation && !planted::is("old-generation-commits") {
             return Err(GroupError::IllegalGeneration);
         }
         // The member knows the generation, but has no assignment yet.
-        if matches!(self.phase, Phase::Completing { .. }) {
+        if matches!(self.phase, Phase::Completing { .. }) && !in_transaction {
             return Err(GroupError::Rebalancing);
         }
         Ok(())
@@ -161,9 +167,8 @@ impl Group {
             .map(|(named, _)| named)
             .filter(|(topic, partition)| {
                 self.offsets.get(topic, *partition).is_some()
-                    || context
-                        .in_flight
-                        .partitions_of(&self.id)
+                    || self
+                        .upcoming(context)
                         .any(|named| named.0 == *topic && named.1 == *partition)
             })
             .collect();
@@ -171,6 +176,15 @@ impl Group {
             return context.answer(waiter, Answer::DeleteOffsets(Ok(results)));
         }
         self.forget(there, Some(waiter), results, context);
+    }
+
+    /// The partitions with offsets that are not committed yet: in flight, or in a transaction.
+    fn upcoming<'a>(
+        &'a self,
+        context: &'a Context<'_>,
+    ) -> impl Iterator<Item = &'a NamedPartition> {
+        let pending = self.offsets.pending().map(|(named, ..)| named);
+        pending.chain(context.in_flight.partitions_of(&self.id))
     }
 
     fn forget(
@@ -199,7 +213,7 @@ impl Group {
 
     fn delete_all(&mut self, waiter: Option<Waiter>, context: &mut Context<'_>) {
         let mut partitions: Vec<NamedPartition> = self.offsets.iter().map(named).collect();
-        partitions.extend(context.in_flight.partitions_of(&self.id).cloned());
+        partitions.extend(self.upcoming(context).cloned());
         partitions.sort();
         partitions.dedup();
         let gone = |named: NamedPartition| Record::Offset { key: self.key(named), value: None };
@@ -211,9 +225,10 @@ impl Group {
     }
 
     /// Deletes expired offsets, and the group itself if nothing else is left. Skips groups with
-    /// appends in flight until the next call, and the cursors of queues always.
+    /// appends in flight or open transactions until the next call, and the cursors of queues always.
     pub(crate) fn expire(&mut self, context: &mut Context<'_>) {
-        if self.in_flight > 0 || self.phase == Phase::Dead || self.id.starts_with(CURSOR_PREFIX) {
+        let is_busy = self.in_flight > 0 || self.offsets.pending().next().is_some();
+        if is_busy || self.phase == Phase::Dead || self.id.starts_with(CURSOR_PREFIX) {
             return;
         }
         let is_over =
@@ -264,7 +279,7 @@ impl Group {
         let committed = self.offsets.iter();
         let of_gone = committed.filter(|(topic, _, offset)| is_gone(topic, offset.leader_epoch));
         let mut gone: Vec<NamedPartition> = of_gone.map(named).collect();
-        let new = context.in_flight.partitions_of(&self.id);
+        let new = self.upcoming(context);
         gone.extend(new.filter(|(topic, _)| is_gone(topic, NO_LEADER_EPOCH)).cloned());
         gone.sort();
         gone.dedup();
@@ -282,8 +297,8 @@ impl Group {
     ) -> bool {
         self.in_flight -= 1;
         let PendingAppend { mut change, .. } = append;
-        if outcome != Outcome::Committed
-            && let Some((waiter, answer)) = change.refusal(refusal(&change, outcome))
+        if let Some(error) = change.refusal_for(outcome)
+            && let Some((waiter, answer)) = change.refusal(error)
         {
             context.answer(waiter, answer);
         }
@@ -294,9 +309,12 @@ impl Group {
             }
             Change::Replaced(replacement) => self.replaced(*replacement, outcome, context),
             Change::Emptied { value } if is_committed => self.persisted = Some(value),
-            Change::Committed { waiter, offsets, results } if is_committed => {
+            Change::Committed { waiter, transaction, offsets, results } if is_committed => {
                 for (named, offset) in offsets {
-                    self.offsets.set(named, offset);
+                    match transaction {
+                        Some(producer) => self.offsets.stage(named, (producer, offset)),
+                        None => self.offsets.set(named, offset),
+                    }
                 }
                 if let Some(waiter) = waiter {
                     context.answer(waiter, Answer::Commit(Ok(results)));
@@ -317,7 +335,10 @@ impl Group {
                 return true;
             }
             Change::Deleted { .. } => self.phase = Phase::Empty,
-            Change::Emptied { .. } | Change::Committed { .. } | Change::Forgotten { .. } => {}
+            Change::Emptied { .. }
+            | Change::Committed { .. }
+            | Change::Forgotten { .. }
+            | Change::Ended { .. } => {}
         }
         false
     }
@@ -325,13 +346,4 @@ impl Group {
 
 fn named((topic, partition, _): (&str, i32, &CommittedOffset)) -> NamedPartition {
     (topic.to_owned(), partition)
-}
-
-/// The error for a client whose records are not in the log.
-fn refusal(change: &Change, outcome: Outcome) -> GroupError {
-    match (change, outcome) {
-        (Change::Committed { .. }, Outcome::TooLarge) => GroupError::CommitTooLarge,
-        (_, Outcome::TooLarge) => GroupError::TooLarge,
-        (_, Outcome::Refused | Outcome::Committed) => GroupError::NotAvailable,
-    }
 }

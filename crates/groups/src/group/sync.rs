@@ -96,7 +96,7 @@ impl Group {
         }
         match outcome {
             Outcome::Committed => {}
-            Outcome::Refused => {
+            Outcome::Refused | Outcome::Fenced => {
                 self.refuse_syncs(GroupError::NotAvailable, context);
                 return self.rebalance(context);
             }

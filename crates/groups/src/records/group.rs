@@ -16,11 +16,9 @@
 //! `GroupMetadataValue`.
 
 use bytes::Bytes;
-use walrus_types::TimestampMs;
-
-use super::{
-    DecodeError,
-    bytes::{Reader, put_blob, put_nullable_text, put_text},
+use walrus_types::{
+    TimestampMs,
+    fields::{DecodeError, Reader, put_blob, put_nullable_text, put_text},
 };
 
 /// The kind of record.
@@ -122,8 +120,8 @@ impl MemberValue {
         let client_host = rest.text()?;
         let rebalance_timeout_ms = if version >= 1 { Some(rest.i32()?) } else { None };
         let session_timeout_ms = rest.i32()?;
-        let subscription = rest.blob()?;
-        let assignment = rest.blob()?;
+        let subscription = Bytes::copy_from_slice(rest.blob()?);
+        let assignment = Bytes::copy_from_slice(rest.blob()?);
         rest.tags()?;
         Ok(Self {
             member,

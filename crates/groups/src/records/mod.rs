@@ -14,9 +14,14 @@
 //! The bytes come from a disk. They never cause a panic, and decoding uses no more memory than a
 //! small multiple of them.
 
-mod bytes;
 mod group;
 mod offset;
+
+pub use walrus_types::fields::DecodeError;
+use walrus_types::{
+    fields::Reader,
+    marker::{Marker, Producer},
+};
 
 pub use self::{
     group::{GroupValue, MemberValue},
@@ -24,39 +29,20 @@ pub use self::{
 };
 use crate::offsets::CommittedOffset;
 
-/// Why a record cannot be decoded.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
-    /// The key or value ends within a field, or a length is invalid.
-    #[error("the {0} is cut off or has an invalid length")]
-    Cut(&'static str),
-    /// A string is not UTF-8.
-    #[error("a string in the {0} is not UTF-8")]
-    Text(&'static str),
-    /// A later version of Kafka wrote the value.
-    #[error("version {0} of the value is not supported")]
-    Version(i16),
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
     /// The committed offset of a partition. Without a value it is deleted.
     Offset { key: OffsetKey, value: Option<CommittedOffset> },
     /// The generation and members of a group. Without a value the group is deleted.
     Group { group: String, value: Option<GroupValue> },
+    /// An offset in a transactional batch of `producer`. Its bytes are those of `Offset`.
+    PendingOffset { producer: Producer, key: OffsetKey, value: CommittedOffset },
+    /// The end of a transaction. It is a control batch of its own.
+    Marker { producer: Producer, marker: Marker },
 }
 
 impl Record {
-    /// The name of the group.
-    #[must_use]
-    pub fn group(&self) -> &str {
-        match self {
-            Self::Offset { key, .. } => &key.group,
-            Self::Group { group, .. } => group,
-        }
-    }
-
-    /// The key and the value.
+    /// The key and the value. Those of a marker are empty.
     #[must_use]
     pub fn encode(&self) -> (Vec<u8>, Option<Vec<u8>>) {
         match self {
@@ -66,7 +52,18 @@ impl Record {
             Self::Group { group, value } => {
                 (group::encode_key(group), value.as_ref().map(GroupValue::encode))
             }
+            Self::PendingOffset { key, value, .. } => (key.encode(), Some(value.encode())),
+            Self::Marker { .. } => (Vec::new(), None),
         }
+    }
+
+    /// This record as part of a transactional batch of `producer`.
+    #[must_use]
+    pub fn in_transaction(self, producer: Producer) -> Self {
+        if let Self::Offset { key, value: Some(value) } = self {
+            return Self::PendingOffset { producer, key, value };
+        }
+        self
     }
 
     /// Decodes key and value. `None` for kinds of records that are ignored.
@@ -74,7 +71,7 @@ impl Record {
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, DecodeError> {
-        let mut rest = bytes::Reader::new(key, "key");
+        let mut rest = Reader::new(key, "key");
         let kind = rest.i16()?;
         let record = if offset::KEY_VERSIONS.contains(&kind) {
             let key = OffsetKey::decode(&mut rest)?;

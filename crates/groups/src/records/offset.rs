@@ -13,12 +13,11 @@
 
 use std::ops::RangeInclusive;
 
-use walrus_types::TimestampMs;
-
-use super::{
-    DecodeError,
-    bytes::{Reader, put_text},
+use walrus_types::{
+    TimestampMs,
+    fields::{DecodeError, Reader, put_text},
 };
+
 use crate::offsets::{CommittedOffset, NO_LEADER_EPOCH};
 
 /// Both kinds have the same format; 1 is written.

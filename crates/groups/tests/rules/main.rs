@@ -6,3 +6,4 @@ mod moves;
 mod offsets;
 mod play;
 mod static_members;
+mod transactions;

@@ -262,7 +262,11 @@ fn the_offset_of_a_queue_never_expires() {
             Effect::Answer { .. } => None,
         })
         .flatten()
-        .map(Record::group)
+        .filter_map(|record| match record {
+            Record::Offset { key, .. } => Some(key.group.as_str()),
+            Record::Group { group, .. } => Some(group),
+            _ => None,
+        })
         .collect();
     assert_eq!(forgotten, ["others", "others"]);
 }

@@ -8,11 +8,13 @@
 //! sync a [b=work ...] [gen=n] [type=t] [proto=p]      beat a [gen=n] [name=i]
 //! leave a b ...  leave name=i                         wait ms
 //! commit a t/0=5[:words] ... [gen=n] [keep=ms]        commit - t/0=5     (no member)
+//! commit a t/0=5 in=7                                 end 7 commit       (7 is a producer id)
 //! fetch                                               forget t/0 ...     delete
 //! state                                               list
 //! hold   go   refuse   too-large       appends stay pending; are committed; are refused
 //! move                                 another node loads the log and coordinates
 //! snapshot                             the log starts with a snapshot
+//! half-snapshot                        only the first record of a snapshot is appended
 //! expire                               gone t x<8    (a topic is deleted, or exists since a leader epoch)
 //! ```
 
@@ -23,7 +25,10 @@ use walrus_groups::{
     Answer, AppendId, At, Commit, Coordinator, Effect, GroupLimits, Identity, Join, Joined, Leaver,
     Loader, NewOffset, Outcome, Protocol, Sync, Waiter, records::Record,
 };
-use walrus_types::{TimestampMs, UptimeMs};
+use walrus_types::{
+    TimestampMs, UptimeMs,
+    marker::{Ending, Marker, Producer},
+};
 
 /// The first wall clock time: a day after the epoch.
 const WALL: i64 = 86_400_000;
@@ -130,6 +135,7 @@ impl Play {
                 let waiter = self.waiter("-");
                 self.coordinator.delete("g", waiter, self.at(), &mut out);
             }
+            "end" => self.end(words, &mut out),
             "wait" => self.wait(words[0].parse().expect("ms")),
             "expire" => self.coordinator.expire(self.at(), &mut out),
             "gone" => {
@@ -148,6 +154,10 @@ impl Play {
             "refuse" => self.settle(Outcome::Refused),
             "too-large" => self.settle(Outcome::TooLarge),
             "move" => self.moves(),
+            "half-snapshot" => {
+                let state: Vec<Record> = self.coordinator.snapshot().collect();
+                self.log.extend(state.into_iter().take(1));
+            }
             "snapshot" => self.log = self.coordinator.snapshot().collect(),
             "fetch" => self.fetch(),
             "state" => self.state(),
@@ -211,8 +221,12 @@ impl Play {
         let mut loader = Loader::default();
         for record in &self.log {
             let (key, value) = record.encode();
-            let record = Record::decode(&key, value.as_deref()).expect("ours").expect("known");
-            loader.replay(record);
+            let decoded = || Record::decode(&key, value.as_deref()).expect("ours").expect("known");
+            loader.replay(match record {
+                Record::Marker { .. } => record.clone(),
+                Record::PendingOffset { producer, .. } => decoded().in_transaction(*producer),
+                _ => decoded(),
+            });
         }
         let mut out = Vec::new();
         let next = loader.finish(self.limits, self.at(), &mut out);
@@ -320,10 +334,21 @@ impl Play {
             offsets: offsets.collect(),
         };
         let waiter = self.waiter(letter);
-        self.coordinator.commit(commit, waiter, self.at(), out);
+        let transaction = option(words, "in").map(|_| Producer::new(number(words, "in", 0), 0));
+        self.coordinator.commit_in((commit, transaction), waiter, self.at(), out);
+    }
+
+    fn end(&mut self, words: &[&str], out: &mut Vec<Effect>) {
+        let producer = Producer::new(words[0].parse().expect("a producer id"), 0);
+        let marker = Marker { ending: Ending::of(words[1] == "commit"), coordinator_epoch: 1 };
+        let waiter = self.waiter("-");
+        self.coordinator.end_transaction((producer, marker), waiter, self.at(), out);
     }
 
     fn fetch(&mut self) {
+        for (topic, partition) in self.coordinator.unstable("g") {
+            self.responses.push(format!("{topic}/{partition} unstable"));
+        }
         for (topic, partition, offset) in self.coordinator.offsets("g") {
             let words = &offset.metadata;
             let colon = if words.is_empty() { "" } else { ":" };
@@ -371,6 +396,7 @@ impl Play {
                 each.iter().map(outcome).collect::<Vec<_>>().join(" ")
             }
             Answer::DeleteGroup(Ok(())) => "ok".to_owned(),
+            Answer::Marker(written) => outcome(&written),
         };
         self.responses.push(format!("{letter}: {text}"));
     }
