@@ -28,7 +28,7 @@ use crate::{
     counters::Metrics,
     lease::Lease,
     nodes::{self, TopicTerms},
-    partition::{leader_context::LeaderContext, registry::Registry},
+    partition::{aborted::SealedTransactions, leader_context::LeaderContext, registry::Registry},
     peer::{Links, replication_stream::ReplicationStreams},
     replica::Replicas,
     retention_stats::RetentionStats,
@@ -36,8 +36,9 @@ use crate::{
 };
 
 pub const GROUPS_TOPIC: &str = "__consumer_offsets";
+pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// Topics that only brokers write.
-pub const INTERNAL_TOPICS: [&str; 3] = [GROUPS_TOPIC, "__share_group_state", "__transaction_state"];
+pub const INTERNAL_TOPICS: [&str; 3] = [GROUPS_TOPIC, "__share_group_state", TRANSACTIONS_TOPIC];
 
 /// Average interval between two rolls of one partition.
 const ROLL_INTERVAL_MS: u64 = 20;
@@ -112,6 +113,7 @@ pub struct Broker {
     leader_context: Arc<LeaderContext>,
     backend: &'static str,
     partitions: Registry,
+    pub(crate) sealed_transactions: SealedTransactions,
     topic_defaults: TopicConfig,
     topic_configs: RwLock<HashMap<TopicId, Resolved>>,
     drain: watch::Sender<bool>,
@@ -174,6 +176,7 @@ impl Broker {
             streams,
             leader_context,
             partitions: Registry::default(),
+            sealed_transactions: SealedTransactions::default(),
             topic_configs: RwLock::default(),
             drain: watch::Sender::new(false),
         })

@@ -32,5 +32,6 @@ pub mod tasks;
 mod waiting_events;
 
 pub use broker::{
-    Broker, GROUPS_TOPIC, HeldCursors, INTERNAL_TOPICS, Identity, Parts, ServesClients, TopicView,
+    Broker, GROUPS_TOPIC, HeldCursors, INTERNAL_TOPICS, Identity, Parts, ServesClients,
+    TRANSACTIONS_TOPIC, TopicView,
 };

@@ -41,6 +41,8 @@ pub enum NodeRequest {
     Vitals,
     /// An operator's request follows. Sent to the controller.
     Operator,
+    /// A request to or from a transaction coordinator follows.
+    Transaction,
 }
 
 /// The response to a [`NodeRequest`].
@@ -152,6 +154,7 @@ mod tests {
             NodeRequest::Lag,
             NodeRequest::Vitals,
             NodeRequest::Operator,
+            NodeRequest::Transaction,
         ] {
             for payload in [&b""[..], b"payload\0\xff"] {
                 let joined = join(&request, payload);

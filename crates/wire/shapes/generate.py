@@ -38,7 +38,31 @@ def of_own(key, name, **fields):
             "flexibleVersions": "0+", "fields": listed}
 
 
+def in_versions(request, versions, flexible="0+", **changes):
+    """The request in several versions. `changes` has further properties of its fields."""
+    fields = [{**field, **changes.get(field["name"], {})} for field in request["fields"]]
+    return {**request, "validVersions": versions, "flexibleVersions": flexible, "fields": fields}
+
+
+NULLABLE = {"nullableVersions": "0+"}
+OWNED = of_own(0, "", TopicId="uuid", Partitions="[]int32")["fields"]
+
 OWN = [
+    # KIP-98
+    in_versions(of_own(25, "AddOffsetsToTxn", TransactionalId="string", ProducerId="int64",
+                       ProducerEpoch="int16", GroupId="string"), "0-4", flexible="3+"),
+    # KIP-848
+    in_versions(
+        of_own(68, "ConsumerGroupHeartbeat", GroupId="string", MemberId="string",
+               MemberEpoch="int32", InstanceId="string", RackId="string",
+               RebalanceTimeoutMs="int32", SubscribedTopicNames="[]string",
+               SubscribedTopicRegex="string", ServerAssignor="string",
+               TopicPartitions="[]TopicPartitions"),
+        "0-1", InstanceId=NULLABLE, RackId=NULLABLE, SubscribedTopicNames=NULLABLE,
+        SubscribedTopicRegex={"versions": "1+", "nullableVersions": "1+"}, ServerAssignor=NULLABLE,
+        TopicPartitions={**NULLABLE, "fields": OWNED}),
+    in_versions(of_own(69, "ConsumerGroupDescribe", GroupIds="[]string",
+                       IncludeAuthorizedOperations="bool"), "0-1"),
     # KIP-500
     of_own(64, "UnregisterBroker", BrokerId="int32"),
     # KIP-714

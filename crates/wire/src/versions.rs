@@ -43,6 +43,15 @@ pub enum Api {
     InitProducerId = 22,
     /// The end offset of a leader epoch.
     OffsetForLeaderEpoch = 23,
+    AddPartitionsToTxn = 24,
+    /// Adds the partition of a group to a transaction.
+    AddOffsetsToTxn = 25,
+    /// Commits or aborts a transaction.
+    EndTxn = 26,
+    /// Lets an operator abort a hanging transaction.
+    WriteTxnMarkers = 27,
+    /// Commits offsets as part of a transaction.
+    TxnOffsetCommit = 28,
     DescribeAcls = 29,
     CreateAcls = 30,
     DeleteAcls = 31,
@@ -103,7 +112,7 @@ const fn from(min: i16, max: i16) -> Served {
 
 impl Api {
     /// All APIs, by key.
-    pub const ALL: [Self; 48] = [
+    pub const ALL: [Self; 53] = [
         Self::Produce,
         Self::Fetch,
         Self::ListOffsets,
@@ -124,6 +133,11 @@ impl Api {
         Self::DeleteRecords,
         Self::InitProducerId,
         Self::OffsetForLeaderEpoch,
+        Self::AddPartitionsToTxn,
+        Self::AddOffsetsToTxn,
+        Self::EndTxn,
+        Self::WriteTxnMarkers,
+        Self::TxnOffsetCommit,
         Self::DescribeAcls,
         Self::CreateAcls,
         Self::DeleteAcls,
@@ -158,8 +172,8 @@ impl Api {
     #[must_use]
     pub const fn served(self) -> Served {
         match self {
-            // With version 12 a batch can start a transaction (KIP-890), but transactional ids are
-            // refused in all versions. Version 13 names topics by id.
+            // With version 12 a batch can start a transaction (KIP-890). Version 13 names topics by
+            // id.
             Self::Produce => Served { advertised_min: 0, min: 3, max: 13 },
             // Versions 15, 17 and 18 add fields that only followers in a Kafka cluster send.
             Self::Fetch => from(4, 18),
@@ -168,12 +182,17 @@ impl Api {
             Self::Metadata => from(0, 12),
             // librdkafka uses LZ4 only if version 0 is listed.
             Self::FindCoordinator | Self::DescribeGroups => from(0, 6),
-            Self::ApiVersions | Self::InitProducerId | Self::Heartbeat => from(0, 4),
+            Self::ApiVersions | Self::AddOffsetsToTxn | Self::Heartbeat => from(0, 4),
             Self::OffsetCommit => from(2, 9),
             Self::OffsetFetch => from(1, 9),
             // Older versions of librdkafka disable Kerberos if version 0 is not listed.
             Self::JoinGroup => from(0, 9),
-            Self::LeaveGroup | Self::SyncGroup | Self::ListGroups => from(0, 5),
+            Self::LeaveGroup
+            | Self::SyncGroup
+            | Self::ListGroups
+            | Self::InitProducerId
+            | Self::EndTxn
+            | Self::TxnOffsetCommit => from(0, 5),
             Self::CreateTopics => from(2, 7),
             Self::DeleteTopics => from(1, 6),
             Self::DeleteRecords
@@ -182,18 +201,19 @@ impl Api {
             | Self::ElectLeaders
             | Self::DescribeQuorum
             | Self::SaslAuthenticate
+            | Self::ListTransactions
             | Self::UpdateFeatures => from(0, 2),
             Self::OffsetForLeaderEpoch => from(2, 4),
             Self::DescribeAcls | Self::CreateAcls | Self::DeleteAcls => from(1, 3),
             Self::DescribeConfigs | Self::DescribeLogDirs => from(1, 4),
-            Self::CreatePartitions => from(0, 3),
-            // ListTransactions version 2 filters by a regular expression, which is not supported.
+            // Later versions of AddPartitionsToTxn are for the brokers of a Kafka cluster.
+            Self::CreatePartitions | Self::AddPartitionsToTxn => from(0, 3),
+            Self::WriteTxnMarkers => from(1, 1),
             Self::IncrementalAlterConfigs
             | Self::AlterPartitionReassignments
             | Self::DescribeCluster
             | Self::DescribeClientQuotas
             | Self::SaslHandshake
-            | Self::ListTransactions
             | Self::ListConfigResources => from(0, 1),
             Self::OffsetDelete
             | Self::ListPartitionReassignments

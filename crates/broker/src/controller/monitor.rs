@@ -18,7 +18,7 @@ use walrus_types::{
 };
 
 use crate::{
-    broker::{Broker, GROUPS_TOPIC, TopicView},
+    broker::{Broker, INTERNAL_TOPICS, TopicView},
     clock,
     controller::apply_metadata,
     gc, node_events,
@@ -132,8 +132,10 @@ async fn judge(
     (id, chain, now): (TopicPartition, &Chain, Option<TimestampMs>),
     look: &mut gc::RetentionPass,
 ) -> Option<(Prune, Vec<DueSegment>)> {
-    // Only group coordinators know which records of this topic are still needed.
-    if chain.open().leader.node != broker.identity.node || *topic.topic.name == *GROUPS_TOPIC {
+    // Only coordinators know which records of the internal topics are still needed.
+    if chain.open().leader.node != broker.identity.node
+        || INTERNAL_TOPICS.contains(&&*topic.topic.name)
+    {
         return None;
     }
     let keep = keep(&topic.config);

@@ -45,6 +45,8 @@ use super::{
 pub struct Partition {
     id: TopicPartition,
     me: ReplicaId,
+    /// The epoch of the first segment that this value has led.
+    pub(super) loaded_in: Epoch,
     pub(super) core: Mutex<Core>,
     /// A copy of the high watermark for readers without the lock.
     high_watermark_seen: AtomicI64,
@@ -95,6 +97,8 @@ pub struct Marks {
     pub log_start: Offset,
     /// All records below are committed.
     pub high_watermark: Offset,
+    /// No record below belongs to an undecided transaction. It may be below `log_start`.
+    pub last_stable: Offset,
     /// The offset of the next record.
     pub log_end: Offset,
     /// The epoch of the open segment.
@@ -104,6 +108,12 @@ pub struct Marks {
 }
 
 impl Marks {
+    /// The offsets as a `read_committed` consumer sees them: its log ends at the last stable offset.
+    #[must_use]
+    pub fn stable_only(self) -> Self {
+        Self { high_watermark: self.last_stable.max(self.log_start), ..self }
+    }
+
     /// The range of leader epochs that are valid in client requests.
     pub const fn leadership(&self) -> Leadership {
         Leadership { since: self.led_since, current: self.epoch }
@@ -138,8 +148,14 @@ impl Partition {
             wanted: None,
             closed: None,
         };
-        let partition =
-            Arc::new(Self { id, me, core: Mutex::new(core), high_watermark_seen, context });
+        let partition = Arc::new(Self {
+            id,
+            me,
+            loaded_in: record.epoch,
+            core: Mutex::new(core),
+            high_watermark_seen,
+            context,
+        });
         partition.begin_replicating(&mut partition.core.lock());
         partition
     }
@@ -151,15 +167,24 @@ impl Partition {
     /// Assigns offsets to the batch and passes it to the store. Batches of one caller keep their
     /// order.
     pub fn append(self: &Arc<Self>, batch: Prepared, acks: Acks, now: UptimeMs) -> Receipt {
+        self.append_locked(&mut self.core.lock(), batch, acks, now)
+    }
+
+    pub(super) fn append_locked(
+        self: &Arc<Self>,
+        core: &mut Core,
+        batch: Prepared,
+        acks: Acks,
+        now: UptimeMs,
+    ) -> Receipt {
         let (answer, receiver) = oneshot::channel();
-        let mut core = self.core.lock();
         if let Some(before) = self.context.refused.before(self.id, &batch.header, now) {
             tell(answer, Err(before));
             return Receipt::new(receiver);
         }
         let why_not = match &core.closed {
             Some(closed) => Some(closed.clone()),
-            None => (!self.may_append(&core, now)).then_some(AppendFailure::NoLease),
+            None => (!self.may_append(core, now)).then_some(AppendFailure::NoLease),
         };
         if let Some(why) = why_not {
             self.refuse(&batch.header, why, answer);
@@ -169,8 +194,8 @@ impl Partition {
         if judged == Ok(Accepted::Parked) {
             core.parked.push_back(Parked { batch, acks, answer });
         } else {
-            self.carry_out(&mut core, judged, Parked { batch, acks, answer });
-            self.roll_if_due(&mut core, now);
+            self.carry_out(core, judged, Parked { batch, acks, answer });
+            self.roll_if_due(core, now);
         }
         Receipt::new(receiver)
     }
@@ -340,13 +365,12 @@ impl Partition {
     pub fn marks(&self) -> Marks {
         let core = self.core.lock();
         let cursors = core.leader.cursors();
+        let is_planted = planted::is("uncommitted-served");
+        let high_watermark = if is_planted { cursors.log_end() } else { cursors.high_watermark() };
         Marks {
             log_start: cursors.log_start(),
-            high_watermark: if planted::is("uncommitted-served") {
-                cursors.log_end()
-            } else {
-                cursors.high_watermark()
-            },
+            high_watermark,
+            last_stable: core.leader.producers().transactions().last_stable(high_watermark),
             log_end: cursors.log_end(),
             epoch: core.leader.epoch(),
             led_since: core.led_since,

@@ -5,6 +5,7 @@
 //! [`load`] creates a partition from the store and the metadata, [`registry`] keeps loaded ones,
 //! [`roll`] proposes new segments, [`read`] finds the bytes for fetches.
 
+pub mod aborted;
 mod access;
 mod append;
 mod confirm;
@@ -16,6 +17,7 @@ pub mod hand_over;
 pub mod leader_context;
 pub mod load;
 mod logged_rolls;
+mod markers;
 mod outcome;
 pub mod read;
 mod refused;
@@ -30,5 +32,6 @@ mod waiters;
 pub use append::{Marks, Partition};
 pub use end::{SealOutcome, Successor};
 pub use epochs::EpochDeadline;
+pub use markers::MarkerOrigin;
 pub use outcome::{Appended, Outcome, Prepared, Receipt};
 pub use walrus_replication::{Acks, AppendFailure};

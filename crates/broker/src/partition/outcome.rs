@@ -15,6 +15,17 @@ pub struct Prepared {
     pub stamped: bool,
 }
 
+impl Prepared {
+    /// A batch that this broker has built.
+    ///
+    /// # Panics
+    /// When it is not a batch.
+    pub fn own(batch: &[u8]) -> Self {
+        let header = BatchHeader::parse(batch).expect("the broker builds whole batches");
+        Self { header, bytes: BytesMut::from(batch), stamped: false }
+    }
+}
+
 /// The position of an appended batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {

@@ -278,6 +278,7 @@ pub fn feed(
     if end <= from {
         return Ok(());
     }
+    table.begin_segment(segment.id().base);
     let mut fed = 0_u32;
     segment.headers(from, end, &mut |header| {
         table.appended(header);

@@ -251,6 +251,12 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
     ] },
+    Shape { key: 25, name: "AddOffsetsToTxn", versions: Span(0, 4), flexible: 3, fields: &[
+        Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+        Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+    ] },
     Shape { key: 26, name: "EndTxn", versions: Span(0, 5), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
@@ -498,6 +504,25 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("ProducerIdFilters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(8))),
         Field("DurationFilter", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("TransactionalIdPattern", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String),
+    ] },
+    Shape { key: 68, name: "ConsumerGroupHeartbeat", versions: Span(0, 1), flexible: 0, fields: &[
+        Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
+        Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("InstanceId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("RebalanceTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("SubscribedTopicNames", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::String)),
+        Field("SubscribedTopicRegex", Span(1, FOREVER), Span(1, FOREVER), None, Kind::String),
+        Field("ServerAssignor", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("TopicPartitions", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4))),
+        ]))),
+    ] },
+    Shape { key: 69, name: "ConsumerGroupDescribe", versions: Span(0, 1), flexible: 0, fields: &[
+        Field("GroupIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
+        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
     ] },
     Shape { key: 71, name: "GetTelemetrySubscriptions", versions: Span(0, 0), flexible: 0, fields: &[
         Field("ClientInstanceId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),

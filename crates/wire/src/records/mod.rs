@@ -25,7 +25,7 @@ use walrus_types::{
 };
 
 pub use check::{Checked, check_records};
-pub use write::{NewRecord, build_batch, encode_record};
+pub use write::{NewRecord, build_batch, build_batch_in, encode_record};
 
 /// Why the records of a batch cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -3,6 +3,7 @@
 use walrus_types::{
     TimestampMs,
     batch::{self, BatchHeader},
+    marker::Producer,
 };
 
 use super::varint;
@@ -58,6 +59,13 @@ pub fn encode_record(
 /// When there are no records, or they take 2 GiB or more.
 #[must_use]
 pub fn build_batch(records: &[NewRecord<'_>]) -> Vec<u8> {
+    build_batch_in(records, None)
+}
+
+/// As [`build_batch`]. With a producer the batch belongs to its transaction, and has no sequence
+/// number.
+#[must_use]
+pub fn build_batch_in(records: &[NewRecord<'_>], transaction: Option<Producer>) -> Vec<u8> {
     let base = records.first().expect("a batch has records").timestamp;
     let bytes = records.iter().map(|record| record.value.map_or(0, <[u8]>::len) + 32).sum();
     let mut body = Vec::with_capacity(bytes);
@@ -68,7 +76,11 @@ pub fn build_batch(records: &[NewRecord<'_>]) -> Vec<u8> {
         max = max.max(record.timestamp);
     }
     let count = i32::try_from(records.len()).expect("a batch has fewer records than bytes");
-    let header =
+    let mut header =
         BatchHeader { base_timestamp: base, max_timestamp: max, ..batch::plain_header(count) };
+    if let Some(Producer { id, epoch }) = transaction {
+        (header.attributes, header.producer_id, header.producer_epoch) =
+            (batch::TRANSACTIONAL, id, epoch);
+    }
     batch::build(&header, &body)
 }

@@ -1,0 +1,123 @@
+//! Finds the aborted transactions among the records of a `read_committed` fetch.
+//!
+//! The producer state at the end of a segment lists the transactions that were aborted in it, and
+//! those that are still open. So the search begins in the segment of the records, and goes on until
+//! no transaction that began among them is open. The state of a sealed segment never changes: it is
+//! read from this disk or from another replica once, and then kept in memory.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use walrus_metadata::Segment as Link;
+use walrus_replication::{Aborted, Transactions};
+use walrus_types::{Offset, SegmentId, TopicPartition};
+
+use super::{
+    Partition,
+    read::{FetchFailure, segment_of},
+    registry::Unavailable,
+};
+use crate::broker::Broker;
+
+/// Entries of all cached states together, at about 50 bytes each.
+const CACHED_MAX: usize = 500_000;
+/// A state without entries counts as this many.
+const STATE_WEIGHT: usize = 8;
+
+/// The transactions of sealed segments. At the limit the oldest are dropped.
+#[derive(Debug, Default)]
+pub struct SealedTransactions(Mutex<Cache>);
+
+#[derive(Debug, Default)]
+struct Cache {
+    states: HashMap<SegmentId, Arc<Transactions>>,
+    order: VecDeque<(SegmentId, usize)>,
+    weight: usize,
+}
+
+impl SealedTransactions {
+    fn get(&self, id: SegmentId) -> Option<Arc<Transactions>> {
+        self.0.lock().states.get(&id).cloned()
+    }
+
+    fn keep(&self, id: SegmentId, state: &Arc<Transactions>) {
+        let weight = STATE_WEIGHT + state.aborted_count() + state.open().len();
+        let mut cache = self.0.lock();
+        if cache.states.insert(id, Arc::clone(state)).is_none() {
+            cache.order.push_back((id, weight));
+            cache.weight += weight;
+        }
+        while cache.weight > CACHED_MAX
+            && let Some((oldest, weight)) = cache.order.pop_front()
+        {
+            cache.states.remove(&oldest);
+            cache.weight -= weight;
+        }
+    }
+}
+
+/// The aborted transactions that have records or their marker in `offsets`, which are below the
+/// last stable offset. Sorted by first offset.
+///
+/// # Errors
+/// [`FetchFailure`], if the state of a segment is not available now.
+pub async fn aborted_in(
+    broker: &Broker,
+    partition: &Partition,
+    offsets: Range<Offset>,
+) -> Result<Vec<Aborted>, FetchFailure> {
+    let Range { start: mut from, end: to } = offsets;
+    let mut found = Vec::new();
+    loop {
+        let in_open = partition.with_leader(|leader| {
+            let transactions = leader.producers().transactions();
+            (from >= leader.cursors().base()).then(|| transactions.aborted_between(from, to))
+        });
+        if let Some(aborted) = in_open {
+            found.extend(aborted.ok_or_else(changed)?);
+            break;
+        }
+        let (end, state) = sealed_at(broker, partition.id(), from).await?;
+        found.extend(state.aborted_between(from, to).ok_or_else(changed)?);
+        if state.oldest_open().is_none_or(|first| first >= to) {
+            break;
+        }
+        from = end;
+    }
+    found.sort_by_key(|aborted| aborted.first);
+    Ok(found)
+}
+
+/// The end and the transactions of the sealed segment that has `offset`.
+async fn sealed_at(
+    broker: &Broker,
+    id: TopicPartition,
+    offset: Offset,
+) -> Result<(Offset, Arc<Transactions>), FetchFailure> {
+    let metadata = broker.metadata();
+    let chain = metadata.partition(id).ok_or(Unavailable::Unknown)?;
+    let Some(Link::Sealed(key, sealed)) = chain.segment_at(offset) else { return Err(changed()) };
+    let segment = segment_of(id, key);
+    if let Some(state) = broker.sealed_transactions.get(segment) {
+        return Ok((sealed.end, state));
+    }
+    let table = broker.replicas.fetch_producers(id, sealed.end).await.map_err(|why| {
+        FetchFailure::Storage(format!("the transactions of {segment} cannot be read: {why}").into())
+    })?;
+    // Otherwise the table may be that of a log which begins after the segment.
+    if !broker.metadata().partition(id).is_some_and(|chain| chain.contains(key)) {
+        return Err(changed());
+    }
+    let state = Arc::new(table.into_aborted());
+    broker.sealed_transactions.keep(segment, &state);
+    Ok((sealed.end, state))
+}
+
+/// Retention or compaction has removed the segment since its records were read.
+fn changed() -> FetchFailure {
+    FetchFailure::Storage("the segment was deleted or compacted during the read: try again".into())
+}

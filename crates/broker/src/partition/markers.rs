@@ -1,0 +1,71 @@
+//! Appends transaction markers, unless they are late.
+//!
+//! A coordinator repeats a marker until it gets an answer, so a copy may arrive after the producer
+//! has begun its next transaction. This leader knows the number of every transaction that began
+//! while it led. A copy that was sent before that is refused, and the coordinator sends it again if
+//! it still needs to.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use walrus_replication::{Acks, AppendFailure};
+use walrus_types::{
+    Epoch, ProducerId,
+    marker::{self, Marker, Producer},
+};
+
+use super::{Partition, Prepared, Receipt, append::Core};
+
+/// What a coordinator knew when it sent a marker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MarkerOrigin {
+    /// The number of the transaction.
+    pub serial: i64,
+    /// The leader epoch of the partition.
+    pub leader_epoch: Epoch,
+}
+
+impl Partition {
+    /// Appends a marker; `None` if its transaction has ended here already. An operator's marker has
+    /// no origin.
+    ///
+    /// # Errors
+    /// [`AppendFailure::NotLeader`] if it was sent to an earlier leader.
+    pub fn append_marker(
+        self: &Arc<Self>,
+        (producer, marker): (Producer, Marker),
+        origin: Option<MarkerOrigin>,
+    ) -> Result<Option<Receipt>, AppendFailure> {
+        let clock = self.context.clock;
+        let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
+        let mut core = self.core.lock();
+        let is_due = self.is_due(&core, producer.id, origin)?;
+        Ok(is_due.then(|| self.append_locked(&mut core, batch, Acks::All, clock.uptime())))
+    }
+
+    /// Whether [`Partition::append_marker`] would append, for a caller that is the only writer of
+    /// the partition.
+    ///
+    /// # Errors
+    /// As [`Partition::append_marker`].
+    pub fn is_marker_due(
+        &self,
+        producer: ProducerId,
+        origin: Option<MarkerOrigin>,
+    ) -> Result<bool, AppendFailure> {
+        self.is_due(&self.core.lock(), producer, origin)
+    }
+
+    fn is_due(
+        &self,
+        core: &Core,
+        producer: ProducerId,
+        origin: Option<MarkerOrigin>,
+    ) -> Result<bool, AppendFailure> {
+        let Some(MarkerOrigin { serial, leader_epoch }) = origin else { return Ok(true) };
+        if leader_epoch < self.loaded_in {
+            return Err(AppendFailure::NotLeader);
+        }
+        Ok(!core.leader.is_late_marker(producer, serial))
+    }
+}
