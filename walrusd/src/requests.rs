@@ -56,6 +56,9 @@ async fn carry_out(
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
         NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
+        NodeRequest::Transaction => {
+            return operator.transactions.answer(&operator, &operator.groups, &payload).await;
+        }
         of_client => return forwarded::carry_out(&operator, of_client, payload).await,
     };
     (Answer::Done, answer)

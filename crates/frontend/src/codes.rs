@@ -15,13 +15,18 @@ use walrus_metadata::{
 use walrus_raft::ProposeError;
 use walrus_replication::{OffsetOutOfRange, SequenceError};
 use walrus_security::Refusal as SecurityRefusal;
+use walrus_transactions::TransactionError;
 use walrus_types::batch::BatchError;
 use walrus_wire::{
     kafka_protocol::{error::ResponseError, protocol::StrBytes},
     records::RecordsError,
 };
 
-use crate::groups::Unready;
+use crate::{
+    pattern::PatternError,
+    shards::Unready,
+    transactions::{MarkerFailure, Unconfirmed},
+};
 
 /// An error in a response: a code for the client, a message for its user.
 #[derive(Debug, Clone)]
@@ -108,13 +113,20 @@ impl From<&AppendFailure> for Refusal {
         let code = match failure {
             AppendFailure::NotLeader | AppendFailure::NoLease => ResponseError::NotLeaderOrFollower,
             AppendFailure::Deleted => ResponseError::UnknownTopicOrPartition,
-            AppendFailure::NotEnoughReplicas { .. } => ResponseError::NotEnoughReplicas,
+            // All producers retry after this code, which is why Kafka uses it for both.
+            AppendFailure::NotEnoughReplicas { .. } | AppendFailure::Unverified => {
+                ResponseError::NotEnoughReplicas
+            }
             AppendFailure::TooFewCopiesAfterAppend => ResponseError::NotEnoughReplicasAfterAppend,
             AppendFailure::Sequence(error) => match error {
                 SequenceError::InvalidEpoch { .. } => ResponseError::InvalidProducerEpoch,
                 SequenceError::OutOfOrder { .. } => ResponseError::OutOfOrderSequenceNumber,
                 SequenceError::DuplicateOld { .. } => ResponseError::DuplicateSequenceNumber,
                 SequenceError::Malformed { .. } => ResponseError::InvalidRecord,
+                SequenceError::OutsideTransaction { .. } => ResponseError::InvalidTxnState,
+                SequenceError::CoordinatorFenced { .. } => {
+                    ResponseError::TransactionCoordinatorFenced
+                }
             },
             AppendFailure::TooLarge { .. } => ResponseError::MessageTooLarge,
             // Retriable: the producer repeats the batch until there is room.
@@ -162,7 +174,7 @@ impl From<&Unavailable> for Refusal {
 impl From<&Unready> for Refusal {
     fn from(unready: &Unready) -> Self {
         let code = match unready {
-            Unready::NoTopic(_) | Unready::Failed(_) => ResponseError::CoordinatorNotAvailable,
+            Unready::NoTopic(..) | Unready::Failed(_) => ResponseError::CoordinatorNotAvailable,
             Unready::NotHere(_) => ResponseError::NotCoordinator,
             Unready::Loading => ResponseError::CoordinatorLoadInProgress,
         };
@@ -192,8 +204,64 @@ impl From<&GroupError> for Refusal {
             GroupError::TimedOut => ResponseError::RequestTimedOut,
             GroupError::NotFound => ResponseError::GroupIdNotFound,
             GroupError::NonEmpty => ResponseError::NonEmptyGroup,
+            GroupError::ProducerFenced => ResponseError::InvalidProducerEpoch,
         };
         Self::new(code, error.to_string())
+    }
+}
+
+/// The codes of the newest versions of requests. `api/transactions/` has those for older ones.
+impl From<&TransactionError> for Refusal {
+    fn from(error: &TransactionError) -> Self {
+        let code = match error {
+            TransactionError::InvalidId => ResponseError::InvalidRequest,
+            TransactionError::InvalidTimeout { .. } => ResponseError::InvalidTransactionTimeout,
+            TransactionError::UnknownProducer => ResponseError::InvalidProducerIdMapping,
+            TransactionError::Fenced => ResponseError::ProducerFenced,
+            TransactionError::Concurrent => ResponseError::ConcurrentTransactions,
+            TransactionError::InvalidState => ResponseError::InvalidTxnState,
+            TransactionError::NotInTransaction => ResponseError::TransactionAbortable,
+            TransactionError::Overtaken => ResponseError::NotCoordinator,
+            TransactionError::NeedsProducerId | TransactionError::Busy => {
+                ResponseError::CoordinatorLoadInProgress
+            }
+            TransactionError::TooManyIds | TransactionError::TooManyPartitions => {
+                ResponseError::PolicyViolation
+            }
+        };
+        Self::new(code, error.to_string())
+    }
+}
+
+/// For Produce and TxnOffsetCommit, which have no code for a fenced producer.
+impl From<&Unconfirmed> for Refusal {
+    fn from(unconfirmed: &Unconfirmed) -> Self {
+        let code = match unconfirmed {
+            Unconfirmed::Refused(TransactionError::Fenced) => ResponseError::InvalidProducerEpoch,
+            Unconfirmed::Refused(error) => return Self::from(error),
+            Unconfirmed::Unavailable(_) => ResponseError::NotEnoughReplicas,
+        };
+        Self::new(code, unconfirmed.to_string())
+    }
+}
+
+impl From<PatternError> for Refusal {
+    fn from(error: PatternError) -> Self {
+        Self::new(ResponseError::InvalidRegularExpression, error.to_string())
+    }
+}
+
+impl From<&MarkerFailure> for Refusal {
+    fn from(failure: &MarkerFailure) -> Self {
+        match failure {
+            MarkerFailure::Unavailable(why) => Self::from(why),
+            MarkerFailure::Append(why) => Self::from(why),
+            MarkerFailure::Group(why) => Self::from(why),
+            // The sender knows the leader of the partition, not a coordinator.
+            MarkerFailure::Unready(why) => {
+                Self::new(ResponseError::NotLeaderOrFollower, why.to_string())
+            }
+        }
     }
 }
 

@@ -1,15 +1,14 @@
-//! Finds the coordinator of a group: the leader of the group's partition of `__consumer_offsets`.
-//! Creates that topic if a client needs it.
+//! Finds the coordinator of a group or a transactional id: the leader of its partition of an internal
+//! topic. Creates that topic if a client needs it.
 
 use std::sync::Arc;
 
 use walrus_broker::Broker;
-use walrus_metadata::Partition as Chain;
-use walrus_types::{NodeId, PartitionIndex};
+use walrus_types::NodeId;
 
 use crate::{
     api::topics::find_or_create,
-    groups::{Groups, TOPIC, Unready, index_of},
+    shards::{Coordinates, Shards, Unready},
 };
 
 /// No retention: coordinators delete old segments themselves.
@@ -20,8 +19,8 @@ const CONFIGS: &[(&str, &str)] = &[
     ("walrus.rollover.leader", "keep"),
 ];
 
-impl Groups {
-    /// The coordinator of `group`; `None` while there is none. Creates `__consumer_offsets` if it
+impl<S: Coordinates> Shards<S> {
+    /// The coordinator of `key`; `None` while there is none. Creates the internal topic if it
     /// does not exist.
     ///
     /// # Errors
@@ -29,30 +28,13 @@ impl Groups {
     pub async fn coordinator(
         &self,
         broker: &Arc<Broker>,
-        group: &str,
+        key: &str,
     ) -> Result<Option<NodeId>, Unready> {
-        let topic = match broker.topic_by_name(TOPIC) {
-            Some(topic) => topic,
-            None => {
-                let partitions = broker.config.groups.offsets_partitions;
-                let made = find_or_create(broker, TOPIC, partitions, CONFIGS).await;
-                made.map_err(|why| Unready::NoTopic(why.message))?
-            }
-        };
-        let index = PartitionIndex(index_of(&topic, group));
-        let Some(chain) = topic.topic.partition(index) else { return Ok(None) };
-        Ok(coordinates(broker, chain))
+        if broker.metadata().topic_named(S::TOPIC).is_none() {
+            let made =
+                find_or_create(broker, S::TOPIC, S::partitions(&broker.config), CONFIGS).await;
+            made.map_err(|why| Unready::NoTopic(S::TOPIC, why.message))?;
+        }
+        Ok(self.known_coordinator(broker, key))
     }
-
-    /// The coordinator of `group`, without creating `__consumer_offsets`.
-    pub fn known_coordinator(&self, broker: &Broker, group: &str) -> Option<NodeId> {
-        let topic = broker.topic_by_name(TOPIC)?;
-        let index = PartitionIndex(index_of(&topic, group));
-        coordinates(broker, topic.topic.partition(index)?)
-    }
-}
-
-/// The leader of a partition of `__consumer_offsets`.
-fn coordinates(broker: &Broker, chain: &Chain) -> Option<NodeId> {
-    broker.metadata().is_led(chain).then_some(chain.open().leader.node)
 }

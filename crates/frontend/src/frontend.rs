@@ -49,6 +49,7 @@ use crate::{
     },
     producer_ids::ProducerIds,
     text::Queues,
+    transactions::Transactions,
     unsupported_requests::UnsupportedRequests,
 };
 
@@ -79,6 +80,8 @@ pub struct Frontend {
     pub sessions: Sessions,
     /// The consumer groups that this node coordinates.
     pub groups: Groups,
+    /// The transactional ids that this node coordinates.
+    pub transactions: Transactions,
     /// Applies the rules (ACLs).
     pub authorizer: Authorizer,
     /// The audit log.
@@ -144,6 +147,7 @@ impl Frontend {
         let frontend = Arc::new(Self {
             sessions: Sessions::default(),
             groups: Groups::default(),
+            transactions: Transactions::default(),
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             audit,
             failed_logins: LogLimit::default(),
@@ -175,6 +179,11 @@ impl Frontend {
     /// Runs the group coordinators until the node shuts down.
     pub async fn run_groups(self: Arc<Self>) {
         self.groups.run(&self.broker, || self.queues.has_stopped()).await;
+    }
+
+    /// Runs the transaction coordinators until the node shuts down.
+    pub async fn run_transactions(self: Arc<Self>) {
+        self.transactions.run(&self.broker, &self.groups).await;
     }
 
     /// What the client may do with a request of this API. `None` if its user was deleted.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  connection ──┬── api ───┬── groups (coordinator) ── walrus-groups (its decisions)
-//!               └── text ──┘
+//!               └── text ──┴── transactions (coordinator) ── walrus-transactions
 //! ```
 //!
 //! Start with `connection.rs`, which reads requests, and [`Frontend`], their shared state.
@@ -21,8 +21,11 @@ pub mod log_limit;
 pub mod login;
 pub mod missing_listeners;
 pub mod net;
+pub mod pattern;
 pub mod producer_ids;
+pub mod shards;
 pub mod text;
+pub mod transactions;
 pub mod unsupported_requests;
 
 pub use frontend::{Frontend, ServesOperators};

@@ -164,6 +164,11 @@ impl Access {
         self.sees((ResourceType::Group, name), |needs| needs.group)
     }
 
+    /// Whether a list may contain this transactional id.
+    pub fn sees_transactional_id(&self, name: &str) -> bool {
+        self.sees((ResourceType::TransactionalId, name), |needs| needs.transactional_id)
+    }
+
     /// Whether the client may create this topic by using it.
     ///
     /// # Errors
@@ -295,9 +300,10 @@ impl Checked {
             ResourceType::DelegationToken => ResponseError::DelegationTokenAuthorizationFailed,
         };
         let user = principal.strip_prefix("User:").unwrap_or(principal);
-        // A consumer reads the group next, which includes to describe it.
+        // A consumer reads the group next, and a producer writes. Both include to describe.
         let useful = match (resource, api) {
             (ResourceType::Group, Api::FindCoordinator | Api::OffsetFetch) => Operation::Read,
+            (ResourceType::TransactionalId, Api::FindCoordinator) => Operation::Write,
             _ => operation,
         };
         let what = match resource {

@@ -48,6 +48,12 @@ pub const fn needs(api: Api) -> Needs {
         // Creating a missing topic is checked like CreateTopics.
         Api::Metadata => topic(O::Describe),
         Api::OffsetCommit => Needs { topic: Some(O::Read), ..group(O::Read) },
+        Api::AddPartitionsToTxn => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
+        Api::AddOffsetsToTxn => Needs { transactional_id: Some(O::Write), ..group(O::Read) },
+        Api::EndTxn => Needs { transactional_id: Some(O::Write), ..NOTHING },
+        Api::TxnOffsetCommit => {
+            Needs { transactional_id: Some(O::Write), topic: Some(O::Read), ..group(O::Read) }
+        }
         Api::OffsetFetch => Needs { topic: Some(O::Describe), ..group(O::Describe) },
         Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
         Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
@@ -87,10 +93,12 @@ pub const fn needs(api: Api) -> Needs {
         | Api::AlterPartitionReassignments
         | Api::ElectLeaders
         | Api::UpdateFeatures
+        | Api::WriteTxnMarkers
         | Api::UnregisterBroker => cluster(O::Alter),
-        Api::DescribeTransactions | Api::ListTransactions => {
-            Needs { transactional_id: Some(O::Describe), ..NOTHING }
+        Api::DescribeTransactions => {
+            Needs { transactional_id: Some(O::Describe), ..topic(O::Describe) }
         }
+        Api::ListTransactions => Needs { transactional_id: Some(O::Describe), ..NOTHING },
         Api::ApiVersions
         | Api::SaslHandshake
         | Api::SaslAuthenticate

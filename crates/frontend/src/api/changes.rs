@@ -47,6 +47,10 @@ pub(super) fn subjects(body: &Body) -> Option<String> {
             let deleted = body.deletions.iter().map(|one| one.name.as_str());
             list("user", deleted.chain(body.upsertions.iter().map(|one| one.name.as_str())))
         }
+        Body::Admin(AdminBody::WriteTxnMarkers(body)) => {
+            let topics = body.markers.iter().flat_map(|marker| &marker.topics);
+            list("topic", topics.map(|one| one.name.as_str()))
+        }
         _ => return None,
     })
 }

@@ -1,7 +1,7 @@
-//! FindCoordinator, versions 0 to 6: the coordinator of a group.
+//! FindCoordinator, versions 0 to 6: the coordinator of a group or a transactional id.
 //!
-//! The coordinator is the leader of the group's partition of `__consumer_offsets`. The first
-//! request creates that topic. There are no coordinators of transactions or share groups yet.
+//! The coordinator is the leader of a partition of `__consumer_offsets` or `__transaction_state`.
+//! The first request creates that topic. There are no share groups.
 
 use std::sync::Arc;
 
@@ -16,25 +16,22 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::{Head, leader_wait::LeaderWait};
+use super::{Head, leader_wait::LeaderWait, transactions};
 use crate::{
     cluster_view::Endpoint,
     codes::Refusal,
     frontend::Frontend,
-    groups::Unready,
     net::{client::Client, replies::Reply},
+    shards::Unready,
 };
-
-/// The message for producers with a transactional id.
-pub(super) const NO_TRANSACTIONS: &str =
-    "Walrus does not support transactions yet: remove transactional.id from the producer";
 
 /// The first version with several keys in one request.
 const BATCH_SINCE: i16 = 4;
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
+const SHARE: i8 = 2;
 
-/// Returns the coordinators of the given groups.
+/// Returns the coordinators of the given groups or transactional ids.
 pub fn begin(
     frontend: &Arc<Frontend>,
     client: &Client,
@@ -43,7 +40,20 @@ pub fn begin(
 ) -> Reply {
     let keys =
         if head.version >= BATCH_SINCE { request.coordinator_keys } else { vec![request.key] };
-    if let Some(refusal) = refusal(request.key_type, client.connection.software().as_deref()) {
+    let kind = request.key_type;
+    let served = match kind {
+        GROUP => Ok(()),
+        TRANSACTION => {
+            transactions::check_available(frontend, client.connection.software().as_deref())
+        }
+        SHARE => {
+            Err(Refusal::invalid("Walrus does not support share groups: use a consumer group"))
+        }
+        other => Err(Refusal::invalid(format!(
+            "unknown coordinator type {other}: use 0 (group) or 1 (transaction)"
+        ))),
+    };
+    if let Err(refusal) = served {
         let refused = keys.into_iter().map(|key| (key, Err(refusal.clone())));
         return head.ready(&respond(head.version, refused.collect()));
     }
@@ -53,8 +63,11 @@ pub fn begin(
         let mut leader_wait = frontend.leader_wait(began);
         let mut found = Vec::with_capacity(keys.len());
         for key in keys {
-            let one = match head.access.group(&key) {
-                Ok(()) => group(&frontend, &endpoints, &key, &mut leader_wait).await,
+            let access = &head.access;
+            let may =
+                if kind == GROUP { access.group(&key) } else { access.transactional_id(&key) };
+            let one = match may {
+                Ok(()) => endpoint(&frontend, &endpoints, (kind, &key), &mut leader_wait).await,
                 Err(refusal) => Err(refusal),
             };
             found.push((key, one));
@@ -63,13 +76,13 @@ pub fn begin(
     })
 }
 
-async fn group(
+async fn endpoint(
     frontend: &Arc<Frontend>,
     endpoints: &[Endpoint],
-    group: &str,
+    of: (i8, &str),
     leader_wait: &mut LeaderWait<'_>,
 ) -> Result<Endpoint, Refusal> {
-    let coordinator = coordinator(frontend, group, leader_wait).await;
+    let coordinator = coordinator(frontend, of, leader_wait).await;
     let coordinator = coordinator.map_err(|why| Refusal::from(&why))?;
     let known = endpoints.iter().find(|endpoint| Some(endpoint.id) == coordinator);
     known.cloned().ok_or_else(|| {
@@ -78,54 +91,35 @@ async fn group(
                 "the coordinator {node} has no listener of the name that this client uses: start \
                  it with the same --listener names as the other nodes"
             ),
-            None => "the group has no coordinator at the moment, a new one is being elected: retry"
-                .into(),
+            None => {
+                "there is no coordinator at the moment, a new one is being elected: retry".into()
+            }
         };
         Refusal::new(ResponseError::CoordinatorNotAvailable, why)
     })
 }
 
-/// Finds the coordinator of a group. When a coordinator fails, its members look for the next one at
+/// Finds a coordinator. When one fails, its clients look for the next one at
 /// once. A client that gets the failed node again retries only after a second. So the response
 /// waits a moment for the new coordinator, and then reports that there is none.
 async fn coordinator(
     frontend: &Arc<Frontend>,
-    group: &str,
+    (kind, key): (i8, &str),
     leader_wait: &mut LeaderWait<'_>,
 ) -> Result<Option<NodeId>, Unready> {
     loop {
         leader_wait.metadata();
-        let found = frontend.groups.coordinator(frontend, group).await?;
+        let found = if kind == GROUP {
+            frontend.groups.coordinator(frontend, key).await?
+        } else {
+            frontend.transactions.coordinator(frontend, key).await?
+        };
         let lost = frontend.failed_nodes();
         let found = found.filter(|node| !lost.contains(node));
         if found.is_some() || !leader_wait.wait(true).await {
             return Ok(found);
         }
     }
-}
-
-/// The error for types that have no coordinator; `None` for groups.
-fn refusal(key_type: i8, software: Option<&str>) -> Option<Refusal> {
-    match key_type {
-        GROUP => None,
-        TRANSACTION => Some(no_transactions(software)),
-        other => Some(Refusal::invalid(format!("unknown coordinator type {other}: use 0 (group)"))),
-    }
-}
-
-/// The error for clients with a transactional id, chosen so that the client stops and shows it.
-///
-/// librdkafka stops only at authorization errors, whose message it shows, and retries all others
-/// for ever. The Java client stops at every fatal code, but shows the message only of codes that it
-/// does not expect. The Java client sends its name in ApiVersions.
-pub(super) fn no_transactions(software: Option<&str>) -> Refusal {
-    let is_java = software.is_some_and(|name| name.starts_with("apache-kafka-java"));
-    let code = if is_java {
-        ResponseError::InvalidRequest
-    } else {
-        ResponseError::TransactionalIdAuthorizationFailed
-    };
-    Refusal::new(code, NO_TRANSACTIONS)
 }
 
 fn respond(
@@ -167,17 +161,11 @@ mod tests {
     fn every_version_returns_the_coordinator_or_an_error() {
         let node = Endpoint { id: NodeId(2), host: "h".into(), port: 9092, rack: None };
         for version in 0..=6 {
-            for (key_type, expected) in [
-                (GROUP, (0, 2, 9092)),
-                (TRANSACTION, (53, -1, -1)),
-                (2, (ResponseError::InvalidRequest.code(), -1, -1)),
-            ] {
-                let one = || {
-                    (
-                        StrBytes::from_static_str("g"),
-                        refusal(key_type, None).map_or(Ok(node.clone()), Err),
-                    )
-                };
+            let refused = Refusal::invalid("why");
+            for (outcome, expected) in
+                [(Ok(node.clone()), (0, 2, 9092)), (Err(refused), (42, -1, -1))]
+            {
+                let one = || (StrBytes::from_static_str("g"), outcome.clone());
                 let found = if version >= BATCH_SINCE { vec![one(), one()] } else { vec![one()] };
                 let asked = found.len();
                 let response = respond(version, found);
@@ -188,21 +176,8 @@ mod tests {
                 } else {
                     vec![(response.error_code, response.node_id.0, response.port)]
                 };
-                assert_eq!(told, vec![expected; asked], "v{version} {key_type}");
+                assert_eq!(told, vec![expected; asked], "v{version}");
             }
-        }
-    }
-    #[test]
-    fn a_transactional_producer_gets_a_fatal_error_code() {
-        for (software, expected) in [
-            (None, ResponseError::TransactionalIdAuthorizationFailed),
-            (Some("librdkafka 2.12.1"), ResponseError::TransactionalIdAuthorizationFailed),
-            (Some("confluent-kafka-python 2.1"), ResponseError::TransactionalIdAuthorizationFailed),
-            (Some("apache-kafka-java 4.1.0"), ResponseError::InvalidRequest),
-        ] {
-            let refusal = no_transactions(software);
-            assert_eq!(refusal.code, expected, "{software:?}");
-            assert!(refusal.words().is_some_and(|why| why.contains("transactional.id")));
         }
     }
 }

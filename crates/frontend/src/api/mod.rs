@@ -13,7 +13,6 @@ pub mod fetch;
 pub mod find_coordinator;
 pub mod groups;
 mod head;
-pub mod init_producer_id;
 pub mod leader_wait;
 pub mod list_offsets;
 pub mod metadata;
@@ -24,6 +23,7 @@ pub mod sasl;
 mod test_cluster;
 pub mod tools;
 pub mod topics;
+pub mod transactions;
 pub mod versions;
 
 use std::sync::Arc;
@@ -134,7 +134,15 @@ async fn dispatch(frontend: &Arc<Frontend>, client: &mut Client, request: Reques
         Body::DeleteTopics(body) => topics::delete(frontend, head, body).await,
         Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).await,
         Body::DeleteRecords(body) => delete_records::begin(frontend, head, body).await,
-        Body::InitProducerId(body) => init_producer_id::begin(frontend, client, head, body).await,
+        Body::InitProducerId(body) => transactions::init(frontend, client, head, body).await,
+        Body::AddPartitionsToTxn(body) => {
+            transactions::add_partitions(frontend, client, head, body).await
+        }
+        Body::AddOffsetsToTxn(body) => {
+            transactions::add_offsets(frontend, client, head, body).await
+        }
+        Body::EndTxn(body) => transactions::end(frontend, client, head, body).await,
+        Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).await,
         Body::OffsetForLeaderEpoch(body) => {
             offset_for_leader_epoch::begin(frontend, head, body).await
         }

@@ -5,7 +5,7 @@
 //! which always has version 0.
 
 use tracing::debug;
-use walrus_metadata::{FeatureLevel, Metadata, features::CONFIG};
+use walrus_metadata::{Feature, FeatureLevel, Metadata, features::CONFIG};
 use walrus_wire::{
     kafka_protocol::{
         error::ResponseError,
@@ -28,6 +28,9 @@ use crate::{
 const SOFTWARE_SINCE: i16 = 3;
 /// The first version with features.
 const FEATURES_SINCE: i16 = 3;
+/// Kafka's features by which clients choose a protocol, with their level and what brings them.
+pub(super) const KAFKA_FEATURES: &[(&str, i16, Feature)] =
+    &[("transaction.version", 2, Feature::Transactions)];
 
 /// Returns the supported versions and stores the client's software name.
 pub fn begin(
@@ -43,23 +46,24 @@ pub fn begin(
     head.ready(&with_features(response, &frontend.metadata()))
 }
 
-/// The feature level as a feature of Kafka.
-fn with_features(response: ApiVersionsResponse, metadata: &Metadata) -> ApiVersionsResponse {
+/// The feature level as a feature of Kafka, and Kafka's own features that come with it.
+fn with_features(mut response: ApiVersionsResponse, metadata: &Metadata) -> ApiVersionsResponse {
     let level = |level: FeatureLevel| i16::try_from(level.0).unwrap_or(i16::MAX);
-    let name = StrBytes::from_static_str(CONFIG);
-    let supported = SupportedFeatureKey::default()
-        .with_name(name.clone())
-        .with_min_version(level(FeatureLevel::FIRST))
-        .with_max_version(level(FeatureLevel::NEWEST));
-    let finalized = level(metadata.features().level());
-    let finalized = FinalizedFeatureKey::default()
-        .with_name(name)
-        .with_min_version_level(finalized)
-        .with_max_version_level(finalized);
-    response
-        .with_supported_features(vec![supported])
-        .with_finalized_features(vec![finalized])
-        .with_finalized_features_epoch(i64::try_from(metadata.applied()).unwrap_or(i64::MAX))
+    let features = metadata.features();
+    let own =
+        (CONFIG, level(FeatureLevel::FIRST), level(FeatureLevel::NEWEST), level(features.level()));
+    let of_kafka = KAFKA_FEATURES.iter().filter(|(_, _, feature)| features.allows(*feature));
+    for (name, min, max, finalized) in
+        of_kafka.map(|&(name, level, _)| (name, level, level, level)).chain([own])
+    {
+        let name = StrBytes::from_static_str(name);
+        let supported = SupportedFeatureKey::default().with_name(name.clone());
+        response.supported_features.push(supported.with_min_version(min).with_max_version(max));
+        let key = FinalizedFeatureKey::default().with_name(name);
+        let key = key.with_min_version_level(finalized).with_max_version_level(finalized);
+        response.finalized_features.push(key);
+    }
+    response.with_finalized_features_epoch(i64::try_from(metadata.applied()).unwrap_or(i64::MAX))
 }
 
 fn respond(

@@ -1,72 +1,46 @@
 //! Converts the records of the group coordinator to batches of the log, and back.
 
-use bytes::BytesMut;
 use walrus_broker::partition::Prepared;
-use walrus_groups::records::Record;
+use walrus_groups::records::{DecodeError, Record};
 use walrus_types::{
     TimestampMs,
-    batch::{self, BatchHeader},
-    limits,
+    marker::{self, Producer},
 };
-use walrus_wire::records::{NewRecord, Records, RecordsError, build_batch};
 
-/// The size of a batch. The record of a commit or a group is always smaller.
-const BATCH_BYTES: usize = 12 << 20;
+use crate::shards::log::{self, Stored};
 
-/// Encodes records as batches.
+/// Encodes records as batches. A marker is one of its own, and so are the offsets of a transaction.
 pub(super) fn batches(records: &[Record], timestamp: TimestampMs) -> Vec<Prepared> {
-    let mut batches = Vec::new();
-    let mut encoded: Vec<(Vec<u8>, Option<Vec<u8>>)> = Vec::new();
-    let mut bytes = 0;
-    for record in records {
-        let (key, value) = record.encode();
-        let more = key.len() + value.as_ref().map_or(0, Vec::len);
-        if bytes + more > BATCH_BYTES && !encoded.is_empty() {
-            batches.push(batch(&encoded, timestamp));
-            encoded.clear();
-            bytes = 0;
+    let is_marker = |record: &Record| matches!(record, Record::Marker { .. });
+    let runs =
+        records.chunk_by(|a, b| transaction(a) == transaction(b) && !is_marker(a) && !is_marker(b));
+    let encode = |run: &[Record]| match &run[0] {
+        Record::Marker { producer, marker } => {
+            vec![Prepared::own(&marker::build(*producer, *marker, timestamp))]
         }
-        bytes += more;
-        encoded.push((key, value));
-    }
-    if !encoded.is_empty() {
-        batches.push(batch(&encoded, timestamp));
-    }
-    batches
+        first => log::batches(run.iter().map(Record::encode), transaction(first), timestamp),
+    };
+    runs.flat_map(encode).collect()
 }
 
-fn batch(encoded: &[(Vec<u8>, Option<Vec<u8>>)], timestamp: TimestampMs) -> Prepared {
-    let records: Vec<NewRecord<'_>> = encoded
-        .iter()
-        .map(|(key, value)| NewRecord {
-            timestamp,
-            key: Some(key),
-            value: value.as_deref(),
-            headers: &[],
-        })
-        .collect();
-    let bytes = build_batch(&records);
-    let header = BatchHeader::parse(&bytes).expect("it was just built");
-    Prepared { header, bytes: BytesMut::from(&bytes[..]), stamped: false }
+const fn transaction(record: &Record) -> Option<Producer> {
+    if let Record::PendingOffset { producer, .. } = record { Some(*producer) } else { None }
 }
 
-/// Decodes the records of whole batches. Returns the number of records that were skipped because a
-/// later version wrote them: damaged batches do not get here.
-pub(super) fn read(bytes: &[u8], mut each: impl FnMut(Record)) -> Result<usize, RecordsError> {
-    let mut unread = 0;
-    for batch in batch::batches(bytes) {
-        let (_, batch) = batch.map_err(RecordsError::Batch)?;
-        let records = Records::decode(batch, limits::INFLATED_BYTES_MAX)?;
-        for record in &records {
-            let record = record?;
-            match record.key.map(|key| Record::decode(key, record.value)) {
-                Some(Ok(Some(record))) => each(record),
-                Some(Ok(None)) => {}
-                Some(Err(_)) | None => unread += 1,
-            }
-        }
+/// Decodes a record of the log; `None` for kinds that are ignored.
+pub(super) fn decode(
+    Stored { header, key, value }: Stored<'_>,
+) -> Result<Option<Record>, DecodeError> {
+    let producer = header.producer();
+    if header.is_control() {
+        return Ok(header.marker.map(|marker| Record::Marker { producer, marker }));
     }
-    Ok(unread)
+    let record = Record::decode(key, value)?;
+    Ok(if header.is_transactional() {
+        record.map(|one| one.in_transaction(producer))
+    } else {
+        record
+    })
 }
 
 #[cfg(test)]
@@ -91,11 +65,31 @@ mod tests {
             let records: Vec<Record> = (0..count).map(|at| record(at, words)).collect();
             let batches = batches(&records, TimestampMs(9));
             assert_eq!(batches.len(), expected, "{count} records");
-            let mut back = Vec::new();
-            for batch in &batches {
-                assert_eq!(read(&batch.bytes, |record| back.push(record)), Ok(0));
-            }
-            assert_eq!(back, records);
+            assert_eq!(read(&batches), records);
         }
+    }
+
+    #[test]
+    fn offsets_of_transactions_and_markers_keep_their_producer() {
+        let (a, b) = (Producer::new(1, 0), Producer::new(2, 7));
+        let marker = marker::Marker { ending: marker::Ending::Commit, coordinator_epoch: 3 };
+        let records = [
+            record(0, 0),
+            record(2, 0).in_transaction(a),
+            record(4, 0).in_transaction(a),
+            record(2, 0).in_transaction(b),
+            Record::Marker { producer: a, marker },
+            Record::Marker { producer: b, marker },
+        ];
+        let batches = batches(&records, TimestampMs(9));
+        assert_eq!((batches.len(), read(&batches)), (5, records.to_vec()));
+    }
+
+    fn read(batches: &[Prepared]) -> Vec<Record> {
+        let mut back = Vec::new();
+        for batch in batches {
+            log::each_record(&batch.bytes, |stored| back.extend(decode(stored).unwrap())).unwrap();
+        }
+        back
     }
 }

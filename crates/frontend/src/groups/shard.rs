@@ -28,19 +28,19 @@ use walrus_broker::{
 use walrus_groups::{
     Answer, AppendId, At, Coordinator, Effect, Loader, Outcome, Waiter, records::Record,
 };
-use walrus_metadata::{Command, Prune};
-use walrus_raft::ProposeError;
-use walrus_replication::{Acks, RollReason, Stored};
+use walrus_replication::{Acks, RollReason, SequenceError, Stored};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
 
-use super::{Unready, records};
+use super::records;
+use crate::shards::{
+    Unready,
+    log::{self, REFUSED_AFTER, RewriteError},
+};
 
 /// The longest sleep of [`Shard::run`]. New work wakes it up.
 const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 /// Records per batch when the whole state is written.
 const STATE_RECORDS_PER_BATCH: usize = 1_000;
-/// The shortest time until a rejected change is answered, because clients retry at once.
-const REFUSED_AFTER: Duration = Duration::from_millis(500);
 
 /// The groups of one partition.
 #[derive(Debug)]
@@ -123,7 +123,10 @@ impl PendingAnswer {
                 self.shard.partition.check_lease().map_err(Unready::NotHere)?;
             }
             // These are committed in the log, so they are valid even with another leader.
-            Answer::Commit(_) | Answer::DeleteOffsets(_) | Answer::DeleteGroup(_) => {}
+            Answer::Commit(_)
+            | Answer::DeleteOffsets(_)
+            | Answer::DeleteGroup(_)
+            | Answer::Marker(_) => {}
         }
         Ok(answer)
     }
@@ -133,6 +136,9 @@ impl PendingAnswer {
 fn outcome(failure: &AppendFailure) -> Option<Outcome> {
     match failure {
         AppendFailure::TooLarge { .. } => Some(Outcome::TooLarge),
+        AppendFailure::Sequence(
+            SequenceError::InvalidEpoch { .. } | SequenceError::CoordinatorFenced { .. },
+        ) => Some(Outcome::Fenced),
         // Another node is the coordinator now, and reads from the log whether they are stored.
         AppendFailure::NotLeader | AppendFailure::Deleted => None,
         other => (other.stored() == Stored::No).then_some(Outcome::Refused),
@@ -285,6 +291,11 @@ impl Shard {
         batches.map(append).collect()
     }
 
+    /// The partition of `__consumer_offsets`.
+    pub const fn partition(&self) -> &Arc<Partition> {
+        &self.partition
+    }
+
     /// Whether this node no longer coordinates these groups.
     pub fn has_resigned(&self) -> bool {
         self.core.lock().coordinator.is_none()
@@ -424,10 +435,8 @@ impl Shard {
     fn needs_rewrite(&self, broker: &Broker) -> bool {
         let core = self.core.lock();
         let Some(coordinator) = &core.coordinator else { return false };
-        let marks = self.partition.marks();
-        let live = u64::try_from(coordinator.live_records()).unwrap_or(u64::MAX);
-        let spent_max = u64::from(broker.config.groups.spent_records_max);
-        marks.log_end.since(marks.log_start.max(core.tried_at)) > live.saturating_add(spent_max)
+        let spent_max = broker.config.groups.spent_records_max;
+        log::is_spent(&self.partition, core.tried_at, coordinator.live_records(), spent_max)
     }
 
     /// Writes the whole state to a new segment and deletes the older ones. Requests wait meanwhile.
@@ -481,24 +490,8 @@ impl Shard {
                 return Err(RewriteError::NotCommitted);
             }
         }
-        let marks = self.partition.marks();
-        if marks.log_end.since(from) < u64::try_from(state.len()).unwrap_or(u64::MAX) {
-            return Err(RewriteError::NotCommitted);
-        }
-        let expected = marks.epoch;
-        let prune = Prune { partition: self.partition.id(), expected, log_start: from };
-        let proposed = broker.raft.propose(&Command::Prune(vec![prune])).await;
-        proposed.map(drop).map_err(RewriteError::from)
+        log::delete_before(broker, &self.partition, (from, state.len())).await
     }
-}
-
-/// Why the state could not be rewritten. The old segments are still complete.
-#[derive(Debug, thiserror::Error)]
-enum RewriteError {
-    #[error("a part of the state was not committed")]
-    NotCommitted,
-    #[error("the old segments could not be deleted: {0}")]
-    Prune(#[from] ProposeError),
 }
 
 fn at(clock: Clock) -> At {

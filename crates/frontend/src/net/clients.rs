@@ -124,6 +124,11 @@ impl Connection {
         Arc::new(Self::new(0, address, UptimeMs(0)))
     }
 
+    /// Later connections to this node have greater numbers.
+    pub const fn number(&self) -> u64 {
+        self.number
+    }
+
     /// Counts a request before it is decoded.
     pub fn count_received(&self, bytes: usize, now: UptimeMs) {
         self.requests.fetch_add(1, Relaxed);

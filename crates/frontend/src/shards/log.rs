@@ -1,4 +1,4 @@
-//! Loads the groups of a partition of `__consumer_offsets` from its log.
+//! Reads and writes the log of a coordinator.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,26 +6,35 @@ use tokio::{
     sync::Notify,
     time::{Instant, timeout},
 };
-use tracing::{info, warn};
+use tracing::warn;
 use walrus_broker::{
     Broker,
-    partition::{Partition, read::FetchFailure, remote_read},
+    partition::{Partition, Prepared, read::FetchFailure, remote_read},
 };
-use walrus_groups::Loader;
+use walrus_metadata::{Command, Prune};
+use walrus_raft::ProposeError;
 use walrus_storage::segment::HeldFor;
-use walrus_types::Offset;
-use walrus_wire::records::RecordsError;
-
-use super::{records, shard::Shard};
+use walrus_types::{
+    Offset, TimestampMs,
+    batch::{self, BatchHeader},
+    fields::DecodeError,
+    limits,
+    marker::Producer,
+};
+use walrus_wire::records::{NewRecord, Records, RecordsError, build_batch_in};
 
 /// Bytes per read.
 const READ_BYTES: usize = 1 << 20;
 /// How often the high watermark is checked while records are not committed yet.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
+/// The size of a batch. A single record is always smaller.
+const BATCH_BYTES: usize = 12 << 20;
+/// The shortest time until a rejected change is answered, because clients retry at once.
+pub(crate) const REFUSED_AFTER: Duration = Duration::from_millis(500);
 
-/// Why the groups of a partition could not be loaded.
+/// Why the state of a coordinator could not be loaded.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum LoadError {
+pub enum LoadError {
     #[error("another node leads the partition now")]
     NotLeader,
     #[error("{0}")]
@@ -36,17 +45,35 @@ pub(super) enum LoadError {
     NoProgress(Offset),
 }
 
+/// A record of the log, with the header of its batch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Stored<'a> {
+    pub(crate) header: &'a BatchHeader,
+    pub(crate) key: &'a [u8],
+    pub(crate) value: Option<&'a [u8]>,
+}
+
+/// Applies a record to the state that is being loaded.
+pub(crate) type Replay<'a> = &'a mut (dyn FnMut(Stored<'_>) -> Result<(), DecodeError> + Send);
+
+/// How much was read.
+pub(crate) struct Read {
+    pub(crate) records: u64,
+    pub(crate) took_ms: u128,
+}
+
 /// Reads the log up to its present end. This includes records that an earlier coordinator appended
 /// and that were not committed yet.
-pub(super) async fn load(
+pub(crate) async fn read(
     broker: &Arc<Broker>,
     partition: &Arc<Partition>,
-) -> Result<Arc<Shard>, LoadError> {
+    replay: Replay<'_>,
+) -> Result<Read, LoadError> {
     let began = Instant::now();
     let marks = partition.marks();
     let (mut from, end) = (marks.log_start, marks.log_end);
-    let (mut loader, mut count, mut unread) = (Loader::default(), 0_u64, 0);
-    let whose: HeldFor = Arc::new("the coordinator, which loads its groups");
+    let (mut records, mut unread) = (0_u64, 0_u64);
+    let whose: HeldFor = Arc::new("a coordinator, which loads its state");
     while from < end {
         wait_for_commit(partition, from).await?;
         let read = remote_read::read_committed(broker, partition, (from, READ_BYTES), &whose).await;
@@ -56,9 +83,9 @@ pub(super) async fn load(
             continue;
         };
         for bytes in &chunk.bytes {
-            unread += records::read(bytes, |record| {
-                count += 1;
-                loader.replay(record);
+            each_record(bytes, |stored| {
+                records += 1;
+                unread += u64::from(replay(stored).is_err());
             })?;
         }
         if chunk.next <= at {
@@ -69,15 +96,29 @@ pub(super) async fn load(
     if unread > 0 {
         warn!(
             partition = %partition.id(), unread,
-            "records of consumer groups were skipped: a later version of Walrus wrote them"
+            "a coordinator skipped records of its log: a later version of Walrus wrote them"
         );
     }
-    let shard = Shard::begin(broker, partition, loader);
-    // Remove offsets of topics that were deleted before these groups were loaded.
-    shard.forget_unknown(broker);
-    let took_ms = began.elapsed().as_millis();
-    info!(partition = %partition.id(), records = count, took_ms, "group coordinator loaded");
-    Ok(shard)
+    Ok(Read { records, took_ms: began.elapsed().as_millis() })
+}
+
+/// Calls `each` with the records of whole batches.
+pub(crate) fn each_record(
+    bytes: &[u8],
+    mut each: impl FnMut(Stored<'_>),
+) -> Result<(), RecordsError> {
+    for batch in batch::batches(bytes) {
+        let (header, batch) = batch?;
+        for record in &Records::decode(batch, limits::INFLATED_BYTES_MAX)? {
+            let record = record?;
+            each(Stored {
+                header: &header,
+                key: record.key.unwrap_or_default(),
+                value: record.value,
+            });
+        }
+    }
+    Ok(())
 }
 
 async fn wait_for_commit(partition: &Partition, from: Offset) -> Result<(), LoadError> {
@@ -94,4 +135,64 @@ async fn wait_for_commit(partition: &Partition, from: Offset) -> Result<(), Load
             drop(timeout(LOOK_AGAIN, committed.notified()).await);
         }
     }
+}
+
+/// Encodes keys and values as batches, which belong to the transaction of a producer if one is given.
+pub(crate) fn batches(
+    records: impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)>,
+    transaction: Option<Producer>,
+    timestamp: TimestampMs,
+) -> Vec<Prepared> {
+    let encoded: Vec<_> = records.collect();
+    let (mut batches, mut some, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (key, value) in &encoded {
+        let more = key.len() + value.as_ref().map_or(0, Vec::len);
+        if bytes + more > BATCH_BYTES && !some.is_empty() {
+            batches.push(Prepared::own(&build_batch_in(&some, transaction)));
+            (some, bytes) = (Vec::new(), 0);
+        }
+        bytes += more;
+        some.push(NewRecord { timestamp, key: Some(key), value: value.as_deref(), headers: &[] });
+    }
+    if !some.is_empty() {
+        batches.push(Prepared::own(&build_batch_in(&some, transaction)));
+    }
+    batches
+}
+
+/// Whether the log has more than `spent_max` outdated records since `tried_at`, beside the `live`
+/// ones that make up the state.
+pub(crate) fn is_spent(
+    partition: &Partition,
+    tried_at: Offset,
+    live: usize,
+    spent_max: u32,
+) -> bool {
+    let marks = partition.marks();
+    let live = u64::try_from(live).unwrap_or(u64::MAX);
+    marks.log_end.since(marks.log_start.max(tried_at)) > live.saturating_add(spent_max.into())
+}
+
+/// Why the state could not be rewritten. The old segments are still complete.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RewriteError {
+    #[error("a part of the state was not committed")]
+    NotCommitted,
+    #[error("the old segments could not be deleted: {0}")]
+    Prune(#[from] ProposeError),
+}
+
+/// Deletes the log before `from`, after which the whole state of `records` records was committed.
+pub(crate) async fn delete_before(
+    broker: &Broker,
+    partition: &Partition,
+    (from, records): (Offset, usize),
+) -> Result<(), RewriteError> {
+    let marks = partition.marks();
+    if marks.high_watermark < from.plus(i64::try_from(records).unwrap_or(i64::MAX)) {
+        return Err(RewriteError::NotCommitted);
+    }
+    let prune = Prune { partition: partition.id(), expected: marks.epoch, log_start: from };
+    broker.raft.propose(&Command::Prune(vec![prune])).await?;
+    Ok(())
 }

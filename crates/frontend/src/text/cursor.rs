@@ -23,7 +23,7 @@ pub(super) enum CursorError {
 impl From<Unready> for CursorError {
     fn from(why: Unready) -> Self {
         match why {
-            Unready::NoTopic(_) | Unready::NotHere(_) | Unready::Loading => {
+            Unready::NoTopic(..) | Unready::NotHere(_) | Unready::Loading => {
                 Self::NotHere(why.to_string())
             }
             Unready::Failed(_) => Self::Failed(why.to_string()),

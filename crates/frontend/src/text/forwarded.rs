@@ -31,7 +31,10 @@ pub async fn carry_out(
     payload: Bytes,
 ) -> (Answer, Bytes) {
     let topic = match request {
-        NodeRequest::Lag | NodeRequest::Vitals | NodeRequest::Operator => {
+        NodeRequest::Lag
+        | NodeRequest::Vitals
+        | NodeRequest::Operator
+        | NodeRequest::Transaction => {
             return (
                 Answer::Failed("internal error: not a request of the text protocol".into()),
                 Bytes::new(),
@@ -71,7 +74,10 @@ pub async fn carry_out(
         NodeRequest::Read { partition, from, bytes_max, .. } => {
             leader_read::read(frontend, topic, partition, (from, bytes_max)).await
         }
-        NodeRequest::Lag | NodeRequest::Vitals | NodeRequest::Operator => {
+        NodeRequest::Lag
+        | NodeRequest::Vitals
+        | NodeRequest::Operator
+        | NodeRequest::Transaction => {
             unreachable!("rejected above")
         }
         NodeRequest::State { .. } => {

@@ -10,6 +10,7 @@ use walrus_broker::{
     TopicView,
     partition::{
         EpochDeadline, Partition,
+        aborted::aborted_in,
         read::{self, FetchFailure},
         registry::Unavailable,
         remote_read,
@@ -17,9 +18,9 @@ use walrus_broker::{
 };
 use walrus_metadata::Feature;
 use walrus_storage::segment::HeldFor;
-use walrus_types::{Epoch, Offset, TopicPartition};
+use walrus_types::{Epoch, Offset, TopicPartition, batch};
 use walrus_wire::{
-    fetch::{Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
+    fetch::{Aborted, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
     kafka_protocol::{
         error::ResponseError,
         messages::{FetchRequest, TopicName},
@@ -44,7 +45,7 @@ const ANSWER_BYTES_MAX: usize = 55 << 20;
 /// Longest wait, whatever the client requests.
 const WAIT_MAX: Duration = Duration::from_secs(300);
 /// The isolation level `read_committed`.
-const READ_COMMITTED: i8 = 1;
+pub(crate) const READ_COMMITTED: i8 = 1;
 
 /// One Fetch request in progress.
 pub(super) struct Gathering {
@@ -77,6 +78,8 @@ struct Records {
     pieces: Vec<bytes::Bytes>,
     total: usize,
     commit: Offset,
+    last_stable: Offset,
+    aborted: Vec<Aborted>,
     log_start: Offset,
 }
 
@@ -217,12 +220,15 @@ impl Gathering {
         let marks = partition.marks();
         let metadata = self.frontend.metadata();
         let chain = metadata.partition(partition.id()).ok_or(Unavailable::Unknown)?;
+        let log_start = marks.log_start.max(chain.log_start());
         let mut records = Records {
             commit: marks.high_watermark,
-            log_start: marks.log_start.max(chain.log_start()),
+            last_stable: marks.last_stable.max(log_start),
+            log_start,
             ..Records::default()
         };
-        let (of, from) = ((partition.id(), marks), (wanted.from, &self.whose));
+        let readable = if self.committed_only { marks.stable_only() } else { marks };
+        let (of, from) = ((partition.id(), readable), (wanted.from, &self.whose));
         let Some(place) = read::locate(&self.frontend.store, chain, of, from)? else {
             return Ok((records, None));
         };
@@ -242,6 +248,13 @@ impl Gathering {
         // As in Kafka, a batch over the limit is returned only if it is the first of the response.
         if first || chunk.total <= left {
             records.total = chunk.total;
+            if self.committed_only && has_transactions(&chunk.bytes) {
+                let found = aborted_in(&self.frontend, partition, wanted.from..chunk.next).await?;
+                let listed = found
+                    .iter()
+                    .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
+                records.aborted = listed.collect();
+            }
             let known = wanted.leader_epoch;
             let is_newer = known >= 0 && place.segment.id().epoch.0 > known;
             let may = metadata.features().allows(Feature::LeadershipEpochs);
@@ -291,12 +304,16 @@ impl Gathering {
         let told = match &found.outcome {
             Ok(records) => LastResponse {
                 high_watermark: records.commit.0,
+                last_stable: records.last_stable.0,
                 log_start: records.log_start.0,
                 error: 0,
             },
-            Err(refusal) => {
-                LastResponse { high_watermark: -1, log_start: -1, error: refusal.code.code() }
-            }
+            Err(refusal) => LastResponse {
+                high_watermark: -1,
+                last_stable: -1,
+                log_start: -1,
+                error: refusal.code.code(),
+            },
         };
         let news = session.has_news(&found.key, told);
         news || found.has_records() || !only_news
@@ -314,9 +331,9 @@ impl Gathering {
             Ok(records) => FetchedPartition {
                 index: *index,
                 high_watermark: records.commit.0,
-                last_stable_offset: records.commit.0,
+                last_stable_offset: records.last_stable.0,
                 log_start_offset: records.log_start.0,
-                aborted: self.committed_only.then(Vec::new),
+                aborted: self.committed_only.then(|| records.aborted.clone()),
                 records: records.pieces.clone(),
                 ..FetchedPartition::default()
             },
@@ -378,6 +395,12 @@ impl PartitionRead {
             Err(_) => self.wanted.from,
         }
     }
+}
+
+/// Without a transactional batch no consumer needs the aborted transactions.
+fn has_transactions(pieces: &[bytes::Bytes]) -> bool {
+    let mut batches = pieces.iter().flat_map(|piece| batch::batches(piece));
+    batches.any(|batch| batch.is_ok_and(|(header, _)| header.is_transactional()))
 }
 
 fn endpoints_of(frontend: &Frontend, local: LocalEndpoint) -> Vec<NodeEndpoint> {

@@ -17,6 +17,7 @@ use walrus_wire::{
     kafka_protocol::{error::ResponseError, messages::FetchRequest},
 };
 
+pub(super) use self::gather::READ_COMMITTED;
 use self::{
     gather::Gathering,
     sessions::{Key, PartitionRequest, SessionError, TopicKey},

@@ -45,6 +45,8 @@ pub struct LastResponse {
     /// -1 with an error.
     pub high_watermark: i64,
     /// -1 with an error.
+    pub last_stable: i64,
+    /// -1 with an error.
     pub log_start: i64,
     /// Kafka's error code. Errors are repeated in every response.
     pub error: i16,
@@ -303,7 +305,12 @@ mod tests {
             panic!("the cache is not full")
         };
         let mut session = session.lock();
-        let told = |high_watermark, error| LastResponse { high_watermark, log_start: 0, error };
+        let told = |high_watermark, error| LastResponse {
+            high_watermark,
+            last_stable: 0,
+            log_start: 0,
+            error,
+        };
         for (told, news) in [
             (told(4, 0), true),
             (told(4, 0), false),

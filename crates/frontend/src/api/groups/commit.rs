@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use walrus_groups::{Answer, Commit, GroupError, NewOffset};
+use walrus_types::PartitionIndex;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -19,44 +20,28 @@ use crate::{
 /// The first version whose clients know `GROUP_ID_NOT_FOUND`.
 const NOT_FOUND_SINCE: i16 = 9;
 
-/// A partition of the request.
-enum Place {
-    /// Its offset is committed. Results have the order of these partitions.
-    Asked,
-    /// The partition does not exist, or the group may not read the topic.
-    Refused(ResponseError),
-}
+/// For each partition of a request, why it was not passed to the coordinator: it does not exist, or
+/// the group may not read the topic.
+type Places = Vec<Option<ResponseError>>;
+
+/// The result of each offset that was passed to the coordinator, in their order.
+pub(super) type CommitResults = Result<Vec<Result<(), Refusal>>, Refusal>;
 
 /// Commits the offsets of a group. Unknown partitions get an error, the others are committed.
 pub async fn commit(frontend: &Arc<Frontend>, head: Head, request: OffsetCommitRequest) -> Reply {
     if let Err(refusal) = head.access.group(&request.group_id) {
-        let each = request.topics.iter().flat_map(|topic| &topic.partitions);
-        let places: Vec<Place> = each.map(|_| Place::Asked).collect();
-        return head.ready(&respond(request, &places, Err(refusal)));
+        return head.ready(&respond(request, &[], &Err(refusal)));
     }
-    let mut places = Vec::new();
-    let mut offsets = Vec::new();
-    for topic in &request.topics {
-        let view = frontend.topic_for(&head.access, &topic.name);
-        for partition in &topic.partitions {
-            let index = walrus_types::PartitionIndex(partition.partition_index);
-            let refused = match &view {
-                Ok(view) if view.topic.partition(index).is_some() => None,
-                Ok(_) => Some(ResponseError::UnknownTopicOrPartition),
-                Err(refusal) => Some(refusal.code),
-            };
-            places.push(refused.map_or(Place::Asked, Place::Refused));
-            if refused.is_none() {
-                offsets.push(NewOffset {
-                    topic: kept(&topic.name),
-                    partition: partition.partition_index,
-                    offset: partition.committed_offset,
-                    leader_epoch: partition.committed_leader_epoch,
-                    metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
-                });
-            }
-        }
-    }
+    let offsets = request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| NewOffset {
+            topic: kept(&topic.name),
+            partition: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
+        })
+    });
+    let (places, offsets) = known(frontend, &head, offsets);
     let commit = Commit {
         group: kept(&request.group_id),
         member: kept(&request.member_id),
@@ -75,58 +60,81 @@ pub async fn commit(frontend: &Arc<Frontend>, head: Head, request: OffsetCommitR
         }
         Err(why) => Err(why),
     };
+    let is_known = head.version >= NOT_FOUND_SINCE;
+    let not_found = if is_known { GroupError::NotFound } else { GroupError::IllegalGeneration };
     match asked {
         Ok(asked) => Reply::later(async move {
-            let told = answer(head.version, asked).await;
+            let results = answer(asked, not_found).await;
             drop(cursor);
-            head.frames(&respond(request, &places, told))
+            head.frames(&respond(request, &places, &results))
         }),
-        Err(why) => head.ready(&respond(request, &places, Err(Refusal::from(&why)))),
+        Err(why) => head.ready(&respond(request, &places, &Err(Refusal::from(&why)))),
     }
 }
 
-/// The result of each offset, in their order.
-type CommitResults = Result<Vec<Result<(), Refusal>>, Refusal>;
+/// Keeps the offsets of partitions that exist and that the client may read.
+pub(super) fn known(
+    frontend: &Frontend,
+    head: &Head,
+    offsets: impl Iterator<Item = NewOffset>,
+) -> (Places, Vec<NewOffset>) {
+    let mut offsets: Vec<NewOffset> = offsets.collect();
+    let mut places = Vec::with_capacity(offsets.len());
+    for of_topic in offsets.chunk_by(|a, b| a.topic == b.topic) {
+        let view = frontend.topic_for(&head.access, &of_topic[0].topic);
+        places.extend(of_topic.iter().map(|offset| match &view {
+            Ok(view) if view.topic.partition(PartitionIndex(offset.partition)).is_some() => None,
+            Ok(_) => Some(ResponseError::UnknownTopicOrPartition),
+            Err(refusal) => Some(refusal.code),
+        }));
+    }
+    let mut refused = places.iter();
+    offsets.retain(|_| refused.next() == Some(&None));
+    (places, offsets)
+}
 
-async fn answer(version: i16, asked: PendingAnswer) -> CommitResults {
+/// Waits for the results. `not_found` is the error for a group that does not exist.
+pub(super) async fn answer(asked: PendingAnswer, not_found: GroupError) -> CommitResults {
     match asked.answer().await {
         Ok(Answer::Commit(Ok(each))) => {
             Ok(each.into_iter().map(|one| one.map_err(|why| Refusal::from(&why))).collect())
         }
-        Ok(Answer::Commit(Err(GroupError::NotFound))) if version < NOT_FOUND_SINCE => {
-            Err(Refusal::from(&GroupError::IllegalGeneration))
-        }
+        Ok(Answer::Commit(Err(GroupError::NotFound))) => Err(Refusal::from(&not_found)),
         Ok(Answer::Commit(Err(why))) => Err(Refusal::from(&why)),
         Ok(_) => Err(unexpected()),
         Err(why) => Err(Refusal::from(&why)),
     }
 }
 
+/// The error code of each partition of the request, without end.
+pub(super) fn codes(
+    places: &[Option<ResponseError>],
+    results: &CommitResults,
+) -> impl Iterator<Item = i16> {
+    let mut places = places.iter();
+    let mut each = results.as_ref().map(|each| each.iter());
+    std::iter::repeat_with(move || match (places.next(), &mut each) {
+        (Some(Some(refused)), _) => refused.code(),
+        (_, Ok(each)) => each.next().map_or(0, code),
+        (_, Err(refusal)) => refusal.code.code(),
+    })
+}
+
 fn respond(
     request: OffsetCommitRequest,
-    places: &[Place],
-    told: CommitResults,
+    places: &[Option<ResponseError>],
+    results: &CommitResults,
 ) -> OffsetCommitResponse {
-    let mut places = places.iter();
-    let mut each = told.as_ref().map(|each| each.iter());
-    let mut code_of_next = || match places.next() {
-        Some(Place::Asked) => match &mut each {
-            Ok(each) => each.next().map_or(0, code),
-            Err(refusal) => refusal.code.code(),
-        },
-        Some(Place::Refused(code)) => code.code(),
-        None => ResponseError::UnknownTopicOrPartition.code(),
-    };
-    let mut topics = Vec::with_capacity(request.topics.len());
-    for topic in request.topics {
-        let partitions = topic.partitions.iter().map(|partition| {
+    let mut codes = codes(places, results);
+    let topics = request.topics.into_iter().map(|topic| {
+        let partitions = topic.partitions.iter().zip(&mut codes).map(|(partition, code)| {
+            let index = partition.partition_index;
             OffsetCommitResponsePartition::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_code(code_of_next())
+                .with_partition_index(index)
+                .with_error_code(code)
         });
         let partitions = partitions.collect();
-        let topic = OffsetCommitResponseTopic::default().with_name(topic.name);
-        topics.push(topic.with_partitions(partitions));
-    }
-    OffsetCommitResponse::default().with_topics(topics)
+        OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+    });
+    OffsetCommitResponse::default().with_topics(topics.collect())
 }

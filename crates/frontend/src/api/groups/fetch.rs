@@ -1,10 +1,11 @@
 //! OffsetFetch, versions 1 to 9: the committed offsets of groups; -1 for partitions without one.
 //!
-//! `require_stable` excludes offsets of open transactions, which do not exist yet. Such a client
-//! must not get outdated offsets either. So the response waits until a quorum of replicas has
-//! confirmed that this node was still the coordinator; for other clients its lease is enough (L6).
+//! With `require_stable`, a partition for which an open transaction has an offset returns
+//! `UNSTABLE_OFFSET_COMMIT`. Such a client must not get outdated offsets either. So the response
+//! waits until a quorum of replicas has confirmed that this node was still the coordinator; for other
+//! clients its lease is enough (L6).
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::CommittedOffset;
 use walrus_wire::kafka_protocol::{
@@ -38,7 +39,23 @@ const STABLE_SINCE: i16 = 7;
 /// Topics and partitions of a request; `None`: all that the group has.
 type RequestedPartitions = Option<Vec<(TopicName, Vec<i32>)>>;
 /// Topics and partitions with their committed offsets.
-type FoundOffsets = Vec<(TopicName, Vec<(i32, Option<CommittedOffset>)>)>;
+type FoundOffsets = Vec<(TopicName, Vec<(i32, Found)>)>;
+
+#[derive(Debug, Clone)]
+enum Found {
+    Committed(CommittedOffset),
+    Nothing,
+    /// An open transaction has an offset for the partition.
+    Unstable,
+}
+
+impl Found {
+    /// The error code of the partition, if that of its topic is `code`.
+    fn code(&self, code: i16) -> i16 {
+        let is_unstable = matches!(self, Self::Unstable) && code == 0;
+        if is_unstable { ResponseError::UnstableOffsetCommit.code() } else { code }
+    }
+}
 
 /// Returns committed offsets.
 pub async fn fetch(
@@ -80,32 +97,28 @@ async fn find(
 ) -> Result<FoundOffsets, Refusal> {
     access.group(group)?;
     let shard = frontend.groups.shard(frontend, group).await.map_err(|why| Refusal::from(&why))?;
-    let found = shard.ask_now(|coordinator, _, _| match wanted {
-        Some(wanted) => {
-            let topic = |(topic, partitions): &(TopicName, Vec<i32>)| {
-                let may = access.topic(topic).is_ok();
-                let offset = |index| coordinator.offset(group, topic, index).filter(|_| may);
-                let of = |index: &i32| (*index, offset(*index).cloned());
-                (topic.clone(), partitions.iter().map(of).collect())
+    let found = shard.ask_now(|coordinator, _, _| {
+        let unstable = if surely { coordinator.unstable(group) } else { BTreeSet::new() };
+        let of = |topic: &str, index: i32| match coordinator.offset(group, topic, index) {
+            _ if unstable.contains(&(topic, index)) => (index, Found::Unstable),
+            Some(offset) => (index, Found::Committed(offset.clone())),
+            None => (index, Found::Nothing),
+        };
+        let Some(wanted) = wanted else {
+            let all = coordinator.offsets(group).map(|(topic, index, _)| (topic, index));
+            let all: Vec<_> = all.filter(|(topic, _)| access.sees_topic(topic)).collect();
+            let topic = |some: &[(&str, i32)]| {
+                let each = some.iter().map(|(topic, index)| of(topic, *index));
+                (TopicName(text(some[0].0.to_owned())), each.collect())
             };
-            wanted.iter().map(topic).collect()
-        }
-        None => {
-            let mut found: FoundOffsets = Vec::new();
-            let all = coordinator.offsets(group);
-            for (topic, index, offset) in all.filter(|(topic, ..)| access.sees_topic(topic)) {
-                match found.last_mut() {
-                    Some((last, partitions)) if last.as_str() == topic => {
-                        partitions.push((index, Some(offset.clone())));
-                    }
-                    Some(_) | None => {
-                        let name = TopicName(text(topic.to_owned()));
-                        found.push((name, vec![(index, Some(offset.clone()))]));
-                    }
-                }
-            }
-            found
-        }
+            return all.chunk_by(|a, b| a.0 == b.0).map(topic).collect();
+        };
+        let topic = |(topic, partitions): &(TopicName, Vec<i32>)| {
+            let may = access.topic(topic).is_ok();
+            let one = |index: &i32| if may { of(topic, *index) } else { (*index, Found::Nothing) };
+            (topic.clone(), partitions.iter().map(one).collect())
+        };
+        wanted.iter().map(topic).collect()
     });
     let found = found.await.map_err(|why| Refusal::from(&why))?;
     if surely {
@@ -115,10 +128,10 @@ async fn find(
 }
 
 /// Offset, leader epoch and metadata of a partition as Kafka writes them.
-fn parts(offset: Option<CommittedOffset>) -> (i64, i32, StrBytes) {
+fn parts(offset: Found) -> (i64, i32, StrBytes) {
     match offset {
-        Some(offset) => (offset.offset, offset.leader_epoch, text(offset.metadata)),
-        None => (-1, -1, StrBytes::default()),
+        Found::Committed(offset) => (offset.offset, offset.leader_epoch, text(offset.metadata)),
+        Found::Nothing | Found::Unstable => (-1, -1, StrBytes::default()),
     }
 }
 
@@ -140,7 +153,7 @@ fn code_for_retry(refusal: &Refusal, is_librdkafka: bool) -> Option<i16> {
 
 fn without_offsets(wanted: RequestedPartitions) -> FoundOffsets {
     let none = |(topic, indexes): (TopicName, Vec<i32>)| {
-        (topic, indexes.into_iter().map(|index| (index, None)).collect())
+        (topic, indexes.into_iter().map(|index| (index, Found::Nothing)).collect())
     };
     wanted.into_iter().flatten().map(none).collect()
 }
@@ -162,6 +175,7 @@ fn one(
     let topics = found.into_iter().map(|(name, partitions)| {
         let each = for_all.unwrap_or_else(|| code_of(&head.access, &name));
         let partitions = partitions.into_iter().map(|(index, offset)| {
+            let each = offset.code(each);
             let (offset, epoch, metadata) = parts(offset);
             OffsetFetchResponsePartition::default()
                 .with_partition_index(index)
@@ -197,9 +211,10 @@ fn one_of_many(
 
 fn topic_of_many(
     code: i16,
-    (name, partitions): (TopicName, Vec<(i32, Option<CommittedOffset>)>),
+    (name, partitions): (TopicName, Vec<(i32, Found)>),
 ) -> OffsetFetchResponseTopics {
     let partitions = partitions.into_iter().map(|(index, offset)| {
+        let code = offset.code(code);
         let (offset, epoch, metadata) = parts(offset);
         OffsetFetchResponsePartitions::default()
             .with_error_code(code)
@@ -232,7 +247,8 @@ mod tests {
             expires_at: None,
         };
         for version in 1..MANY_SINCE {
-            let found = vec![(name(), vec![(0, Some(offset.clone())), (1, None)])];
+            let found =
+                vec![(name(), vec![(0, Found::Committed(offset.clone())), (1, Found::Nothing)])];
             let head = Head::of_test(Api::OffsetFetch, version);
             let answer = one(&head, false, None, Ok(found));
             response::encode(1, version, &answer).unwrap();

@@ -96,7 +96,11 @@ type JoinResult = Result<Result<Joined, JoinRefusal>, Unready>;
 async fn told(asked: PendingAnswer) -> JoinResult {
     match asked.answer().await? {
         Answer::Join(told) => Ok(told),
-        Answer::Sync(_) | Answer::Commit(_) | Answer::DeleteOffsets(_) | Answer::DeleteGroup(_) => {
+        Answer::Sync(_)
+        | Answer::Commit(_)
+        | Answer::DeleteOffsets(_)
+        | Answer::DeleteGroup(_)
+        | Answer::Marker(_) => {
             let member = String::new();
             Ok(Err(JoinRefusal { error: GroupError::NotAvailable, member }))
         }

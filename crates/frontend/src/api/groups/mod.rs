@@ -10,6 +10,7 @@ mod join;
 mod leave;
 mod list;
 mod sync;
+mod transactional;
 
 pub use self::{
     commit::commit,
@@ -22,3 +23,4 @@ pub use self::{
     list::list,
     sync::sync,
 };
+pub use transactional::commit_in_transaction;

@@ -24,7 +24,7 @@ use walrus_wire::kafka_protocol::{
 
 pub use self::search::SEARCHES_MAX;
 use self::search::{FoundOffset, Log};
-use super::Head;
+use super::{Head, fetch::READ_COMMITTED};
 use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
 
 /// The first version that can request the record with the greatest timestamp.
@@ -35,7 +35,7 @@ const EPOCH_SINCE: i16 = 4;
 /// The meaning of a timestamp in a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum OffsetQuery {
-    /// -1: the high watermark.
+    /// -1: the high watermark, or the last stable offset with `read_committed`.
     Latest,
     /// -2: the log start offset.
     Earliest,
@@ -62,7 +62,13 @@ pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) 
             for asked in &topic.partitions {
                 let first = seen.insert((topic.name.clone(), asked.partition_index));
                 let found = if first {
-                    look_up(&frontend, (head.version, patience), view.as_ref(), asked).await
+                    look_up(
+                        &frontend,
+                        (head.version, request.isolation_level, patience),
+                        view.as_ref(),
+                        asked,
+                    )
+                    .await
                 } else {
                     Err(Refusal::invalid("the request contains the partition twice"))
                 };
@@ -80,7 +86,7 @@ type Listed = Option<(FoundOffset, i32)>;
 
 async fn look_up(
     frontend: &Arc<Frontend>,
-    (version, patience): (i16, EpochDeadline),
+    (version, isolation, patience): (i16, i8, EpochDeadline),
     topic: Result<&TopicView, &Refusal>,
     partition: &ListOffsetsPartition,
 ) -> Result<Listed, Refusal> {
@@ -93,7 +99,7 @@ async fn look_up(
     let known = led.check_epoch(frontend, partition.current_leader_epoch, patience).await;
     known.map_err(|why| Refusal::from(&why))?;
     // Read the high watermark before the chain, so that the chain covers all committed offsets.
-    let marks = led.marks();
+    let marks = if isolation == READ_COMMITTED { led.marks().stable_only() } else { led.marks() };
     let metadata = frontend.metadata();
     let chain = metadata.partition(led.id()).ok_or_else(Refusal::unknown_topic)?;
     let current = chain.open().key.epoch;

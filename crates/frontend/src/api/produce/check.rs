@@ -19,7 +19,7 @@ use walrus_wire::{
     records::{Checked, check_records},
 };
 
-use crate::{api::find_coordinator::NO_TRANSACTIONS, codes::Refusal};
+use crate::codes::Refusal;
 
 /// The first version that supports zstd (KIP-110).
 const ZSTD: i16 = 7;
@@ -107,8 +107,8 @@ fn check(
     if header.is_control() {
         return Err(invalid("the batch is a control batch, which only brokers write"));
     }
-    if header.is_transactional() {
-        return Err(Refusal::new(ResponseError::InvalidRequest, NO_TRANSACTIONS));
+    if header.is_transactional() && !(header.producer_id.is_some() && header.base_sequence.0 >= 0) {
+        return Err(invalid("a transactional batch needs a producer id and a sequence number"));
     }
     let limit = usize::try_from(config.batch_bytes_max).unwrap_or(0);
     if bytes.len() > limit {

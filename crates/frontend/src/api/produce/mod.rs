@@ -10,8 +10,9 @@
 mod acks_zero;
 mod check;
 mod timestamps_in_seconds;
+mod transactional;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader};
@@ -41,8 +42,6 @@ use crate::{
     net::{client::Client, local_endpoint::LocalEndpoint, replies::Reply},
 };
 
-/// The first version with topic ids instead of names (KIP-516).
-const TOPIC_IDS: i16 = 13;
 /// Batches of this size or more are not copied out of the request's buffer.
 const BATCH_KEPT_BYTES_MIN: usize = 16 << 10;
 
@@ -63,30 +62,29 @@ pub async fn begin(
     head: Head,
     request: ProduceRequest,
 ) -> Reply {
-    let acks = match (request.acks, &request.transactional_id) {
-        (_, Some(_)) => Err(Refusal::new(
-            ResponseError::InvalidRequest,
-            super::find_coordinator::NO_TRANSACTIONS,
-        )),
-        (0, None) => Ok(Acks::None),
-        (1, None) => Ok(Acks::Leader),
-        (-1, None) => Ok(Acks::All),
-        (other, None) => Err(Refusal::new(
+    let acks = match request.acks {
+        0 => Ok(Acks::None),
+        1 => Ok(Acks::Leader),
+        -1 => Ok(Acks::All),
+        other => Err(Refusal::new(
             ResponseError::InvalidRequiredAcks,
             format!("invalid acks {other}: use 0, 1 or -1 (all)"),
         )),
+    };
+    let (acks, mut unconfirmed) = match acks {
+        Ok(acks) => match transactional::confirm(frontend, &head, &request).await {
+            Ok(unconfirmed) => (Ok(acks), unconfirmed),
+            Err(refusal) => (Err(refusal), BTreeMap::new()),
+        },
+        Err(refusal) => (Err(refusal), BTreeMap::new()),
     };
     // While the disk is too slow, producers wait here, before their batch gets an offset.
     frontend.store.room().await;
     let mut answers = Vec::with_capacity(request.topic_data.len());
     let mut parts = Vec::new();
     for (at, topic) in request.topic_data.into_iter().enumerate() {
+        let view = transactional::topic_of(frontend, &head, &topic);
         let TopicProduceData { name, topic_id, partition_data, .. } = topic;
-        let view = if head.version >= TOPIC_IDS {
-            frontend.topic_for_id(&head.access, TopicId(topic_id))
-        } else {
-            frontend.topic_for(&head.access, &name)
-        };
         // Copy the name. A slice of the request's buffer would force a copy of the batch.
         let named = TopicName(StrBytes::from_string(name.to_string()));
         drop(name);
@@ -97,15 +95,16 @@ pub async fn begin(
         }
         for data in partition_data {
             let index = data.index;
-            let receipt = match &acks {
-                Ok(acks) => {
+            let topic = view.as_ref().map_or_else(|_| TopicId::default(), |view| view.id());
+            let partition = TopicPartition { topic, partition: PartitionIndex(index) };
+            let receipt = match (&acks, unconfirmed.remove(&partition)) {
+                (Ok(_), Some(refusal)) => Err(refusal),
+                (Ok(acks), None) => {
                     let from = (client, head.version);
                     append(frontend, from, view.as_ref(), data, *acks).await
                 }
-                Err(refusal) => Err(refusal.clone()),
+                (Err(refusal), _) => Err(refusal.clone()),
             };
-            let topic = view.as_ref().map_or_else(|_| TopicId::default(), |view| view.id());
-            let partition = TopicPartition { topic, partition: PartitionIndex(index) };
             parts.push(PartitionAppend { topic: at, partition, receipt });
         }
     }

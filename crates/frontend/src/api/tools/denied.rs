@@ -22,7 +22,7 @@ use walrus_wire::{
 use crate::{api::Head, codes::Refusal, net::replies::Reply};
 
 /// The response to `body` with this error. `None` if the request has its own rights, for each topic
-/// or transactional id.
+/// or transactional id, or repeats the error for each partition.
 pub(super) fn respond(head: &Head, body: &AdminBody, refusal: &Refusal) -> Option<Reply> {
     let (code, words) = (refusal.code.code(), refusal.words());
     Some(match body {
@@ -81,6 +81,7 @@ pub(super) fn respond(head: &Head, body: &AdminBody, refusal: &Refusal) -> Optio
         AdminBody::DescribeProducers(_)
         | AdminBody::DescribeTransactions(_)
         | AdminBody::ListTransactions(_)
+        | AdminBody::WriteTxnMarkers(_)
         | AdminBody::GetTelemetrySubscriptions(_)
         | AdminBody::PushTelemetry(_)
         | AdminBody::DescribeTopicPartitions(_) => return None,

@@ -9,6 +9,7 @@ mod denied;
 mod elect;
 mod features;
 mod log_dirs;
+mod markers;
 mod producers;
 mod quorum;
 mod reassign;
@@ -56,8 +57,9 @@ pub async fn begin(
         AdminBody::UpdateFeatures(body) => features::begin(frontend, head, &body).await,
         AdminBody::DescribeProducers(body) => producers::begin(frontend, head, body).await,
         AdminBody::UnregisterBroker(body) => unregister::begin(frontend, head, &body).await,
-        AdminBody::DescribeTransactions(body) => transactions::describe(head, body),
-        AdminBody::ListTransactions(body) => transactions::list(head, &body),
+        AdminBody::DescribeTransactions(body) => transactions::describe(frontend, head, body).await,
+        AdminBody::ListTransactions(body) => transactions::list(frontend, head, &body).await,
+        AdminBody::WriteTxnMarkers(body) => markers::begin(frontend, head, &body).await,
         AdminBody::GetTelemetrySubscriptions(body) => telemetry::subscriptions(head, &body),
         AdminBody::PushTelemetry(body) => telemetry::push(head, &body),
         AdminBody::ListConfigResources(body) => config_resources::begin(frontend, head, &body),

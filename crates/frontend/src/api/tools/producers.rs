@@ -1,5 +1,5 @@
-//! DescribeProducers, version 0: the idempotent producers of a partition, from its leader
-//! (KIP-664). There are no transactions yet.
+//! DescribeProducers, version 0: the producers of a partition and their open transactions, from its
+//! leader (KIP-664).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,15 +8,13 @@ use std::{
 
 use walrus_broker::TopicView;
 use walrus_replication::ProducerTable;
+use walrus_types::{TimestampMs, marker::Producer};
 use walrus_wire::kafka_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerId, TopicName,
     describe_producers_response::{PartitionResponse, ProducerState, TopicResponse},
 };
 
 use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
-
-/// "No transaction" in the Kafka protocol.
-const NO_TRANSACTION: (i32, i64) = (-1, -1);
 
 /// Returns the producers of the partitions that this node leads, without duplicates.
 pub(super) async fn begin(
@@ -51,17 +49,34 @@ async fn producers(
 }
 
 fn states(table: &ProducerTable) -> Vec<ProducerState> {
-    let (coordinator_epoch, start) = NO_TRANSACTION;
-    let states = table.newest().map(|(producer, batch)| {
-        ProducerState::default()
-            .with_producer_id(ProducerId(producer.0))
-            .with_producer_epoch(batch.epoch.0.into())
-            .with_last_sequence(batch.last_sequence().0)
-            .with_last_timestamp(batch.timestamp.0)
-            .with_coordinator_epoch(coordinator_epoch)
-            .with_current_txn_start_offset(start)
-    });
-    states.collect()
+    let mut states: BTreeMap<i64, ProducerState> = BTreeMap::new();
+    // Every producer is in one of the three lists at least. The newest epoch and time count.
+    let mut see =
+        |Producer { id, epoch }, timestamp: TimestampMs, set: &dyn Fn(&mut ProducerState)| {
+            let state = states.entry(id.0).or_insert_with(|| {
+                let state = ProducerState::default().with_producer_id(ProducerId(id.0));
+                state
+                    .with_last_sequence(-1)
+                    .with_coordinator_epoch(-1)
+                    .with_current_txn_start_offset(-1)
+            });
+            state.producer_epoch = state.producer_epoch.max(epoch.0.into());
+            state.last_timestamp = state.last_timestamp.max(timestamp.0);
+            set(state);
+        };
+    for (id, batch) in table.newest() {
+        let set = |state: &mut ProducerState| state.last_sequence = batch.last_sequence().0;
+        see(Producer { id, epoch: batch.epoch }, batch.timestamp, &set);
+    }
+    for (id, last) in table.transactions().last_markers() {
+        let set = |state: &mut ProducerState| state.coordinator_epoch = last.coordinator_epoch;
+        see(Producer { id: *id, epoch: last.epoch }, last.timestamp, &set);
+    }
+    for (id, open) in table.transactions().open() {
+        let set = |state: &mut ProducerState| state.current_txn_start_offset = open.first.0;
+        see(Producer { id: *id, epoch: open.epoch }, open.timestamp, &set);
+    }
+    states.into_values().collect()
 }
 
 fn shown(index: i32, outcome: Result<Vec<ProducerState>, Refusal>) -> PartitionResponse {

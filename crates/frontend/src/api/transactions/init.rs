@@ -1,69 +1,74 @@
-//! InitProducerId: ids for idempotent producers. Transactional ids are rejected.
+//! InitProducerId, versions 0 to 5: the id and epoch of a producer.
 //!
-//! A producer that sends its current id and epoch (version 3 and later) gets a new id, as in Kafka:
-//! the broker raises epochs only for transactional ids, and an idempotent producer raises its epoch
-//! by itself.
+//! Without a transactional id every request gets a new id, as in Kafka: an idempotent producer
+//! raises its epoch by itself.
 
 use std::sync::Arc;
 
-use walrus_metadata::{Command, ProducerIdBlock, Reply as Answer};
+use walrus_types::{ProducerEpoch, marker::Producer};
 use walrus_wire::kafka_protocol::messages::{
-    InitProducerIdRequest, InitProducerIdResponse, ProducerId as WireProducerId,
+    InitProducerIdRequest, InitProducerIdResponse, ProducerId,
 };
 
-use super::{Head, find_coordinator::no_transactions};
+use super::request::{check_available, decide, producer_id};
 use crate::{
+    api::Head,
     codes::Refusal,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
 };
 
-/// "No id" and "no epoch" in the Kafka protocol.
-const NONE: (i64, i16) = (-1, -1);
+/// The first version with `PRODUCER_FENCED`.
+const FENCED_SINCE: i16 = 4;
 
-/// Returns a unique producer id.
-pub async fn begin(
+/// Returns a producer id, and fences earlier producers of the transactional id.
+pub async fn init(
     frontend: &Arc<Frontend>,
     client: &Client,
     head: Head,
     request: InitProducerIdRequest,
 ) -> Reply {
-    let checked = check(&request, client.connection.software().as_deref());
-    let id = match checked.and_then(|()| head.access.producer_id()) {
-        Ok(()) => frontend.producer_ids.next(block(frontend)).await,
-        Err(refusal) => Err(refusal),
-    };
-    head.ready(&match id {
-        Ok(id) => InitProducerIdResponse::default()
-            .with_producer_id(WireProducerId(id.0))
-            .with_producer_epoch(0),
-        Err(refusal) => InitProducerIdResponse::default()
-            .with_error_code(refusal.code.code())
-            .with_producer_epoch(-1),
+    let response = InitProducerIdResponse::default();
+    head.ready(&match producer(frontend, client, &head, &request).await {
+        Ok(Producer { id, epoch }) => {
+            response.with_producer_id(ProducerId(id.0)).with_producer_epoch(epoch.0)
+        }
+        Err(refusal) => response.with_error_code(refusal.code.code()).with_producer_epoch(-1),
     })
 }
 
-fn check(request: &InitProducerIdRequest, software: Option<&str>) -> Result<(), Refusal> {
-    match &request.transactional_id {
-        Some(id) if id.is_empty() => {
-            return Err(Refusal::invalid(
-                "the transactional id is empty: remove it, or give it a name",
-            ));
-        }
-        Some(_) => return Err(no_transactions(software)),
-        None => {}
-    }
-    let given = (request.producer_id.0, request.producer_epoch);
-    if (given.0 == NONE.0) != (given.1 == NONE.1) {
-        return Err(Refusal::invalid("producer id and epoch must both be set, or both be -1"));
-    }
-    Ok(())
+async fn producer(
+    frontend: &Arc<Frontend>,
+    client: &Client,
+    head: &Head,
+    request: &InitProducerIdRequest,
+) -> Result<Producer, Refusal> {
+    let given = given(request)?;
+    let Some(id) = &request.transactional_id else {
+        head.access.producer_id()?;
+        return Ok(Producer { id: producer_id(frontend).await?, epoch: ProducerEpoch(0) });
+    };
+    head.access.transactional_id(id)?;
+    check_available(frontend, client.connection.software().as_deref())?;
+    let decided = decide((frontend, head, FENCED_SINCE), id, |coordinator, unused, at, out| {
+        coordinator.init((id, given), (request.transaction_timeout_ms, unused), at, out)
+    });
+    decided.await
 }
 
-async fn block(frontend: &Frontend) -> Result<ProducerIdBlock, Refusal> {
-    match frontend.raft.propose(&Command::ProducerIds).await? {
-        Answer::ProducerIds(block) => Ok(block?),
-        other => Err(Refusal::unexpected(&other)),
+/// The id and epoch that the producer has so far.
+fn given(request: &InitProducerIdRequest) -> Result<Option<Producer>, Refusal> {
+    if request.transactional_id.as_ref().is_some_and(|id| id.is_empty()) {
+        return Err(Refusal::invalid(
+            "the transactional id is empty: remove it, or give it a name",
+        ));
+    }
+    match (request.producer_id.0, request.producer_epoch) {
+        (-1, -1) => Ok(None),
+        (-1, _) | (_, -1) => {
+            Err(Refusal::invalid("producer id and epoch must both be set, or both be -1"))
+        }
+        (id, epoch) => Ok(Some(Producer::new(id, epoch))),
     }
 }
 
@@ -74,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_idempotent_producers_get_an_id() {
+    fn a_producer_sends_both_id_and_epoch_or_neither() {
         let named = Some(TransactionalId(StrBytes::from_static_str("t")));
         let empty = Some(TransactionalId::default());
         for (transactional_id, id, epoch, sound) in [
@@ -82,14 +87,14 @@ mod tests {
             (None, 7, 3, true),
             (None, 7, -1, false),
             (None, -1, 3, false),
-            (named, -1, -1, false),
+            (named, -1, -1, true),
             (empty, -1, -1, false),
         ] {
             let request = InitProducerIdRequest::default()
                 .with_transactional_id(transactional_id.clone())
-                .with_producer_id(WireProducerId(id))
+                .with_producer_id(ProducerId(id))
                 .with_producer_epoch(epoch);
-            assert_eq!(check(&request, None).is_ok(), sound, "{transactional_id:?} {id} {epoch}");
+            assert_eq!(given(&request).is_ok(), sound, "{transactional_id:?} {id} {epoch}");
         }
     }
 }

@@ -1,0 +1,126 @@
+//! TxnOffsetCommit, versions 0 to 5: offsets that take effect when their transaction is committed.
+
+use std::sync::Arc;
+
+use walrus_groups::{Commit, GroupError, NewOffset};
+use walrus_types::marker::Producer;
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+        txn_offset_commit_response::{
+            TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+        },
+    },
+};
+
+use super::{
+    commit::{self, CommitResults},
+    convert::{kept, kept_if},
+};
+use crate::{
+    api::{Head, transactions},
+    codes::Refusal,
+    frontend::Frontend,
+    groups::TOPIC,
+    net::replies::Reply,
+    transactions::{Confirmation, Unconfirmed},
+};
+
+/// The first version with `TRANSACTION_ABORTABLE`.
+const ABORTABLE_SINCE: i16 = 4;
+/// The first version that adds the group's partition to the transaction (KIP-890).
+const ADDS_SINCE: i16 = 5;
+
+/// Adds the offsets to the transaction. Unknown partitions get an error.
+pub async fn commit_in_transaction(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: TxnOffsetCommitRequest,
+) -> Reply {
+    let may = head.access.transactional_id(&request.transactional_id);
+    let may = may.and_then(|()| head.access.group(&request.group_id));
+    let may = may.and_then(|()| transactions::check_available(frontend, None));
+    let (places, results) = match may {
+        Ok(()) => {
+            let (places, offsets) = commit::known(frontend, &head, offsets(&request));
+            (places, add(frontend, &head, &request, offsets).await)
+        }
+        Err(refusal) => (Vec::new(), Err(refusal)),
+    };
+    let mut codes = commit::codes(&places, &results);
+    let topics = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().zip(&mut codes).map(|(partition, code)| {
+            let index = partition.partition_index;
+            TxnOffsetCommitResponsePartition::default()
+                .with_partition_index(index)
+                .with_error_code(code)
+        });
+        TxnOffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_partitions(partitions.collect())
+    });
+    head.ready(&TxnOffsetCommitResponse::default().with_topics(topics.collect()))
+}
+
+async fn add(
+    frontend: &Arc<Frontend>,
+    head: &Head,
+    request: &TxnOffsetCommitRequest,
+    offsets: Vec<NewOffset>,
+) -> CommitResults {
+    if offsets.is_empty() {
+        return Ok(Vec::new());
+    }
+    let shard = frontend
+        .groups
+        .shard(frontend, &request.group_id)
+        .await
+        .map_err(|why| Refusal::from(&why))?;
+    let producer = Producer::new(request.producer_id.0, request.producer_epoch);
+    let of = Confirmation {
+        transactional_id: &request.transactional_id,
+        producer,
+        add: head.version >= ADDS_SINCE,
+        partitions: &[(TOPIC.into(), Arc::clone(shard.partition()))],
+    };
+    match frontend.transactions.confirm(frontend, of).await.pop() {
+        None => {}
+        // With this code clients retry at the same node.
+        Some((_, why @ Unconfirmed::Unavailable(_))) => {
+            return Err(Refusal::new(ResponseError::CoordinatorLoadInProgress, why.to_string()));
+        }
+        Some((_, why)) => {
+            return Err(transactions::abortable_since(
+                ABORTABLE_SINCE,
+                head.version,
+                Refusal::from(&why),
+            ));
+        }
+    }
+    let commit = Commit {
+        group: kept(&request.group_id),
+        member: kept(&request.member_id),
+        instance: kept_if(request.group_instance_id.as_ref()),
+        generation: request.generation_id,
+        retention_ms: None,
+        offsets,
+    };
+    let asked = shard.ask(|coordinator, waiter, at, out| {
+        coordinator.commit_in((commit, Some(producer)), waiter, at, out)
+    });
+    let asked = asked.await.map_err(|why| Refusal::from(&why))?;
+    commit::answer(asked, GroupError::IllegalGeneration).await
+}
+
+fn offsets(request: &TxnOffsetCommitRequest) -> impl Iterator<Item = NewOffset> {
+    request.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|partition| NewOffset {
+            topic: kept(&topic.name),
+            partition: partition.partition_index,
+            offset: partition.committed_offset,
+            leader_epoch: partition.committed_leader_epoch,
+            metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
+        })
+    })
+}

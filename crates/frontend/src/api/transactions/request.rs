@@ -1,0 +1,83 @@
+//! What the requests of transactional producers share: the way to the coordinator, and the error
+//! codes of older versions.
+
+use std::sync::Arc;
+
+use walrus_metadata::{Command, Feature, ProducerIdBlock, Reply as Answer};
+use walrus_transactions::{At, Coordinator, Effect, TransactionError};
+use walrus_types::ProducerId;
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use crate::{api::Head, codes::Refusal, frontend::Frontend};
+
+/// Checks that every node knows transactions. The error makes the client stop and show it.
+///
+/// librdkafka stops only at authorization errors, whose message it shows, and retries all others
+/// for ever. The Java client stops at every fatal code, but shows the message only of codes that it
+/// does not expect. The Java client sends its name in ApiVersions.
+pub fn check_available(frontend: &Frontend, software: Option<&str>) -> Result<(), Refusal> {
+    if frontend.metadata().features().allows(Feature::Transactions) {
+        return Ok(());
+    }
+    let is_java = software.is_some_and(|name| name.starts_with("apache-kafka-java"));
+    let code = if is_java {
+        ResponseError::InvalidRequest
+    } else {
+        ResponseError::TransactionalIdAuthorizationFailed
+    };
+    let why = "transactions begin when the upgrade of the cluster is finished: run walrusctl cluster \
+               upgrade finish, or remove transactional.id from the producer";
+    Err(Refusal::new(code, why))
+}
+
+/// Runs a request on the coordinator of `id`. It gets an unused producer id if it asks for one.
+/// Versions before `fenced_since` have no code of their own for a fenced producer.
+pub(super) async fn decide<T>(
+    (frontend, head, fenced_since): (&Arc<Frontend>, &Head, i16),
+    id: &str,
+    mut request: impl FnMut(
+        &mut Coordinator,
+        Option<ProducerId>,
+        At,
+        &mut Vec<Effect>,
+    ) -> Result<T, TransactionError>,
+) -> Result<T, Refusal> {
+    let shard =
+        frontend.transactions.shard(frontend, id).await.map_err(|why| Refusal::from(&why))?;
+    let mut unused = None;
+    let error = loop {
+        let decided =
+            shard.decide(id, |coordinator, at, out| request(coordinator, unused, at, out));
+        match decided.await.map_err(|why| Refusal::from(&why))? {
+            Ok(done) => return Ok(done),
+            Err(error @ TransactionError::NeedsProducerId) if unused.is_none() => {
+                let id = producer_id(frontend).await;
+                unused = Some(id.map_err(|_no_quorum| Refusal::from(&error))?);
+            }
+            Err(error) => break error,
+        }
+    };
+    let refusal = Refusal::from(&error);
+    if error == TransactionError::Fenced && head.version < fenced_since {
+        return Err(Refusal { code: ResponseError::InvalidProducerEpoch, ..refusal });
+    }
+    Err(refusal)
+}
+
+/// Replaces `TRANSACTION_ABORTABLE` in versions that do not know it.
+pub fn abortable_since(since: i16, version: i16, refusal: Refusal) -> Refusal {
+    let is_unknown = refusal.code == ResponseError::TransactionAbortable && version < since;
+    if is_unknown { Refusal { code: ResponseError::InvalidTxnState, ..refusal } } else { refusal }
+}
+
+/// A producer id that nobody has.
+pub(super) async fn producer_id(frontend: &Frontend) -> Result<ProducerId, Refusal> {
+    frontend.producer_ids.next(block(frontend)).await
+}
+
+async fn block(frontend: &Frontend) -> Result<ProducerIdBlock, Refusal> {
+    match frontend.raft.propose(&Command::ProducerIds).await? {
+        Answer::ProducerIds(block) => Ok(block?),
+        other => Err(Refusal::unexpected(&other)),
+    }
+}

@@ -1,0 +1,143 @@
+//! Asks the coordinator before a batch opens a transaction in a partition (KIP-890). A batch that
+//! the coordinator does not know of would never get a marker, and would stop `read_committed`
+//! consumers for ever.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use walrus_broker::{
+    Broker,
+    partition::{Partition, registry::Unavailable},
+};
+use walrus_replication::Permit;
+use walrus_transactions::{Sender, TransactionError};
+use walrus_types::marker::Producer;
+
+use super::{
+    messages::{self, Message, Question, Serials},
+    shard::Shard,
+};
+use crate::shards::{Shards, Unready};
+
+/// How long a batch waits for a coordinator. After that the producer sends it again.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// Pause before the coordinator is looked for again.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Batches of one producer for partitions that this node leads.
+#[derive(Debug, Clone, Copy)]
+pub struct Confirmation<'a> {
+    pub transactional_id: &'a str,
+    pub producer: Producer,
+    /// Whether the producer leaves it to the broker to add the partitions.
+    pub add: bool,
+    /// Each with the name of its topic.
+    pub partitions: &'a [(Arc<str>, Arc<Partition>)],
+}
+
+/// Why a batch may not open a transaction.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum Unconfirmed {
+    /// The batch can never be part of the transaction.
+    #[error(transparent)]
+    Refused(TransactionError),
+    /// The same batch may succeed later.
+    #[error("the transaction coordinator has not confirmed the transaction: {0}")]
+    Unavailable(String),
+}
+
+impl Shards<Shard> {
+    /// Gives each partition a permit for the producer's transaction, unless it is open there.
+    /// Returns the partitions without one, by their place in the list.
+    pub async fn confirm(
+        &self,
+        broker: &Arc<Broker>,
+        of: Confirmation<'_>,
+    ) -> Vec<(usize, Unconfirmed)> {
+        let Confirmation { transactional_id, producer, add, partitions } = of;
+        let (mut asked, mut named) = (Vec::new(), Vec::new());
+        for (at, (topic, partition)) in partitions.iter().enumerate() {
+            let log_end = partition.with_leader(|leader| {
+                let is_open = leader.producers().transactions().is_open(producer);
+                (!is_open).then(|| leader.cursors().log_end())
+            });
+            if let Some(log_end) = log_end {
+                asked.push((at, log_end));
+                named.push((topic.to_string(), partition.id().partition.0));
+            }
+        }
+        if asked.is_empty() {
+            return Vec::new();
+        }
+        let (transactional_id, index) = (transactional_id.to_owned(), broker.metadata().applied());
+        let question = Question { transactional_id, producer, partitions: named, add, index };
+        let serials = match self.ask(broker, question).await {
+            Ok(serials) => serials,
+            Err(why) => return asked.into_iter().map(|(at, _)| (at, why.clone())).collect(),
+        };
+        let mut serials = serials.into_iter();
+        let permit = |(at, asked_at): (usize, _)| {
+            let Some(serial) = serials.next().flatten() else {
+                return Some((at, Unconfirmed::Refused(TransactionError::NotInTransaction)));
+            };
+            let permit = Permit { producer, serial, asked_at };
+            let is_valid = partitions[at].1.with_leader(|leader| leader.permit(permit));
+            (!is_valid).then(|| (at, Unconfirmed::Unavailable("a marker came in between".into())))
+        };
+        asked.into_iter().filter_map(permit).collect()
+    }
+
+    async fn ask(
+        &self,
+        broker: &Arc<Broker>,
+        question: Question,
+    ) -> Result<Vec<Option<i64>>, Unconfirmed> {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let reply: Result<Serials, String> =
+                match self.known_coordinator(broker, &question.transactional_id) {
+                    None => Err("there is no coordinator at the moment".into()),
+                    Some(node) if node == broker.identity.node => {
+                        self.confirm_here(broker, &question).await.map_err(|why| why.to_string())
+                    }
+                    Some(node) => {
+                        let message = Message::Confirm(question.clone());
+                        messages::ask(broker, node, &message).await.map_err(|why| why.to_string())
+                    }
+                };
+            let why = match reply {
+                Ok(Ok(serials)) => return Ok(serials),
+                Ok(Err(why @ (TransactionError::Concurrent | TransactionError::Busy))) => {
+                    why.to_string()
+                }
+                Ok(Err(why)) => return Err(Unconfirmed::Refused(why)),
+                Err(why) => why,
+            };
+            if Instant::now() >= deadline {
+                return Err(Unconfirmed::Unavailable(why));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Answers the question of a leader.
+    pub(super) async fn confirm_here(
+        &self,
+        broker: &Arc<Broker>,
+        question: &Question,
+    ) -> Result<Serials, Unready> {
+        let Question { transactional_id, producer, partitions, add, index } = question;
+        let applied = broker.raft.applied(*index).await;
+        applied.map_err(|_behind| Unready::NotHere(Unavailable::NoLease))?;
+        let shard = self.shard(broker, transactional_id).await?;
+        let sender = Sender { transactional_id, producer: *producer, connection: None };
+        let decided = shard.decide(transactional_id, |coordinator, at, out| {
+            if !add {
+                return coordinator.verify(sender, partitions);
+            }
+            let serial = coordinator.add(sender, partitions, at, out)?;
+            Ok(vec![Some(serial); partitions.len()])
+        });
+        decided.await
+    }
+}

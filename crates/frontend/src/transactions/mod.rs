@@ -1,0 +1,98 @@
+//! The transaction coordinator: runs the decisions of `walrus-transactions`.
+//!
+//! ```text
+//!  producer ── InitProducerId, AddPartitionsToTxn, EndTxn ──> coordinator (shard.rs)
+//!     │                                                        ▲            │
+//!     │                                             confirm.rs │            │ markers.rs
+//!     └─────── Produce, TxnOffsetCommit ────────────────> leader of a partition
+//! ```
+//!
+//! The requests of clients are in `api/transactions/`, those between nodes in `messages.rs`.
+
+mod confirm;
+mod markers;
+mod messages;
+mod shard;
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use tokio::time::{Instant, sleep};
+use tracing::debug;
+use walrus_broker::{Broker, rpc::Answer};
+use walrus_types::TimestampMs;
+
+use self::messages::Message;
+pub use self::{
+    confirm::{Confirmation, Unconfirmed},
+    markers::{MarkerFailure, write_here},
+    shard::Shard,
+};
+use crate::{groups::Groups, shards::Shards};
+
+/// How often the node looks for partitions that it has begun to lead.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How often unused transactional ids are deleted, unless they expire sooner.
+const EXPIRE_EVERY: Duration = Duration::from_secs(600);
+
+/// The transactional ids that this node coordinates.
+pub type Transactions = Shards<Shard>;
+
+impl Transactions {
+    /// Runs the coordinators until the node shuts down.
+    pub async fn run(&self, broker: &Arc<Broker>, groups: &Groups) {
+        let stop = async {
+            tokio::select! {
+                () = self.load_and_expire(broker) => {}
+                () = broker.draining() => {}
+            }
+        };
+        let run = |shard: Arc<Shard>| async move { shard.run(broker, groups).await }.boxed();
+        self.drive(broker, &run, stop.boxed()).await;
+    }
+
+    /// Loads partitions without waiting for a request: their transactions have to end even if no
+    /// producer is left.
+    async fn load_and_expire(&self, broker: &Arc<Broker>) {
+        let expiration_ms = broker.config.transactions.id_expiration_ms;
+        let expire_every = EXPIRE_EVERY.min(Duration::from_millis(expiration_ms.into()));
+        let mut expired_at = Instant::now();
+        loop {
+            sleep(LOOK_EVERY).await;
+            let shards = self.all(broker).await.unwrap_or_else(|why| {
+                debug!(%why, "transaction coordinators are not loaded yet");
+                Vec::new()
+            });
+            // The time of retention, so that a clock that jumps ahead deletes no ids.
+            if let Some(now) =
+                broker.time.retention().filter(|_| expired_at.elapsed() >= expire_every)
+            {
+                expired_at = Instant::now();
+                let quiet_since = TimestampMs(now.0.saturating_sub(expiration_ms.into()));
+                for shard in shards {
+                    shard.expire(quiet_since);
+                }
+            }
+        }
+    }
+
+    /// Serves a request of another node.
+    pub async fn answer(
+        &self,
+        broker: &Arc<Broker>,
+        groups: &Groups,
+        request: &[u8],
+    ) -> (Answer, Bytes) {
+        match postcard::from_bytes(request) {
+            Ok(Message::Confirm(question)) => match self.confirm_here(broker, &question).await {
+                Ok(reply) => (Answer::Done, messages::encode(&reply)),
+                Err(why) => (Answer::NotHere(why.to_string()), Bytes::new()),
+            },
+            Ok(Message::Markers(order)) => {
+                (Answer::Done, messages::encode(&markers::carry_out(broker, groups, &order).await))
+            }
+            Err(why) => (Answer::Failed(format!("malformed: {why}")), Bytes::new()),
+        }
+    }
+}
