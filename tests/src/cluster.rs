@@ -70,6 +70,19 @@ pub fn store_with(folder: &Path, more: &[&str]) -> Result<()> {
     small(folder, more).map(drop)
 }
 
+/// Settings of nodes with a small store and these further lines of their file, which is in `folder`.
+///
+/// # Errors
+/// When the file cannot be written.
+pub fn configured(folder: &Path, yaml: &str) -> Result<NodeSettings> {
+    let file = folder.join("walrus.yaml");
+    std::fs::write(
+        &file,
+        format!("storage: {{ wal-ring-bytes: 128MiB, hot-tail-bytes: 32MiB }}\n{yaml}"),
+    )?;
+    Ok(NodeSettings::default().flag("--config", file.display()))
+}
+
 /// A node does not know the partition, or not yet.
 #[derive(Debug)]
 struct UnknownPartition(i16);

@@ -20,10 +20,12 @@ mod node;
 pub mod offsets;
 pub mod raw;
 pub mod reach;
+pub mod reading;
 pub mod released;
 pub mod stream;
 pub mod terminal;
 pub mod text;
+pub mod transactions;
 
-pub use cluster::{Cluster, Shown, folder, store_with};
+pub use cluster::{Cluster, Shown, configured, folder, store_with};
 pub use node::{Addresses, Node, NodeSettings, program, selection};

@@ -309,7 +309,7 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
 }
 
 #[test]
-fn producer_ids_are_never_given_twice_and_transactions_are_refused() -> Result<()> {
+fn producer_ids_are_never_given_twice() -> Result<()> {
     let mut broker = Broker::start()?;
     let mut given = BTreeSet::new();
     for life in 0..2 {
@@ -318,14 +318,9 @@ fn producer_ids_are_never_given_twice_and_transactions_are_refused() -> Result<(
             let answer = broker.client.ask(version, &request)?;
             ensure!((answer.error_code, answer.producer_epoch) == (0, 0), "{answer:?}");
             ensure!(given.insert(answer.producer_id.0), "life {life}: given twice: {answer:?}");
-            for (id, refusal) in [
-                ("t", ResponseError::TransactionalIdAuthorizationFailed),
-                ("", ResponseError::InvalidRequest),
-            ] {
-                let named = request.clone().with_transactional_id(Some(TransactionalId(text(id))));
-                let code = broker.client.ask(version, &named)?.error_code;
-                ensure!(code == refusal.code(), "version {version}, {id:?}: {code}");
-            }
+            let unnamed = request.with_transactional_id(Some(TransactionalId(text(""))));
+            let code = broker.client.ask(version, &unnamed)?.error_code;
+            ensure!(code == ResponseError::InvalidRequest.code(), "version {version}: {code}");
         }
         broker.node.kill()?;
         broker.node.restart()?;
@@ -335,7 +330,7 @@ fn producer_ids_are_never_given_twice_and_transactions_are_refused() -> Result<(
 }
 
 #[test]
-fn the_cluster_is_described_and_coordinators_are_not_there_yet() -> Result<()> {
+fn the_cluster_is_described_and_a_coordinator_is_found() -> Result<()> {
     let mut broker = Broker::start()?;
     for version in versions(Api::ApiVersions) {
         let request = ApiVersionsRequest::default();

@@ -33,6 +33,8 @@ mod stream;
 mod stream_lists;
 mod text;
 mod text_cluster;
+mod transactions;
+mod transactions_faults;
 mod upgrade;
 mod wall_clock;
 mod workloads;

@@ -1,0 +1,125 @@
+//! The rules of transactions on one node, request by request.
+
+use anyhow::{Result, ensure};
+use walrus_load::topic;
+use walrus_tests::{
+    Node, configured, folder,
+    load::{Topics, until},
+    raw::RawClient,
+    reading,
+    transactions::{RawProducer, fetch},
+};
+
+const TOPIC: &str = "paid";
+const MINUTE: i32 = 60_000;
+const INVALID_PRODUCER_EPOCH: i16 = 47;
+const INVALID_TXN_STATE: i16 = 48;
+const PRODUCER_FENCED: i16 = 90;
+
+/// A node with a topic whose segments have two batches each.
+fn start() -> Result<(tempfile::TempDir, Node)> {
+    let folder = folder()?;
+    let settings =
+        configured(folder.path(), "transactions: { partitions: 2, spent-records-max: 5 }")?;
+    let node = Node::start(folder.path(), settings)?;
+    let configs = [("walrus.segment.entries".to_owned(), "2".to_owned())];
+    topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &configs)?;
+    Ok((folder, node))
+}
+
+fn producer(node: &Node, id: &str, has_v2: bool) -> Result<RawProducer> {
+    RawProducer::init(node.client_address(), (id, TOPIC), (has_v2, MINUTE))
+}
+
+/// The values that a consumer with `read_committed` gets once the last stable offset is `stable`.
+fn committed_at(node: &Node, stable: i64) -> Result<String> {
+    let is_there = || {
+        fetch(node.client_address(), TOPIC, 0, true)
+            .is_ok_and(|one| one.last_stable_offset == stable)
+    };
+    until(&format!("the last stable offset {stable}"), is_there)?;
+    let read = reading::committed(&node.cluster(), TOPIC, 1)?;
+    Ok(read.into_iter().filter_map(|one| one.value).collect())
+}
+
+#[test]
+fn an_open_transaction_holds_back_later_ones_across_seals_and_a_kill() -> Result<()> {
+    let (_folder, mut node) = start()?;
+    let (mut slow, mut quick) = (producer(&node, "slow", true)?, producer(&node, "quick", true)?);
+    ensure!([quick.send("k", "a")?, quick.end(true)?, quick.send("k", "B")?] == [0; 3]);
+    ensure!(
+        [slow.send("k", "X")?, quick.end(false)?, quick.send("k", "c")?, slow.send("k", "Y")?]
+            == [0; 4]
+    );
+    ensure!(quick.end(true)? == 0);
+    assert_eq!(committed_at(&node, 3)?, "a");
+
+    node.kill()?;
+    node.restart()?;
+    assert_eq!(committed_at(&node, 3)?, "a");
+    slow.client = RawClient::connect(node.client_address())?;
+    ensure!(slow.end(false)? == 0);
+    assert_eq!(committed_at(&node, 9)?, "ac");
+    let uncommitted = fetch(node.client_address(), TOPIC, 2, false)?;
+    assert_eq!(uncommitted.aborted_transactions, None);
+    Ok(())
+}
+
+#[test]
+fn a_batch_outside_of_its_transaction_is_refused_and_leaves_nothing_open() -> Result<()> {
+    let (_folder, node) = start()?;
+    let mut old = producer(&node, "old", false)?;
+    assert_eq!(old.send("k", "not added")?, INVALID_TXN_STATE);
+    ensure!([old.add()?, old.send("k", "a")?, old.end(true)?] == [0; 3]);
+    assert_eq!(committed_at(&node, 2)?, "a");
+    assert_eq!(old.send("k", "late")?, INVALID_TXN_STATE);
+
+    let mut new = producer(&node, "new", true)?;
+    let before = new.producer;
+    ensure!([new.send("k", "b")?, new.end(true)?] == [0; 2]);
+    assert_eq!(committed_at(&node, 4)?, "ab");
+    (new.producer, new.sequence) = (before, 1);
+    assert_eq!(new.send("k", "late")?, INVALID_PRODUCER_EPOCH);
+    assert_eq!(fetch(node.client_address(), TOPIC, 0, true)?.high_watermark, 4);
+    Ok(())
+}
+
+#[test]
+fn a_successor_aborts_the_open_transaction_and_fences_its_producer() -> Result<()> {
+    let (_folder, node) = start()?;
+    let mut zombie = producer(&node, "same", false)?;
+    assert_eq!(zombie.producer.epoch.0, 0);
+    ensure!([zombie.add()?, zombie.send("k", "X")?] == [0; 2]);
+    let mut successor = producer(&node, "same", false)?;
+    assert_eq!(zombie.send("k", "Y")?, INVALID_PRODUCER_EPOCH);
+    assert_eq!([zombie.add()?, zombie.end(true)?], [PRODUCER_FENCED; 2]);
+    ensure!([successor.add()?, successor.send("k", "a")?, successor.end(true)?] == [0; 3]);
+    assert_eq!(committed_at(&node, 4)?, "a");
+    Ok(())
+}
+
+#[test]
+fn a_transaction_times_out_after_a_restart_without_any_request_of_its_producer() -> Result<()> {
+    let (_folder, mut node) = start()?;
+    let mut gone = RawProducer::init(node.client_address(), ("gone", TOPIC), (true, 3_000))?;
+    ensure!(gone.send("k", "X")? == 0);
+    node.kill()?;
+    node.restart()?;
+    assert_eq!(committed_at(&node, 2)?, "");
+    Ok(())
+}
+
+#[test]
+fn an_end_from_a_connection_that_was_given_up_does_not_end_the_next_transaction() -> Result<()> {
+    let (_folder, node) = start()?;
+    let mut one = producer(&node, "one", false)?;
+    ensure!([one.add()?, one.send("k", "X")?] == [0; 2]);
+    let delayed = one.ending(true);
+    let mut given_up =
+        std::mem::replace(&mut one.client, RawClient::connect(node.client_address())?);
+    ensure!([one.end(false)?, one.add()?, one.send("k", "Y")?] == [0; 3]);
+    ensure!(given_up.ask(3, &delayed)?.error_code != 0, "the delayed commit was accepted");
+    ensure!(one.end(false)? == 0);
+    assert_eq!(committed_at(&node, 4)?, "");
+    Ok(())
+}
