@@ -18,9 +18,13 @@
 //! ```
 //!
 //! All numbers are big-endian. Source: Kafka's `RecordBatch` (KIP-98). Nothing here decodes
-//! records: the broker stores and serves batches by their headers alone.
+//! records, except that of a transaction marker: the broker stores and serves batches by their
+//! headers alone.
 
-use crate::offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use crate::{
+    marker::{Marker, Producer},
+    offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs},
+};
 
 /// Size of the header; the records follow.
 pub const HEADER_BYTES: usize = 61;
@@ -30,6 +34,10 @@ pub const LENGTH_END: usize = 12;
 pub const CRC_START: usize = 21;
 /// The only batch format that is stored.
 pub const MAGIC: i8 = 2;
+/// The attribute of batches that belong to a transaction.
+pub const TRANSACTIONAL: i16 = 1 << 4;
+/// The attribute of transaction markers.
+pub const CONTROL: i16 = 1 << 5;
 
 const EPOCH_AT: usize = 12;
 const MAGIC_AT: usize = 16;
@@ -97,6 +105,8 @@ pub struct BatchHeader {
     pub producer_epoch: ProducerEpoch,
     pub base_sequence: Sequence,
     pub record_count: i32,
+    /// The content of a control batch, if its record was there to read.
+    pub marker: Option<Marker>,
 }
 
 impl BatchHeader {
@@ -125,7 +135,7 @@ impl BatchHeader {
                 return Err(BatchError::Magic(magic));
             }
         }
-        let Some((head, _)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
+        let Some((head, records)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
             return Err(BatchError::Truncated { needed: HEADER_BYTES, given: bytes.len() });
         };
         let length = i32::from_be_bytes(field(head, 8));
@@ -133,12 +143,13 @@ impl BatchHeader {
         let Some(rest) = rest else {
             return Err(BatchError::Length(length));
         };
+        let attributes = i16::from_be_bytes(field(head, ATTRIBUTES_AT));
         Ok(Self {
             base_offset: Offset(i64::from_be_bytes(field(head, 0))),
             batch_bytes: rest + LENGTH_END,
             epoch: Epoch(i32::from_be_bytes(field(head, EPOCH_AT))),
             crc: u32::from_be_bytes(field(head, CRC_AT)),
-            attributes: i16::from_be_bytes(field(head, ATTRIBUTES_AT)),
+            attributes,
             last_offset_delta: i32::from_be_bytes(field(head, 23)),
             base_timestamp: TimestampMs(i64::from_be_bytes(field(head, 27))),
             max_timestamp: TimestampMs(i64::from_be_bytes(field(head, MAX_TIMESTAMP_AT))),
@@ -146,6 +157,7 @@ impl BatchHeader {
             producer_epoch: ProducerEpoch(i16::from_be_bytes(field(head, 51))),
             base_sequence: Sequence(i32::from_be_bytes(field(head, 53))),
             record_count: i32::from_be_bytes(field(head, 57)),
+            marker: if attributes & CONTROL == 0 { None } else { Marker::parse(records) },
         })
     }
 
@@ -153,6 +165,11 @@ impl BatchHeader {
     #[must_use]
     pub fn end(&self) -> Offset {
         self.base_offset.plus(i64::from(self.last_offset_delta) + 1)
+    }
+
+    #[must_use]
+    pub const fn producer(&self) -> Producer {
+        Producer { id: self.producer_id, epoch: self.producer_epoch }
     }
 
     pub fn codec(&self) -> Result<Codec, BatchError> {
@@ -174,13 +191,13 @@ impl BatchHeader {
 
     #[must_use]
     pub const fn is_transactional(&self) -> bool {
-        self.attributes & (1 << 4) != 0
+        self.attributes & TRANSACTIONAL != 0
     }
 
     /// Whether this is a control batch (a transaction marker), which clients may not produce.
     #[must_use]
     pub const fn is_control(&self) -> bool {
-        self.attributes & (1 << 5) != 0
+        self.attributes & CONTROL != 0
     }
 }
 
@@ -322,6 +339,7 @@ pub fn plain_header(count: i32) -> BatchHeader {
         producer_epoch: ProducerEpoch(-1),
         base_sequence: Sequence(-1),
         record_count: count,
+        marker: None,
     }
 }
 

@@ -1,9 +1,22 @@
-//! Decodes and encodes Kafka's primitive types.
+//! Decodes and encodes Kafka's primitive types, for the records of the internal topics.
 
-use super::DecodeError;
+/// Why a record cannot be decoded.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum DecodeError {
+    /// The key or value ends within a field, or a length is invalid.
+    #[error("the {0} is cut off or has an invalid length")]
+    Cut(&'static str),
+    /// A string is not UTF-8.
+    #[error("a string in the {0} is not UTF-8")]
+    Text(&'static str),
+    /// A later version of Kafka wrote the value.
+    #[error("version {0} of the value is not supported")]
+    Version(i16),
+}
 
 /// Reads the fields of a key or a value in their order.
-pub(super) struct Reader<'a> {
+#[derive(Debug)]
+pub struct Reader<'a> {
     rest: &'a [u8],
     /// `key` or `value`, for errors.
     what: &'static str,
@@ -12,34 +25,35 @@ pub(super) struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    pub(super) const fn new(bytes: &'a [u8], what: &'static str) -> Self {
+    pub const fn new(bytes: &'a [u8], what: &'static str) -> Self {
         Self { rest: bytes, what, flexible: false }
     }
 
     /// From now on lengths are varints.
-    pub(super) const fn set_flexible(&mut self) {
+    pub const fn set_flexible(&mut self) {
         self.flexible = true;
     }
 
-    const fn cut(&self) -> DecodeError {
+    /// The error for a field that is missing or impossible.
+    pub const fn cut(&self) -> DecodeError {
         DecodeError::Cut(self.what)
     }
 
-    fn fixed<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+    pub fn fixed<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
         let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(self.cut())?;
         self.rest = rest;
         Ok(*taken)
     }
 
-    pub(super) fn i16(&mut self) -> Result<i16, DecodeError> {
+    pub fn i16(&mut self) -> Result<i16, DecodeError> {
         self.fixed().map(i16::from_be_bytes)
     }
 
-    pub(super) fn i32(&mut self) -> Result<i32, DecodeError> {
+    pub fn i32(&mut self) -> Result<i32, DecodeError> {
         self.fixed().map(i32::from_be_bytes)
     }
 
-    pub(super) fn i64(&mut self) -> Result<i64, DecodeError> {
+    pub fn i64(&mut self) -> Result<i64, DecodeError> {
         self.fixed().map(i64::from_be_bytes)
     }
 
@@ -83,7 +97,7 @@ impl<'a> Reader<'a> {
 
     /// A string or null. Refuses a varint length that does not fit the i16 of the versions that we
     /// write.
-    pub(super) fn nullable_text(&mut self) -> Result<Option<String>, DecodeError> {
+    pub fn nullable_text(&mut self) -> Result<Option<String>, DecodeError> {
         let Some(length) = self.length(false)? else { return Ok(None) };
         if i16::try_from(length).is_err() {
             return Err(self.cut());
@@ -93,31 +107,51 @@ impl<'a> Reader<'a> {
         Ok(Some(text.to_owned()))
     }
 
-    pub(super) fn text(&mut self) -> Result<String, DecodeError> {
+    pub fn text(&mut self) -> Result<String, DecodeError> {
         self.nullable_text()?.ok_or(self.cut())
     }
 
-    pub(super) fn blob(&mut self) -> Result<bytes::Bytes, DecodeError> {
+    pub fn blob(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.length(true)?.ok_or(self.cut())?;
-        Ok(bytes::Bytes::copy_from_slice(self.slice(length)?))
+        self.slice(length)
     }
 
     /// The length of an array. Each element has at least one byte, so a greater length is refused.
-    pub(super) fn count(&mut self) -> Result<usize, DecodeError> {
+    pub fn count(&mut self) -> Result<usize, DecodeError> {
         let count = self.length(true)?.ok_or(self.cut())?;
         if count > self.rest.len() { Err(self.cut()) } else { Ok(count) }
     }
 
+    /// An array; null counts as empty.
+    pub fn array<T>(
+        &mut self,
+        mut element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
+        let count = self.length(true)?.unwrap_or(0);
+        if count > self.rest.len() {
+            return Err(self.cut());
+        }
+        (0..count).map(|_| element(self)).collect()
+    }
+
     /// Skips the tagged fields of a struct, if the version has them.
-    pub(super) fn tags(&mut self) -> Result<(), DecodeError> {
+    pub fn tags(&mut self) -> Result<(), DecodeError> {
+        self.each_tag(|_, _| Ok(()))
+    }
+
+    /// Calls `each` with the number and the bytes of every tagged field of a struct.
+    pub fn each_tag(
+        &mut self,
+        mut each: impl FnMut(u32, Self) -> Result<(), DecodeError>,
+    ) -> Result<(), DecodeError> {
         if !self.flexible {
             return Ok(());
         }
         for _ in 0..self.varint()? {
-            self.varint()?;
+            let tag = self.varint()?;
             let length = self.varint()?;
             let length = usize::try_from(length).map_err(|_too_long| self.cut())?;
-            self.slice(length)?;
+            each(tag, Self { rest: self.slice(length)?, what: self.what, flexible: true })?;
         }
         Ok(())
     }
@@ -127,14 +161,14 @@ impl<'a> Reader<'a> {
 ///
 /// # Panics
 /// If it is too long for an i16. Strings are limited when requests and records are decoded.
-pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
+pub fn put_text(out: &mut Vec<u8>, text: &str) {
     let length = i16::try_from(text.len()).expect("names and metadata are bounded on their way in");
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(text.as_bytes());
 }
 
 /// Appends a string, or -1 for null.
-pub(super) fn put_nullable_text(out: &mut Vec<u8>, text: Option<&str>) {
+pub fn put_nullable_text(out: &mut Vec<u8>, text: Option<&str>) {
     match text {
         Some(text) => put_text(out, text),
         None => out.extend_from_slice(&(-1_i16).to_be_bytes()),
@@ -145,8 +179,63 @@ pub(super) fn put_nullable_text(out: &mut Vec<u8>, text: Option<&str>) {
 ///
 /// # Panics
 /// If there are 2 GiB or more.
-pub(super) fn put_blob(out: &mut Vec<u8>, blob: &[u8]) {
+pub fn put_blob(out: &mut Vec<u8>, blob: &[u8]) {
     let length = i32::try_from(blob.len()).expect("what a member brings is bounded");
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(blob);
+}
+
+/// Writes the fields of a value in a flexible version (KIP-482).
+#[derive(Debug, Default)]
+pub struct Writer(pub Vec<u8>);
+
+impl Writer {
+    /// Appends a number that is given in its big-endian bytes, or other bytes of a fixed length.
+    pub fn fixed<const N: usize>(&mut self, bytes: [u8; N]) {
+        self.0.extend_from_slice(&bytes);
+    }
+
+    fn varint(&mut self, mut value: usize) {
+        while value >= 0x80 {
+            self.0.push(u8::try_from(value & 0x7f).expect("seven bits") | 0x80);
+            value >>= 7;
+        }
+        self.0.push(u8::try_from(value).expect("seven bits"));
+    }
+
+    pub fn blob(&mut self, bytes: &[u8]) {
+        self.varint(bytes.len() + 1);
+        self.0.extend_from_slice(bytes);
+    }
+
+    pub fn text(&mut self, text: &str) {
+        self.blob(text.as_bytes());
+    }
+
+    pub fn nullable_text(&mut self, text: Option<&str>) {
+        match text {
+            Some(text) => self.text(text),
+            None => self.varint(0),
+        }
+    }
+
+    pub fn array<I: IntoIterator<IntoIter: ExactSizeIterator>>(
+        &mut self,
+        elements: I,
+        mut element: impl FnMut(&mut Self, I::Item),
+    ) {
+        let elements = elements.into_iter();
+        self.varint(elements.len() + 1);
+        elements.for_each(|one| element(self, one));
+    }
+
+    /// Ends a struct with its tagged fields, which are in the order of their numbers.
+    pub fn tags(&mut self, tags: &[(u8, Vec<u8>)]) {
+        self.varint(tags.len());
+        for (tag, bytes) in tags {
+            self.varint(usize::from(*tag));
+            self.varint(bytes.len());
+            self.0.extend_from_slice(bytes);
+        }
+    }
 }

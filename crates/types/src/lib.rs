@@ -7,8 +7,10 @@
 
 pub mod batch;
 pub mod chance;
+pub mod fields;
 mod ids;
 pub mod limits;
+pub mod marker;
 mod offset;
 pub mod planted;
 pub mod time;

@@ -59,6 +59,12 @@ pub const PRODUCER_BATCHES_REMEMBERED: usize = 5;
 /// Idempotent producers whose state a partition keeps. Above it, the longest idle ones are dropped.
 pub const PRODUCERS_PER_PARTITION_MAX: usize = 10_000;
 
+/// Open transactions in one partition. They are never dropped, so the next one is refused.
+pub const OPEN_TRANSACTIONS_MAX: usize = PRODUCERS_PER_PARTITION_MAX / 2;
+
+/// Aborted transactions after which a segment is rolled, because its leader keeps them in memory.
+pub const ABORTED_PER_SEGMENT_MAX: usize = 20_000;
+
 /// Incremental fetch sessions that a node keeps (Kafka's
 /// `max.incremental.fetch.session.cache.slots`).
 pub const FETCH_SESSIONS_MAX: usize = 1_000;
