@@ -237,7 +237,7 @@ fn read(store: &Store, segments: i32) {
 fn id(number: i32) -> SegmentId {
     let topic = TopicId(Uuid::from_u128(1));
     let partition = TopicPartition { topic, partition: PartitionIndex(number) };
-    SegmentId { partition, base: Offset::ZERO, epoch: Epoch::FIRST }
+    SegmentId::original(partition, Offset::ZERO, Epoch::FIRST)
 }
 
 /// User and system seconds of this process.

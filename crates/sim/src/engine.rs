@@ -241,7 +241,7 @@ impl Engine {
     fn segment(&mut self, seg: Seg, base: Offset) -> Arc<Segment> {
         let partition = PartitionIndex(i32::try_from(seg.part).unwrap());
         let partition = TopicPartition { topic: TopicId(Uuid::from_u128(1)), partition };
-        let id = *self.ids.entry(seg).or_insert(SegmentId { partition, base, epoch: seg.epoch });
+        let id = *self.ids.entry(seg).or_insert(SegmentId::original(partition, base, seg.epoch));
         self.changed.insert(seg);
         self.store().segment(id)
     }

@@ -63,7 +63,7 @@ impl Record {
     }
 
     pub(crate) fn id(&self) -> SegmentId {
-        SegmentId { partition: self.partition, base: self.open.base, epoch: self.open.epoch }
+        SegmentId::original(self.partition, self.open.base, self.open.epoch)
     }
 
     pub(crate) fn seg(&self) -> Seg {

@@ -92,7 +92,7 @@ pub fn add_topic(metadata: &mut Metadata, id: TopicId, members: &[i32], partitio
 /// The open segment of a partition.
 pub fn segment(metadata: &Metadata, index: i32) -> SegmentId {
     let key = metadata.partition(partition(index)).unwrap().open().key;
-    SegmentId { partition: partition(index), base: key.base, epoch: key.epoch }
+    key.of(partition(index))
 }
 
 /// Seals the open segment of each partition with ten records, all on `holders`; what follows is on

@@ -133,17 +133,66 @@ impl fmt::Display for TopicPartition {
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
+#[serde(
+    from = "(TopicPartition, Offset, RevisedEpoch)",
+    into = "(TopicPartition, Offset, RevisedEpoch)"
+)]
 pub struct SegmentId {
     pub partition: TopicPartition,
     /// Its first offset.
     pub base: Offset,
     /// Its number, which is the leader epoch of its records.
     pub epoch: Epoch,
+    /// The run of the compaction that wrote it; 0 for a segment as its leader wrote it.
+    pub revision: u32,
+}
+
+impl SegmentId {
+    /// A segment as its leader writes it.
+    #[must_use]
+    pub const fn original(partition: TopicPartition, base: Offset, epoch: Epoch) -> Self {
+        Self { partition, base, epoch, revision: 0 }
+    }
 }
 
 impl fmt::Display for SegmentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}.{}", self.partition, self.base, self.epoch)
+        write!(f, "{}@{}.{}", self.partition, self.base, self.epoch)?;
+        if self.revision > 0 { write!(f, ".r{}", self.revision) } else { Ok(()) }
+    }
+}
+
+/// Epoch and revision of a segment in messages and in the metadata log: one number, with the revision
+/// above the 32 bits of the epoch. Postcard writes numbers without their width, so revision 0 has
+/// the same bytes as in versions that know no revisions.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct RevisedEpoch(i64);
+
+impl RevisedEpoch {
+    #[must_use]
+    pub fn new(epoch: Epoch, revision: u32) -> Self {
+        Self((i64::from(revision) << 32).wrapping_add(epoch.0.into()))
+    }
+
+    #[must_use]
+    pub fn split(self) -> (Epoch, u32) {
+        let [.., a, b, c, d] = self.0.to_be_bytes();
+        let epoch = i32::from_be_bytes([a, b, c, d]);
+        let [a, b, c, d, ..] = self.0.wrapping_sub(epoch.into()).to_be_bytes();
+        (Epoch(epoch), u32::from_be_bytes([a, b, c, d]))
+    }
+}
+
+impl From<SegmentId> for (TopicPartition, Offset, RevisedEpoch) {
+    fn from(id: SegmentId) -> Self {
+        (id.partition, id.base, RevisedEpoch::new(id.epoch, id.revision))
+    }
+}
+
+impl From<(TopicPartition, Offset, RevisedEpoch)> for SegmentId {
+    fn from((partition, base, epoch): (TopicPartition, Offset, RevisedEpoch)) -> Self {
+        let (epoch, revision) = epoch.split();
+        Self { partition, base, epoch, revision }
     }
 }
 

@@ -17,6 +17,6 @@ pub mod time;
 
 pub use ids::{
     BrokerEpoch, ClusterId, NodeId, OperationId, ParseIdError, PartitionIndex, PlanId, ReplicaId,
-    SegmentId, StorageId, TopicId, TopicPartition,
+    RevisedEpoch, SegmentId, StorageId, TopicId, TopicPartition,
 };
 pub use offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, UptimeMs};

@@ -71,6 +71,7 @@ struct Reading {
 impl Topic {
     pub(super) fn open(store: &Store, id: TopicId, options: Options) -> Result<Self, WalrusError> {
         let cursor_segment = store.segment(SegmentId {
+            revision: 0,
             partition: TopicPartition { topic: id, partition: PartitionIndex(1) },
             base: Offset::ZERO,
             epoch: Epoch::FIRST,
@@ -82,7 +83,7 @@ impl Topic {
         let mut chain = store.segments_on_disk(partition).map_err(WalrusError::List)?;
         if chain.is_empty() {
             // A new topic, or one whose files were all read and pruned: offsets are not used again.
-            chain.push(SegmentId { partition, base: cursor, epoch: Epoch::FIRST });
+            chain.push(SegmentId::original(partition, cursor, Epoch::FIRST));
         }
         let first = chain[0].base;
         let mut segment = store.segment(*chain.last().expect("it has one"));
@@ -90,7 +91,7 @@ impl Topic {
         // After a crash between a seal and the next segment's first write to its file.
         while segment.is_sealed()? {
             let SegmentId { epoch, .. } = segment.id();
-            let next = SegmentId { partition, base: end, epoch: epoch.next() };
+            let next = SegmentId::original(partition, end, epoch.next());
             chain.push(next);
             segment = store.segment(next);
             end = segment.end()?;

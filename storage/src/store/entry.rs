@@ -7,6 +7,7 @@
 //! 16-20  0 topic uuid · 16 i32 partition · 20 i64 base · 28 i32 epoch
 //!        32 u64 position in the log · 40 i64 offset there · 48 i64 greatest timestamp before it
 //!        56 i64 end of the batch (append only)
+//!        then u32 revision, if it is not 0
 //! 21     0 topic uuid · 16 i32 partition        22  0 topic uuid        23  0 u32 key
 //! ```
 //!
@@ -36,7 +37,7 @@ const MARK: u8 = 24;
 const PLACE_BYTES: usize = 56;
 const APPEND_BYTES: usize = 64;
 
-const _: () = assert!(APPEND >= KIND_FIRST && APPEND_BYTES <= HEAD_BYTES_MAX);
+const _: () = assert!(APPEND >= KIND_FIRST && APPEND_BYTES + 4 <= HEAD_BYTES_MAX);
 
 /// The decoded head of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,27 +66,27 @@ pub(crate) enum Head {
 pub(crate) fn append(segment: SegmentId, spot: Spot, end: Offset, batch: Bytes) -> Entry {
     let mut head = place(segment, spot);
     head.extend_from_slice(&end.0.to_le_bytes());
-    entry(APPEND, &head, batch)
+    of_segment(APPEND, segment, head, batch)
 }
 
 /// Encodes a truncation.
 pub(crate) fn truncate(segment: SegmentId, spot: Spot) -> Entry {
-    entry(TRUNCATE, &place(segment, spot), Bytes::new())
+    of_segment(TRUNCATE, segment, place(segment, spot), Bytes::new())
 }
 
 /// Encodes a seal.
 pub(crate) fn seal(segment: SegmentId, spot: Spot) -> Entry {
-    entry(SEAL, &place(segment, spot), Bytes::new())
+    of_segment(SEAL, segment, place(segment, spot), Bytes::new())
 }
 
 /// Encodes a new state of a segment.
 pub(crate) fn state(segment: SegmentId, bytes: Bytes) -> Entry {
-    entry(STATE, &place(segment, nowhere(segment)), bytes)
+    of_segment(STATE, segment, place(segment, nowhere(segment)), bytes)
 }
 
 /// Encodes the pruning of a segment.
 pub(crate) fn prune(segment: SegmentId) -> Entry {
-    entry(PRUNE, &place(segment, nowhere(segment)), Bytes::new())
+    of_segment(PRUNE, segment, place(segment, nowhere(segment)), Bytes::new())
 }
 
 /// Encodes the deletion of a partition.
@@ -108,6 +109,13 @@ pub(crate) fn control(key: u32, value: Bytes) -> Entry {
 /// Encodes a mark.
 pub(crate) fn mark() -> Entry {
     entry(MARK, &[], Bytes::new())
+}
+
+fn of_segment(kind: u8, segment: SegmentId, mut head: Vec<u8>, body: Bytes) -> Entry {
+    if segment.revision > 0 {
+        head.extend_from_slice(&segment.revision.to_le_bytes());
+    }
+    entry(kind, &head, body)
 }
 
 fn entry(kind: u8, head: &[u8], body: Bytes) -> Entry {
@@ -135,12 +143,13 @@ fn place(segment: SegmentId, spot: Spot) -> Vec<u8> {
 pub(crate) fn decode(kind: u8, head: &[u8]) -> Option<Head> {
     match kind {
         APPEND => {
-            let (segment, spot) = decode_place(head.get(..PLACE_BYTES)?)?;
-            let end = Offset(i64::from_le_bytes(head.get(PLACE_BYTES..)?.try_into().ok()?));
+            let (segment, spot) = decode_place(head, APPEND_BYTES)?;
+            let end =
+                Offset(i64::from_le_bytes(head.get(PLACE_BYTES..APPEND_BYTES)?.try_into().ok()?));
             (end > spot.offset).then_some(Head::Append { segment, spot, end })
         }
         TRUNCATE | SEAL | STATE | PRUNE => {
-            let (segment, spot) = decode_place(head)?;
+            let (segment, spot) = decode_place(head, PLACE_BYTES)?;
             Some(match kind {
                 TRUNCATE => Head::Truncate { segment, spot },
                 SEAL => Head::Seal { segment, spot },
@@ -161,8 +170,12 @@ pub(crate) fn decode(kind: u8, head: &[u8]) -> Option<Head> {
     }
 }
 
-fn decode_place(head: &[u8]) -> Option<(SegmentId, Spot)> {
-    let head: &[u8; PLACE_BYTES] = head.try_into().ok()?;
+fn decode_place(head: &[u8], revision_at: usize) -> Option<(SegmentId, Spot)> {
+    let revision = match head.get(revision_at..)? {
+        [] => 0,
+        bytes => u32::from_le_bytes(bytes.try_into().ok()?),
+    };
+    let head: &[u8; PLACE_BYTES] = head.first_chunk()?;
     let four = |at: usize| [head[at], head[at + 1], head[at + 2], head[at + 3]];
     let eight = |at: usize| {
         let mut bytes = [0; 8];
@@ -175,6 +188,7 @@ fn decode_place(head: &[u8]) -> Option<(SegmentId, Spot)> {
         partition: TopicPartition { topic, partition },
         base: Offset(i64::from_le_bytes(eight(20))),
         epoch: Epoch(i32::from_le_bytes(four(28))),
+        revision,
     };
     let spot = Spot {
         position: u64::from_le_bytes(eight(32)),
@@ -192,7 +206,7 @@ mod tests {
     fn every_head_is_read_back_as_it_was_written() {
         let topic = TopicId(Uuid::from_u128(1 << 100 | 5));
         let partition = TopicPartition { topic, partition: PartitionIndex(9) };
-        let segment = SegmentId { partition, base: Offset(70), epoch: Epoch(4) };
+        let segment = SegmentId::original(partition, Offset(70), Epoch(4));
         let spot = Spot { offset: Offset(77), position: 4096, max_before: TimestampMs(-1) };
         let end = Offset(80);
         let none = Bytes::new;
@@ -215,5 +229,12 @@ mod tests {
             }
         }
         assert_eq!(decode(200, &[]), None);
+        let segment = SegmentId { revision: 3, ..segment };
+        for (entry, head) in [
+            (append(segment, spot, end, none()), Head::Append { segment, spot, end }),
+            (prune(segment), Head::Prune { segment }),
+        ] {
+            assert_eq!(decode(entry.kind, entry.head.as_slice()), Some(head));
+        }
     }
 }

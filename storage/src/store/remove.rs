@@ -271,8 +271,7 @@ impl Shared {
     fn logs_on_disk(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
         let entries = list_or_none(self, &path::partition_dir(&self.dir, partition))?;
         let logs = entries.iter().filter(|entry| !entry.is_dir);
-        let named = logs.filter_map(|entry| path::parse_log(&entry.name));
-        Ok(named.map(|(base, epoch)| SegmentId { partition, base, epoch }).collect())
+        Ok(logs.filter_map(|entry| path::parse_log(partition, &entry.name)).collect())
     }
 
     fn partitions_of(&self, topic: TopicId) -> io::Result<Vec<TopicPartition>> {

@@ -188,7 +188,7 @@ fn parse(name: &str) -> Option<RetainedSegment> {
     let (base, epoch) = (Offset(next()?.parse().ok()?), Epoch(next()?.parse().ok()?));
     let partition = TopicPartition { topic, partition };
     let is_all = next().is_none();
-    is_all.then_some(RetainedSegment { at, id: SegmentId { partition, base, epoch } })
+    is_all.then_some(RetainedSegment { at, id: SegmentId::original(partition, base, epoch) })
 }
 
 #[cfg(test)]
@@ -201,7 +201,7 @@ mod tests {
     fn segment(at: i64) -> RetainedSegment {
         let topic = TopicId(Uuid::from_u128(7));
         let partition = TopicPartition { topic, partition: PartitionIndex(3) };
-        let id = SegmentId { partition, base: Offset(42), epoch: Epoch(5) };
+        let id = SegmentId::original(partition, Offset(42), Epoch(5));
         RetainedSegment { at: TimestampMs(at), id }
     }
 

@@ -565,7 +565,7 @@ fn first_segment(partition: u128) -> SegmentId {
     let topic = TopicId(Uuid::from_u128(7 + partition % 2));
     let index = PartitionIndex(i32::try_from(partition / 2).unwrap());
     let partition = TopicPartition { topic, partition: index };
-    SegmentId { partition, base: Offset(0), epoch: Epoch(1) }
+    SegmentId::original(partition, Offset(0), Epoch(1))
 }
 
 fn log_path(id: SegmentId) -> std::path::PathBuf {

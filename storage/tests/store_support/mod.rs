@@ -53,7 +53,7 @@ pub(crate) fn partition(number: i32) -> TopicPartition {
 }
 
 pub(crate) fn id(number: i32, base: i64, epoch: i32) -> SegmentId {
-    SegmentId { partition: partition(number), base: Offset(base), epoch: Epoch(epoch) }
+    SegmentId::original(partition(number), Offset(base), Epoch(epoch))
 }
 
 /// A batch of `count` records whose payload depends on its offset.

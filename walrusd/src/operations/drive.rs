@@ -125,7 +125,7 @@ async fn seal_unsafe(
 ) -> Result<(), ApiError> {
     let Some(chain) = look.metadata.partition(partition) else { return Ok(()) };
     let base = chain.open().key.base;
-    let segment = SegmentId { partition, base, epoch };
+    let segment = SegmentId::original(partition, base, epoch);
     // The segment is being sealed, or a new controller does not know yet that it cannot be.
     let Some(known) = operator.controller.unsafe_plan(segment) else { return Ok(()) };
     let moved_to = if known.end == end {

@@ -140,7 +140,7 @@ fn open_segment(metadata: &Metadata, wanted: &Wanted) -> Option<SegmentId> {
     let topic = metadata.topic_named(topic)?;
     let key = topic.partition(*partition)?.open().key;
     let partition = TopicPartition { topic: topic.id, partition: *partition };
-    Some(SegmentId { partition, base: key.base, epoch: key.epoch })
+    Some(key.of(partition))
 }
 
 async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {

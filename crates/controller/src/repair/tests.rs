@@ -44,7 +44,7 @@ fn replicas(ids: &[i32]) -> Vec<ReplicaId> {
 
 fn segment(number: i64) -> SegmentId {
     let partition = TopicPartition { partition: PartitionIndex(0), ..TopicPartition::default() };
-    SegmentId { partition, base: Offset(number), epoch: Epoch(1) }
+    SegmentId::original(partition, Offset(number), Epoch(1))
 }
 
 const LIMITS: Limits = Limits { at_once: 2, bytes_per_second: 1_000 };

@@ -187,7 +187,7 @@ mod tests {
     fn id() -> SegmentId {
         let topic = TopicId::default();
         let partition = TopicPartition { topic, partition: PartitionIndex(1) };
-        SegmentId { partition, base: Offset(100), epoch: Epoch(3) }
+        SegmentId::original(partition, Offset(100), Epoch(3))
     }
 
     fn spot(offset: i64, position: u64) -> Spot {

@@ -1,6 +1,6 @@
 //! The names of a segment's files.
 //!
-//! `<dir>/<topic uuid>/<partition>/<base, 20 digits>.<epoch>.{log,index,state}`
+//! `<dir>/<topic uuid>/<partition>/<base, 20 digits>.<epoch>[.r<revision>].{log,index,state}`
 //!
 //! Nothing here accesses the disk.
 
@@ -45,7 +45,8 @@ pub(crate) fn partition_dir(dir: &Path, partition: TopicPartition) -> PathBuf {
 
 /// One of a segment's files.
 pub(crate) fn file(dir: &Path, id: SegmentId, kind: FileKind) -> PathBuf {
-    let name = format!("{:020}.{}.{}", id.base.0, id.epoch.0, kind.extension());
+    let revision = if id.revision > 0 { format!(".r{}", id.revision) } else { String::new() };
+    let name = format!("{:020}.{}{revision}.{}", id.base.0, id.epoch.0, kind.extension());
     partition_dir(dir, id.partition).join(name)
 }
 
@@ -61,15 +62,17 @@ pub(crate) fn parse_partition(name: &str) -> Option<PartitionIndex> {
     (index.to_string() == name).then_some(PartitionIndex(index))
 }
 
-/// Parses the name of a log file into base offset and epoch.
-pub(crate) fn parse_log(name: &str) -> Option<(Offset, Epoch)> {
+/// Parses the name of a log file of `partition`.
+pub(crate) fn parse_log(partition: TopicPartition, name: &str) -> Option<SegmentId> {
     let (base, rest) = name.split_once('.')?;
     let epoch = rest.strip_suffix(".log")?;
+    let (epoch, revision) = epoch.split_once(".r").unwrap_or((epoch, "0"));
     let plain = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    if base.len() != 20 || !plain(base) || !plain(epoch) {
+    if base.len() != 20 || !plain(base) || !plain(epoch) || !plain(revision) {
         return None;
     }
-    Some((Offset(base.parse().ok()?), Epoch(epoch.parse().ok()?)))
+    let (base, epoch) = (Offset(base.parse().ok()?), Epoch(epoch.parse().ok()?));
+    Some(SegmentId { partition, base, epoch, revision: revision.parse().ok()? })
 }
 
 #[cfg(test)]
@@ -80,13 +83,18 @@ mod tests {
     fn a_segments_files_are_named_for_it_and_read_back() {
         let topic = TopicId(Uuid::from_u128(7));
         let partition = TopicPartition { topic, partition: PartitionIndex(3) };
-        let id = SegmentId { partition, base: Offset(42), epoch: Epoch(5) };
+        let id = SegmentId::original(partition, Offset(42), Epoch(5));
         let log = file(Path::new("d"), id, FileKind::Log);
         assert_eq!(
             log.to_str(),
             Some("d/00000000-0000-0000-0000-000000000007/3/00000000000000000042.5.log")
         );
-        assert_eq!(parse_log("00000000000000000042.5.log"), Some((Offset(42), Epoch(5))));
+        assert_eq!(parse_log(partition, "00000000000000000042.5.log"), Some(id));
+        let revised = SegmentId { revision: 3, ..id };
+        assert!(
+            file(Path::new("d"), revised, FileKind::Log).ends_with("00000000000000000042.5.r3.log")
+        );
+        assert_eq!(parse_log(partition, "00000000000000000042.5.r3.log"), Some(revised));
         assert_eq!(parse_topic("00000000-0000-0000-0000-000000000007"), Some(topic));
         assert_eq!(parse_partition("3"), Some(PartitionIndex(3)));
     }
@@ -94,7 +102,7 @@ mod tests {
     #[test]
     fn what_is_not_a_name_of_ours_is_left_alone() {
         for name in ["", "42.5.log", "00000000000000000042.5.index", "00000000000000000042..log"] {
-            assert_eq!(parse_log(name), None, "{name:?}");
+            assert_eq!(parse_log(TopicPartition::default(), name), None, "{name:?}");
         }
         for name in ["wal", "00000000000000000000000000000007", "{x}"] {
             assert_eq!(parse_topic(name), None, "{name:?}");

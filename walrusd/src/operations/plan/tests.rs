@@ -121,7 +121,7 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
 
     let (id, chain) = lost.metadata.partitions().next().unwrap();
     let key = chain.open().key;
-    let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+    let segment = key.of(id);
     let blocked = Blocked { segment, have: 1, need: 2, missing: vec![], committed: None };
     let seen = Some(Offset(12));
     let plan = UnsafePlan { blocked, end: Offset(5), seen };
