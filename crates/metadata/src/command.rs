@@ -8,12 +8,14 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use walrus_quotas::SetQuotas;
 use walrus_security::Change;
 use walrus_types::{
     BrokerEpoch, ClusterId, Epoch, NodeId, Offset, StorageId, TimestampMs, TopicId, TopicPartition,
 };
 
 use crate::{
+    compaction::Compact,
     encoding::{DecodeError, Versions},
     features::{Feature, FeatureLevel},
     node::{Addresses, Leader, ReplicaId},
@@ -55,6 +57,10 @@ pub enum Command {
     EndOperation(EndOperation),
     /// Changes users, rules and tokens.
     ChangeSecurity(Vec<Change>),
+    /// One step of a partition's compaction.
+    Compact(Box<Compact>),
+    /// Changes client quotas.
+    SetQuotas(Vec<SetQuotas>),
 }
 
 /// Registers a node that starts.
@@ -229,6 +235,8 @@ impl Command {
             | Self::BeginOperation(_)
             | Self::EndOperation(_) => FeatureLevel::FIRST,
             Self::ChangeSecurity(_) => Feature::Security.since(),
+            Self::Compact(_) => Feature::Compaction.since(),
+            Self::SetQuotas(_) => Feature::Quotas.since(),
         }
     }
 
@@ -280,6 +288,8 @@ impl fmt::Display for Command {
             }
             Self::EndOperation(end) => write!(f, "end operation {}", end.id),
             Self::ChangeSecurity(changes) => write!(f, "change {} users or rules", changes.len()),
+            Self::Compact(compact) => write!(f, "compact {}", compact.partition),
+            Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
         }
     }
 }

@@ -112,8 +112,9 @@ impl Partition {
 
     /// Whether a seal between these segments may have lost records. Empty segments are not in the
     /// chain, and neither is the reason for which the next one was opened.
-    fn is_lost_between(&self, before: SegmentKey, next: SegmentKey) -> bool {
-        self.losses().last_where(|key| *key < next).is_some_and(|(key, _loss)| *key >= before)
+    pub fn is_lost_between(&self, before: SegmentKey, next: SegmentKey) -> bool {
+        let last = self.losses().last_where(|key| key.epoch < next.epoch);
+        last.is_some_and(|(key, _loss)| key.epoch >= before.epoch)
     }
 }
 

@@ -109,6 +109,12 @@ pub enum Feature {
     Security,
     /// Logs have transactional batches and markers, and the producer state has version 2.
     Transactions,
+    /// Segments have revisions.
+    Compaction,
+    /// The metadata has client quotas.
+    Quotas,
+    /// `__consumer_offsets` has the records of groups with the consumer protocol (KIP-848).
+    ConsumerGroups,
 }
 
 impl Feature {
@@ -121,7 +127,10 @@ impl Feature {
             | Self::LeadershipEpochs
             | Self::RequestLane
             | Self::Security
-            | Self::Transactions => FeatureLevel(2),
+            | Self::Transactions
+            | Self::Compaction
+            | Self::Quotas
+            | Self::ConsumerGroups => FeatureLevel(2),
         }
     }
 }

@@ -14,6 +14,7 @@
 
 mod apply;
 mod command;
+mod compaction;
 mod diff;
 mod encoding;
 mod epochs;
@@ -35,6 +36,7 @@ pub use command::{
     AddPartitions, Assign, Command, ConfigResource, Fence, NewTopic, NodeChange, Placement, Prune,
     Register, Roll, SetConfigs, SetNodeState, SetReplicas,
 };
+pub use compaction::{Cleaned, Compact, CompactStep, Replace};
 pub use diff::Difference;
 pub use encoding::DecodeError;
 pub use epochs::{ClientEpoch, EpochEnd, Leadership};
@@ -48,8 +50,8 @@ pub use operation::{
 pub use partition::{Assignment, Partition};
 pub use queries::{Holding, Outstanding, Short};
 pub use reply::{
-    AddRefusal, AssignRefusal, ConfigBounds, ConfigRefusal, CoverageRefusal, CreateRefusal,
-    FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal, PartitionCountRefusal,
+    AddRefusal, AssignRefusal, CompactRefusal, ConfigBounds, ConfigRefusal, CoverageRefusal,
+    CreateRefusal, FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal, PartitionCountRefusal,
     PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal, Pruned, RegisterRefusal,
     Registered, ReplicasRefusal, Reply, RollRefusal, Rolled, TopicCreated, UnknownTopic,
 };

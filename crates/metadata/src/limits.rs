@@ -53,3 +53,6 @@ pub const OPERATION_REASON_BYTES_MAX: usize = 1 << 10;
 /// The greatest number of names of deleted topics for which the next leader epoch is recorded.
 /// After that one epoch applies to all deleted names.
 pub const TOMBSTONES_MAX: usize = 10_000;
+
+/// The greatest number of ranges of a partition whose tombstones expire at different times.
+pub const TOMBSTONE_RANGES_MAX: usize = 16;

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
     ClusterId, Epoch, NodeId, OperationId, PartitionIndex, ProducerId, StorageId, TopicId,
@@ -45,6 +46,7 @@ pub struct Metadata {
     pub(crate) features: Features,
     /// Users, rules and tokens.
     pub(crate) security: Arc<Security>,
+    pub(crate) quotas: Arc<Quotas>,
     pub(crate) next_producer: ProducerId,
     /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
@@ -66,6 +68,7 @@ impl Default for Metadata {
             cluster_configs: Arc::default(),
             features: Features::default(),
             security: Arc::default(),
+            quotas: Arc::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
         }
@@ -153,6 +156,11 @@ impl Metadata {
     /// What may be written, because every node of the cluster can read it.
     pub fn features(&self) -> Features {
         self.features
+    }
+
+    /// The client quotas.
+    pub fn quotas(&self) -> &Quotas {
+        &self.quotas
     }
 
     /// The users, rules and tokens. The pointer changes when one of them does.

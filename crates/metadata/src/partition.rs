@@ -17,9 +17,10 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset};
 
 use crate::{
+    compaction::{Cleaned, Compaction},
     limits::LOSSES_MAX,
     map::Map,
-    node::ReplicaId,
+    node::{Leader, ReplicaId},
     segment::{Coverage, Digest, Loss, Open, Sealed, SealedAt, Segment, SegmentKey},
 };
 
@@ -48,6 +49,7 @@ pub struct Partition {
     /// By the segment that was sealed. It is in the chain only if some of its records were found.
     pub(crate) losses: Map<SegmentKey, Loss>,
     pub(crate) assignment: Option<Arc<Assignment>>,
+    pub(crate) compaction: Option<Arc<Compaction>>,
 }
 
 impl Partition {
@@ -55,7 +57,7 @@ impl Partition {
     pub(crate) fn new(open: Open) -> Self {
         let log_start = open.key.base;
         let (sealed, losses) = (Map::default(), Map::default());
-        Self { sealed, open, log_start, losses, assignment: None }
+        Self { sealed, open, log_start, losses, assignment: None, compaction: None }
     }
 
     /// The segment that accepts appends.
@@ -92,6 +94,22 @@ impl Partition {
     /// The assignment, until the partition has reached its nodes.
     pub fn assignment(&self) -> Option<&Arc<Assignment>> {
         self.assignment.as_ref()
+    }
+
+    /// How far the partition is compacted.
+    pub fn cleaned(&self) -> &Cleaned {
+        static NOTHING: Cleaned = Cleaned { to: Offset::ZERO, tombstones: Vec::new() };
+        self.compaction.as_ref().map_or(&NOTHING, |compaction| &compaction.cleaned)
+    }
+
+    /// No segment with a lower revision can enter the chain any more.
+    pub fn compaction_run(&self) -> u32 {
+        self.compaction.as_ref().map_or(0, |compaction| compaction.run)
+    }
+
+    /// The broker that has begun a run of the compaction and has not ended it.
+    pub fn compacted_by(&self) -> Option<Leader> {
+        self.compaction.as_ref()?.by
     }
 
     pub fn contains(&self, key: SegmentKey) -> bool {

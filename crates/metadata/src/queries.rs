@@ -224,5 +224,5 @@ impl Metadata {
 
 fn id_of(partition: TopicPartition, segment: Segment<'_>) -> SegmentId {
     let key = segment.key();
-    SegmentId { partition, base: key.base, epoch: key.epoch }
+    key.of(partition)
 }

@@ -7,7 +7,9 @@
 use std::{fmt, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, NodeId, Offset, TimestampMs, time::is_plausible};
+use walrus_types::{
+    Epoch, NodeId, Offset, RevisedEpoch, SegmentId, TimestampMs, TopicPartition, time::is_plausible,
+};
 
 use crate::node::{Leader, ReplicaId};
 
@@ -68,13 +70,47 @@ impl fmt::Display for Reason {
     }
 }
 
-/// Names a segment within its partition. Both parts rise along the chain.
+/// Names a segment within its partition. Base and epoch rise along the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "(Offset, RevisedEpoch)", into = "(Offset, RevisedEpoch)")]
 pub struct SegmentKey {
     /// The first offset.
     pub base: Offset,
     /// The leader epoch.
     pub epoch: Epoch,
+    /// The run of the compaction that wrote the segment; 0 for one as its leader wrote it.
+    pub revision: u32,
+}
+
+impl SegmentKey {
+    /// A segment as its leader writes it.
+    pub const fn original(base: Offset, epoch: Epoch) -> Self {
+        Self { base, epoch, revision: 0 }
+    }
+
+    /// The id of this segment of `partition`.
+    pub const fn of(self, partition: TopicPartition) -> SegmentId {
+        SegmentId { partition, base: self.base, epoch: self.epoch, revision: self.revision }
+    }
+}
+
+impl From<SegmentId> for SegmentKey {
+    fn from(SegmentId { base, epoch, revision, partition: _ }: SegmentId) -> Self {
+        Self { base, epoch, revision }
+    }
+}
+
+impl From<SegmentKey> for (Offset, RevisedEpoch) {
+    fn from(key: SegmentKey) -> Self {
+        (key.base, RevisedEpoch::new(key.epoch, key.revision))
+    }
+}
+
+impl From<(Offset, RevisedEpoch)> for SegmentKey {
+    fn from((base, epoch): (Offset, RevisedEpoch)) -> Self {
+        let (epoch, revision) = epoch.split();
+        Self { base, epoch, revision }
+    }
 }
 
 /// The XXH3-128 hash of a sealed segment's bytes. Stored as an array, because the alignment of a

@@ -17,13 +17,15 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
     ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, StorageId,
-    TimestampMs, TopicId, batch,
+    TimestampMs, TopicId, TopicPartition, batch,
 };
 
 use crate::{
+    compaction::Compaction,
     encoding::{DecodeError, Versions},
     features::{Feature, FeatureLevel, Features},
     map::Map,
@@ -37,8 +39,9 @@ use crate::{
 
 const VERSIONS: Versions = Versions { plain: 4, levelled: 5 };
 const CRC_BYTES: usize = 4;
-/// The content since feature level 2: users, rules and tokens follow the image.
-type Levelled = (Image, Security);
+/// The content since feature level 2: users, rules and tokens follow the image, then quotas, then
+/// the partitions that were compacted.
+type Levelled = (Image, Security, Quotas, Vec<(TopicPartition, Compaction)>);
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -131,7 +134,11 @@ impl Metadata {
         };
         let features = self.features();
         let mut bytes = if features.allows(Feature::Security) {
-            VERSIONS.encode(Some(features.level()), &(image, &*self.security))
+            let compacted = self
+                .partitions()
+                .filter_map(|(id, chain)| Some((id, chain.compaction.as_deref()?)));
+            let all = (image, &*self.security, &*self.quotas, compacted.collect::<Vec<_>>());
+            VERSIONS.encode(Some(features.level()), &all)
         } else {
             VERSIONS.encode(None, &image)
         };
@@ -150,12 +157,19 @@ impl Metadata {
         if stored != computed {
             return Err(SnapshotError::Crc { stored, computed });
         }
-        let (image, security) = if VERSIONS.names_level(body) {
+        let (image, security, quotas, compacted) = if VERSIONS.names_level(body) {
             VERSIONS.decode::<Levelled>(body)?
         } else {
-            (VERSIONS.decode(body)?, Security::default())
+            (VERSIONS.decode(body)?, Security::default(), Quotas::default(), Vec::new())
         };
-        let state = Self { security: Arc::new(security), ..state_of(image)? };
+        let mut state =
+            Self { security: Arc::new(security), quotas: Arc::new(quotas), ..state_of(image)? };
+        for (id, compaction) in compacted {
+            let chain = state
+                .partition_mut(id)
+                .ok_or(SnapshotError::Broken("a compacted partition does not exist"))?;
+            chain.compaction = Some(Arc::new(compaction));
+        }
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }
@@ -298,5 +312,5 @@ fn partition_of(
     let open = Open { key, leader, replicas, write_quorum, opened_at, reason };
     let losses = image.losses.into_iter().collect();
     let assignment = image.assignment.map(Arc::new);
-    Ok(Partition { sealed, open, log_start, losses, assignment })
+    Ok(Partition { sealed, open, log_start, losses, assignment, compaction: None })
 }

@@ -1,6 +1,7 @@
 //! The rules: each command is checked against the current state, and nothing else.
 
 mod assign;
+mod compaction;
 mod configs;
 mod nodes;
 mod operations;
@@ -94,6 +95,11 @@ impl Metadata {
             Command::ChangeSecurity(changes) => {
                 Reply::SecurityChanged(self.change_security(changes))
             }
+            Command::Compact(compact) => Reply::Compacted(self.compact(compact)),
+            Command::SetQuotas(sets) => {
+                let quotas = Arc::make_mut(&mut self.quotas);
+                Reply::QuotasSet(sets.iter().map(|set| quotas.apply(set)).collect())
+            }
         }
     }
 
@@ -120,6 +126,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         | Command::Fence(_)
         | Command::SetNodeState(_)
         | Command::BeginOperation(_)
+        | Command::Compact(_)
         | Command::EndOperation(_) => (0, all),
         Command::CreateTopics(topics) => (topics.len(), all),
         Command::DeleteTopics(topics) => (topics.len(), all),
@@ -130,6 +137,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         Command::SetReplicas(sets) => (sets.len(), all),
         Command::Assign(assigns) => (assigns.len(), all),
         Command::ChangeSecurity(changes) => (changes.len(), all),
+        Command::SetQuotas(sets) => (sets.len(), all),
     };
     (length > limit).then_some(limit)
 }

@@ -35,7 +35,7 @@ impl Metadata {
         if open.key.epoch.0 == i32::MAX {
             return Err(RollRefusal::EpochsSpent);
         }
-        let key = SegmentKey { base: roll.sealed.end, epoch: open.key.epoch.next() };
+        let key = SegmentKey::original(roll.sealed.end, open.key.epoch.next());
         let why = (roll.reason, roll.at);
         let next =
             self.open_segment(key, &roll.next, topic.replicas_target, Some(&open.replicas), why)?;

@@ -110,7 +110,7 @@ impl Metadata {
         placements: &[Placement],
         at: TimestampMs,
     ) -> Result<(), (u32, PlacementRefusal)> {
-        let key = SegmentKey { base: Offset::ZERO, epoch: topic.first_epoch };
+        let key = SegmentKey::original(Offset::ZERO, topic.first_epoch);
         let mut replicas = None;
         for placement in placements {
             let number = u32::try_from(topic.partitions.len()).expect("few partitions");

@@ -10,6 +10,7 @@ mod segments;
 mod topics;
 
 use serde::{Deserialize, Serialize};
+use walrus_quotas::QuotaRefusal;
 use walrus_security::Refusal;
 use walrus_types::{Epoch, Offset, OperationId, ProducerId};
 
@@ -17,8 +18,8 @@ pub use self::{
     nodes::{FenceRefusal, NodeStateRefusal, RegisterRefusal},
     operations::OperationRefusal,
     segments::{
-        AssignRefusal, CoverageRefusal, PlacementRefusal, PruneRefusal, ReplicasRefusal,
-        RollRefusal,
+        AssignRefusal, CompactRefusal, CoverageRefusal, PlacementRefusal, PruneRefusal,
+        ReplicasRefusal, RollRefusal,
     },
     topics::{
         AddRefusal, ConfigBounds, ConfigRefusal, CreateRefusal, PartitionCountRefusal, UnknownTopic,
@@ -62,6 +63,10 @@ pub enum Reply {
     Operation(Result<OperationId, OperationRefusal>),
     /// To `ChangeSecurity`: whether each change had an effect.
     SecurityChanged(Vec<Result<bool, Refusal>>),
+    /// To `Compact`.
+    Compacted(Result<(), CompactRefusal>),
+    /// To `SetQuotas`.
+    QuotasSet(Vec<Result<(), QuotaRefusal>>),
 }
 
 /// The node is registered with its new broker epoch.

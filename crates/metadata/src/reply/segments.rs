@@ -206,3 +206,18 @@ pub enum AssignRefusal {
         node: NodeId,
     },
 }
+
+/// Why a step of a compaction was refused. The run is over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum CompactRefusal {
+    #[error("the partition does not exist")]
+    UnknownPartition,
+    #[error("another run of the compaction has begun or ended")]
+    OtherRun,
+    #[error("the segments have changed since they were read")]
+    OtherSegments,
+    #[error("the result does not fit the partition")]
+    Invalid,
+    #[error(transparent)]
+    Replicas(#[from] PlacementRefusal),
+}

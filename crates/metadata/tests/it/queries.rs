@@ -69,7 +69,7 @@ fn under_replicated_segments_are_listed_fewest_replicas_first() {
     assert_eq!(found(&state, 9), [(1, 1), (2, 2)]);
     assert_eq!(found(&state, 1), [(1, 1)]);
     let short = state.short_of_copies(|_| true, 1);
-    let segment = SegmentId { partition: partition(1, 0), base: Offset(0), epoch: Epoch(1) };
+    let segment = SegmentId::original(partition(1, 0), Offset(0), Epoch(1));
     assert_eq!(short, [Short { segment, is_open: false, copies: 1, target: 3 }]);
     // A segment without copies comes last, because there is nothing to copy. A segment with as many
     // replicas as there are nodes is not in the list.

@@ -27,7 +27,7 @@ fn commands() -> Vec<Command> {
     };
     let replicas = SetReplicas {
         partition: partition(1, 0),
-        segment: SegmentKey { base: Offset(0), epoch: Epoch(1) },
+        segment: SegmentKey::original(Offset(0), Epoch(1)),
         expected: on(&[1, 2, 3]).replicas,
         replicas: on(&[1, 2]).replicas,
         digest: Some(Digest::from(7)),

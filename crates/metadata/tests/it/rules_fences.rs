@@ -257,7 +257,7 @@ fn a_node_is_removed_when_it_has_no_replicas() {
     assert_eq!(changed(&mut state, 1, NodeChange::Drain), Ok(NodeState::Draining));
     let id = |base, epoch| {
         let (base, epoch) = (Offset(base), Epoch(epoch));
-        Some(SegmentId { partition: partition(1, 0), base, epoch })
+        Some(SegmentId::original(partition(1, 0), base, epoch))
     };
     let mut refused = |step: Command, holding| {
         let reply = apply(&mut state, &step);
@@ -281,7 +281,7 @@ fn a_node_is_removed_when_it_has_no_replicas() {
     refused(Command::Prune(vec![prune(4, 6)]), holding);
     let without = |base, epoch| SetReplicas {
         partition: partition(1, 0),
-        segment: walrus_metadata::SegmentKey { base: Offset(base), epoch: Epoch(epoch) },
+        segment: walrus_metadata::SegmentKey::original(Offset(base), Epoch(epoch)),
         expected: if epoch == 2 { on(&[1, 2, 3]).replicas } else { on(&[2, 1, 3]).replicas },
         replicas: on(&[2, 3, 4]).replicas,
         digest: None,

@@ -210,7 +210,7 @@ fn a_diff_lists_changed_partitions_and_deleted_segments() {
     ];
     assert_eq!(state.diff(&old), expected);
 
-    let key = |base, epoch| SegmentKey { base: Offset(base), epoch: Epoch(epoch) };
+    let key = |base, epoch| SegmentKey::original(Offset(base), Epoch(epoch));
     let now = state.partition(partition(1, 0)).unwrap();
     let was = old.partition(partition(1, 0)).unwrap();
     assert_eq!(now.dropped_since(was), [key(0, 1), key(9, 3)]);

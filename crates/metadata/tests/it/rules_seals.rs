@@ -26,7 +26,7 @@ fn replicas(nodes: &[i32]) -> Vec<ReplicaId> {
 }
 
 fn key(base: i64, epoch: i32) -> SegmentKey {
-    SegmentKey { base: Offset(base), epoch: Epoch(epoch) }
+    SegmentKey::original(Offset(base), Epoch(epoch))
 }
 
 /// Epoch 2 of replicas 1 to 5, with `write_quorum`, is open, and node 1, which leads it, is fenced.
