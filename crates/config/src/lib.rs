@@ -13,6 +13,7 @@
 
 mod audit;
 mod client_listeners;
+mod compaction;
 mod contradictions;
 mod flags;
 mod groups;
@@ -42,6 +43,7 @@ mod yaml;
 
 pub use audit::AuditConfig;
 pub use client_listeners::{CLIENT, ClientListener, ListenersConfig};
+pub use compaction::CompactionConfig;
 pub use flags::{Args, Command, ConfigCommand, Flags};
 pub use groups::GroupsConfig;
 pub use kafka::KafkaEntry;

@@ -11,11 +11,11 @@ use serde_json::Value;
 use walrus_admin::settings;
 
 use super::{
-    AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig, ConfigError,
-    Flags, GroupsConfig, KafkaKind, ListenersConfig, Live, LogConfig, Logins, MemoryConfig,
-    NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig, Rules, SecurityConfig,
-    SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners,
-    memory_limit,
+    AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
+    CompactionConfig, ConfigError, Flags, GroupsConfig, KafkaKind, ListenersConfig, Live,
+    LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig,
+    Rules, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
+    TransactionsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -51,6 +51,8 @@ pub struct Config {
     pub topics: TopicsConfig,
     /// When segments are rolled and deleted.
     pub segments: SegmentsConfig,
+    /// The compaction of topics.
+    pub compaction: CompactionConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Transactions.
@@ -226,7 +228,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 17] {
+    fn sections(&mut self) -> [&mut dyn Section; 18] {
         let Self {
             node,
             cluster,
@@ -242,6 +244,7 @@ impl Config {
             memory,
             topics,
             segments,
+            compaction,
             producers,
             transactions,
             groups,
@@ -266,6 +269,7 @@ impl Config {
             memory,
             topics,
             segments,
+            compaction,
             producers,
             transactions,
             groups,

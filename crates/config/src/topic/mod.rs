@@ -31,7 +31,7 @@ pub enum TimestampType {
 /// How old records are removed (`cleanup.policy`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Cleanup {
-    /// Records need a key. Compaction itself is not available yet.
+    /// Records need a key, and only the newest one of each key is kept.
     pub compact: bool,
     /// Retention deletes segments.
     pub delete: bool,
@@ -42,6 +42,14 @@ pub struct Cleanup {
 pub struct TopicConfig {
     /// Without `delete` the three retention limits below are -1.
     pub cleanup: Cleanup,
+    /// The share of a partition's bytes that were never compacted at which it is due, in millionths.
+    pub dirty_ppm: u32,
+    /// Records are not compacted before they have this age.
+    pub compaction_lag_min_ms: i64,
+    /// A partition is due when a record that was never compacted has this age.
+    pub compaction_lag_max_ms: i64,
+    /// How long a tombstone stays after its first compaction.
+    pub tombstone_ms: i64,
     /// A sealed segment is deleted when its newest record is older; -1: no limit.
     pub retention_ms: i64,
     /// The oldest segments are deleted while the partition has more bytes; -1: no limit.
@@ -190,6 +198,10 @@ impl Field {
                     *field(config) = number;
                 }
             }
+            Self::DirtyRatio => {
+                let ppm = value.parse().map(|ratio: f64| format!("{:.0}", ratio * 1e6));
+                config.dirty_ppm = ppm.ok().and_then(|ppm| ppm.parse().ok()).unwrap_or(0);
+            }
             Self::Cleanup => {
                 let has = |policy| list(value).any(|word| word == policy);
                 config.cleanup = Cleanup { compact: has("compact"), delete: has("delete") };
@@ -210,6 +222,7 @@ impl Field {
     fn show(self, config: &TopicConfig) -> String {
         match self {
             Self::Number(field) => field(&mut config.clone()).to_string(),
+            Self::DirtyRatio => (f64::from(config.dirty_ppm) / 1e6).to_string(),
             Self::Cleanup => {
                 let Cleanup { compact, delete } = config.cleanup;
                 let words = [(compact, "compact"), (delete, "delete")];
@@ -234,6 +247,10 @@ impl TopicConfig {
     pub fn defaults(config: &crate::Config) -> Self {
         Self {
             cleanup: Cleanup { compact: false, delete: true },
+            dirty_ppm: 500_000,
+            compaction_lag_min_ms: 0,
+            compaction_lag_max_ms: i64::MAX,
+            tombstone_ms: 86_400_000,
             retention_ms: config.topics.retention_ms,
             retention_bytes: config.topics.retention_bytes,
             retention_generations: config.topics.retention_generations,
@@ -275,6 +292,10 @@ impl TopicConfig {
             self.retention_ms = -1;
             self.retention_bytes = -1;
             self.retention_generations = -1;
+        }
+        if self.cleanup.compact {
+            // Only sealed segments are compacted.
+            self.segment_ms = self.segment_ms.min(self.compaction_lag_max_ms);
         }
         self.batch_bytes_max = self.batch_bytes_max.min(BATCH_BYTES_MAX);
         if set.contains_key("message.timestamp.difference.max.ms") {

@@ -33,6 +33,8 @@ pub enum Field {
     Number(fn(&mut TopicConfig) -> &mut i64),
     /// `cleanup.policy`.
     Cleanup,
+    /// `min.cleanable.dirty.ratio`.
+    DirtyRatio,
     /// `message.timestamp.type`.
     Timestamps,
     /// `walrus.rollover.leader`.
@@ -124,9 +126,8 @@ pub const ENTRIES: &[Entry] = &[
         Words(&["compact", "delete"]),
         Role::Works(Field::Cleanup),
         "How old records are removed. delete: retention deletes old segments. compact: records \
-         need a key, and until compaction is available only DeleteRecords removes any. \
-         compact,delete: records need a key, and retention deletes old segments. Empty: only \
-         DeleteRecords removes records.",
+         need a key, and compaction keeps the newest one of each. compact,delete: both. Empty: \
+         only DeleteRecords removes records.",
     )
     .broker("log.cleanup.policy")
     .before(Word(&["delete"])),
@@ -167,8 +168,9 @@ pub const ENTRIES: &[Entry] = &[
         "delete.retention.ms",
         KafkaKind::Long,
         Numbers(&[from(0)]),
-        Role::Kept("86400000"),
-        "No effect until compaction is available: tombstones are kept.",
+        number(|c| &mut c.tombstone_ms),
+        "How long a tombstone stays after its first compaction. A consumer that takes longer to \
+         read the partition may miss that a key was deleted.",
     )
     .broker("log.cleaner.delete.retention.ms"),
     Entry::new(
@@ -238,8 +240,9 @@ pub const ENTRIES: &[Entry] = &[
         "max.compaction.lag.ms",
         KafkaKind::Long,
         Numbers(&[from(1)]),
-        Role::Kept(NEVER),
-        "No effect until compaction is available.",
+        number(|c| &mut c.compaction_lag_max_ms),
+        "The open segment of a compacted topic is sealed at this age, and the partition is \
+         compacted whatever its dirty ratio is.",
     )
     .broker("log.cleaner.max.compaction.lag.ms"),
     Entry::new(
@@ -312,16 +315,17 @@ pub const ENTRIES: &[Entry] = &[
         "min.cleanable.dirty.ratio",
         KafkaKind::Double,
         Fraction,
-        Role::Kept("0.5"),
-        "No effect until compaction is available.",
+        Role::Works(Field::DirtyRatio),
+        "A partition is compacted when this share of its sealed bytes was never compacted. Lower \
+         values save space and cost more writes.",
     )
     .broker("log.cleaner.min.cleanable.ratio"),
     Entry::new(
         "min.compaction.lag.ms",
         KafkaKind::Long,
         Numbers(&[from(0)]),
-        Role::Kept("0"),
-        "No effect until compaction is available.",
+        number(|c| &mut c.compaction_lag_min_ms),
+        "A segment is not compacted before its newest record has this age.",
     )
     .broker("log.cleaner.min.compaction.lag.ms"),
     Entry::new(

@@ -1,5 +1,5 @@
 //! The records in a batch. Only a few requests need them: ListOffsets by time, GET of the text
-//! protocol, and the internal topics.
+//! protocol, the internal topics, and compaction.
 //!
 //! ```text
 //! record  varint length · i8 attributes · varlong timestamp delta · varint offset delta ·
@@ -13,6 +13,7 @@
 //! the checks of Produce, `inflate.rs` decompresses, `write.rs` creates batches.
 
 mod check;
+mod deflate;
 mod inflate;
 mod varint;
 mod write;
@@ -25,6 +26,7 @@ use walrus_types::{
 };
 
 pub use check::{Checked, check_records};
+pub use deflate::deflate;
 pub use write::{NewRecord, build_batch, build_batch_in, encode_record};
 
 /// Why the records of a batch cannot be read.
@@ -65,6 +67,22 @@ pub struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
+    /// Appends this record, with its length, to the records of another batch.
+    pub fn encode(&self, out: &mut Vec<u8>, offset_delta: i32, timestamp_delta: i64) {
+        let length = |part: Option<&[u8]>| {
+            part.map_or(-1, |part| i64::try_from(part.len()).unwrap_or(i64::MAX))
+        };
+        let numbers = [timestamp_delta, offset_delta.into(), length(self.key), length(self.value)];
+        let parts = [self.key, self.value, Some(self.headers)].map(|part| length(part).max(0));
+        varint::write(out, 1 + numbers.map(varint::bytes_of).iter().chain(&parts).sum::<i64>());
+        out.push(0); // Attributes: none are defined.
+        varint::write(out, timestamp_delta);
+        varint::write(out, offset_delta.into());
+        varint::write_bytes(out, self.key);
+        varint::write_bytes(out, self.value);
+        out.extend_from_slice(self.headers);
+    }
+
     /// The headers in order. Keys may repeat and need not be UTF-8. Ends with `None` if the headers
     /// are damaged.
     pub fn headers(&self) -> impl Iterator<Item = Option<(&'a [u8], Option<&'a [u8]>)>> {

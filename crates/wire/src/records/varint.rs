@@ -71,6 +71,12 @@ pub(super) fn write_bytes(out: &mut Vec<u8>, bytes: Option<&[u8]>) {
     }
 }
 
+/// The number of bytes that [`write()`] writes.
+pub(super) fn bytes_of(value: i64) -> i64 {
+    let zigzag = (value << 1) ^ (value >> 63);
+    (i64::BITS - zigzag.leading_zeros()).div_ceil(7).max(1).into()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,0 +1,132 @@
+//! Decides when a partition is compacted, up to where, and which segments are joined.
+
+use std::ops::Range;
+
+use walrus_metadata::{
+    Cleaned, Partition as Chain, Sealed, SegmentKey, limits::TOMBSTONE_RANGES_MAX,
+};
+use walrus_types::{Offset, TimestampMs, limits::CHANGES_PER_COMMAND_MAX};
+
+use crate::mark::Marked;
+
+/// A run takes no further segments when it has this many records, each of which costs one bit.
+pub const RECORDS_PER_RUN_MAX: u64 = 1 << 29;
+
+/// The configs of a topic that decide about compaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Policy {
+    /// `min.cleanable.dirty.ratio`, in millionths.
+    pub dirty_ppm: u32,
+    /// `min.compaction.lag.ms`.
+    pub lag_ms_min: i64,
+    /// `max.compaction.lag.ms`.
+    pub lag_ms_max: i64,
+    /// `delete.retention.ms`.
+    pub tombstone_ms: i64,
+}
+
+/// One run over a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    /// The segments from the log start on. Never empty.
+    pub inputs: Vec<(SegmentKey, Sealed)>,
+    pub log_start: Offset,
+    /// What earlier runs have done.
+    pub before: Cleaned,
+    /// Tombstones below are removed. An earlier run has removed all older records of their keys.
+    pub tombstones_expired_to: Offset,
+}
+
+impl Plan {
+    /// The run that is due, if one is. No record at or after `last_stable` takes part: it may
+    /// still be aborted, and then it must not have replaced an older one.
+    #[must_use]
+    pub fn due(
+        chain: &Chain,
+        policy: Policy,
+        last_stable: Offset,
+        now: TimestampMs,
+    ) -> Option<Self> {
+        let before = chain.cleaned();
+        let age_ms = |at: TimestampMs| now.0.saturating_sub(at.0);
+        let is_old_enough =
+            |one: &Sealed| policy.lag_ms_min == 0 || age_ms(one.max_timestamp) >= policy.lag_ms_min;
+        let may =
+            |one: &Sealed| one.end <= before.to || (one.end <= last_stable && is_old_enough(one));
+        let inputs = || chain.sealed().iter().take_while(|(_, sealed)| may(sealed));
+        let (mut clean, mut dirty) = (0_u128, 0_u128);
+        // The dirty records are not older than the newest clean one.
+        let mut dirty_since = TimestampMs(0);
+        for (_, sealed) in inputs() {
+            if sealed.end <= before.to {
+                clean += u128::from(sealed.bytes);
+                dirty_since = dirty_since.max(sealed.max_timestamp);
+            } else {
+                dirty += u128::from(sealed.bytes);
+            }
+        }
+        let expired = before
+            .tombstones
+            .iter()
+            .take_while(|(_, kept_at)| age_ms(*kept_at) >= policy.tombstone_ms);
+        let tombstones_expired_to = expired.last().map_or(Offset::ZERO, |(to, _)| *to);
+        let is_dirty = dirty * 1_000_000 >= (clean + dirty) * u128::from(policy.dirty_ppm);
+        let is_due = (dirty > 0 && (is_dirty || age_ms(dirty_since) >= policy.lag_ms_max))
+            || tombstones_expired_to > chain.log_start();
+        is_due.then(|| Self {
+            inputs: inputs().map(|(key, sealed)| (*key, sealed.clone())).collect(),
+            log_start: chain.log_start(),
+            before: before.clone(),
+            tombstones_expired_to,
+        })
+    }
+
+    /// What is clean after the segments of `marked` were rewritten at the time `now`.
+    #[must_use]
+    pub fn after(&self, marked: &Marked, now: TimestampMs) -> Cleaned {
+        let read = self.inputs.iter().take(marked.segments.len());
+        let to = read.map(|(_, sealed)| sealed.end).fold(self.before.to, Offset::max);
+        let gone_to = self.tombstones_expired_to.max(self.log_start);
+        let mut tombstones = self.before.tombstones.clone();
+        tombstones.retain(|(end, _)| *end > gone_to);
+        if marked.has_new_tombstones {
+            tombstones.push((to, now));
+        }
+        if tombstones.len() > TOMBSTONE_RANGES_MAX {
+            // The range with the nearest successor joins it. Its tombstones stay a little longer.
+            let later_ms = |at: &usize| tombstones[at + 1].1.0.saturating_sub(tombstones[*at].1.0);
+            let nearest = (0..TOMBSTONE_RANGES_MAX).min_by_key(later_ms).unwrap_or(0);
+            tombstones.remove(nearest);
+        }
+        Cleaned { to, tombstones }
+    }
+}
+
+/// The inputs that are rewritten, by their places in the plan. Each range becomes one segment of
+/// about `bytes_max` at most. Segments between which records were lost are never joined: clients
+/// find a truncation by their epochs.
+#[must_use]
+pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, bytes_max: u64) -> Vec<Range<usize>> {
+    let mut groups: Vec<(Range<usize>, u64, bool)> = Vec::new();
+    for (at, ((key, sealed), counted)) in plan.inputs.iter().zip(&marked.segments).enumerate() {
+        let (all, kept) = (
+            counted.records.end - counted.records.start,
+            marked.survivors.among(counted.records.clone()),
+        );
+        let bytes = u128::from(sealed.bytes) * u128::from(kept) / u128::from(all.max(1));
+        let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+        match groups.last_mut() {
+            Some((range, sum, is_changed))
+                if sum.saturating_add(bytes) <= bytes_max
+                    && range.len() < CHANGES_PER_COMMAND_MAX
+                    && !chain.is_lost_between(plan.inputs[at - 1].0, *key) =>
+            {
+                (range.end, *sum, *is_changed) = (at + 1, *sum + bytes, true);
+            }
+            Some(_) | None => {
+                groups.push((at..at + 1, bytes, kept < all || counted.has_transactions))
+            }
+        }
+    }
+    groups.into_iter().filter(|(_, _, is_changed)| *is_changed).map(|(range, ..)| range).collect()
+}
