@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use walrus_admin::ApiError;
 use walrus_broker::{
+    compaction,
     peer::PeerIdentity,
     peer_node::RpcHandler,
     rpc::{self, Answer, NodeRequest},
@@ -58,6 +59,9 @@ async fn carry_out(
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::Transaction => {
             return operator.transactions.answer(&operator, &operator.groups, &payload).await;
+        }
+        NodeRequest::Compacted(piece) => {
+            return compaction::answer(&operator, piece, payload).await;
         }
         of_client => return forwarded::carry_out(&operator, of_client, payload).await,
     };

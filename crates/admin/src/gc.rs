@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{document::Kind, snapshot::DiskView};
+use crate::{compaction::CompactionView, document::Kind, snapshot::DiskView};
 
 /// Segments in [`GcView::held`], at most. `held_more` counts the others.
 pub const HELD_MAX: usize = 64;
@@ -50,6 +50,9 @@ pub struct GcView {
     /// if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<Kept>,
+    /// Missing if the node is too old to compact.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compaction: Option<CompactionView>,
 }
 
 /// The node's clock jumped ahead, so `retention.ms` deletes nothing until the clock is back or an

@@ -7,6 +7,7 @@
 //! for changes, `crates/client` for a client.
 
 pub mod cluster;
+pub mod compaction;
 pub mod connection;
 mod document;
 mod endpoint;

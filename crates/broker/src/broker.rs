@@ -24,11 +24,14 @@ use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicId, To
 
 use crate::{
     clock::{Clock, Timekeeper},
+    compaction_stats::Compactions,
     controller::ControllerState,
     counters::Metrics,
     lease::Lease,
     nodes::{self, TopicTerms},
-    partition::{aborted::SealedTransactions, leader_context::LeaderContext, registry::Registry},
+    partition::{
+        leader_context::LeaderContext, registry::Registry, sealed_transactions::SealedTransactions,
+    },
     peer::{Links, replication_stream::ReplicationStreams},
     replica::Replicas,
     retention_stats::RetentionStats,
@@ -97,6 +100,8 @@ pub struct Broker {
     pub metrics: Metrics,
     /// Results of the last retention check.
     pub gc: RetentionStats,
+    /// The state of compaction.
+    pub compactions: Compactions,
     /// Events of this broker that are not derived from the metadata.
     pub node_events: NodeEvents,
     /// Replicas of partitions that other brokers lead.
@@ -167,6 +172,7 @@ impl Broker {
             raft,
             metrics,
             gc: RetentionStats::default(),
+            compactions: Compactions::default(),
             node_events: NodeEvents::default(),
             clients: OnceLock::new(),
             replicas,

@@ -98,6 +98,7 @@ pub fn vitals(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcV
         look: broker.gc.look(now),
         pause: pause(broker),
         kept: kept(broker),
+        compaction: Some(broker.compactions.view()),
     }
 }
 

@@ -13,6 +13,8 @@
 
 mod broker;
 pub mod clock;
+pub mod compaction;
+mod compaction_stats;
 pub mod controller;
 pub mod counters;
 pub mod disk;

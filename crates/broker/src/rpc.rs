@@ -20,7 +20,7 @@ use walrus_metadata::Feature;
 use walrus_raft::{CallError, Lane};
 use walrus_types::{NodeId, Offset, TopicId};
 
-use crate::{broker::Broker, peer::Subject};
+use crate::{broker::Broker, peer::Subject, replica::Piece};
 
 /// A request to another broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +43,8 @@ pub enum NodeRequest {
     Operator,
     /// A request to or from a transaction coordinator follows.
     Transaction,
+    /// A part of a compacted segment follows. Sent to its replicas.
+    Compacted(Piece),
 }
 
 /// The response to a [`NodeRequest`].

@@ -17,7 +17,7 @@ use walrus_types::{NodeId, SegmentId, TopicPartition};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS},
     gc, nodes,
-    partition::{follower_events, read::segment_of, roll},
+    partition::{follower_events, roll},
 };
 
 /// Runs until the broker stops.
@@ -86,16 +86,28 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
                 }
             }
             let Some(old) = old.partition(id) else { return };
-            let of = |keys: Vec<SegmentKey>| keys.into_iter().map(move |key| segment_of(id, key));
+            let of = |keys: Vec<SegmentKey>| keys.into_iter().map(move |key| key.of(id));
             // Internal topics are compacted by writing a new segment: their old segments are
             // never needed again.
             let is_internal = new.topic(id.topic).is_some_and(|topic| topic.name.starts_with("__"));
-            let how = if is_internal { Gone::ForGood } else { Gone::Kept };
-            let pruned = of(chain.dropped_since(old)).map(|segment| (segment, how));
+            let pruned = of(chain.dropped_since(old)).map(|segment| {
+                (
+                    segment,
+                    if !is_internal && is_expired(chain, segment) {
+                        Gone::Kept
+                    } else {
+                        Gone::ForGood
+                    },
+                )
+            });
             let spare = of(held_by_others(broker, old, chain)).map(|one| (one, Gone::ForGood));
             let gone: Vec<(SegmentId, Gone)> = pruned.chain(spare).collect();
             if !gone.is_empty() {
                 prune(broker, gone);
+            }
+            if chain.compaction_run() != old.compaction_run() {
+                let broker = Arc::clone(broker);
+                tokio::task::spawn_blocking(move || remove_unused_revisions(&broker, id));
             }
         }
         Difference::TopicAdded(_)
@@ -130,6 +142,32 @@ enum Gone {
     Kept,
     /// Deleted at once.
     ForGood,
+}
+
+/// Whether retention has removed a segment that is not in the chain. Compacted ones are never kept:
+/// a deleted key must not stay on disk.
+fn is_expired(chain: &Chain, segment: SegmentId) -> bool {
+    let is_replaced = chain.segment_at(segment.base).is_some_and(|link| link.key().revision > 0);
+    segment.revision == 0 && !is_replaced
+}
+
+/// Whether a running compaction may still put this segment into the chain.
+fn is_upcoming(chain: &Chain, segment: SegmentId) -> bool {
+    segment.revision > 0 && segment.revision >= chain.compaction_run()
+}
+
+/// Deletes what failed runs of the compaction have left. Blocks on the disk.
+fn remove_unused_revisions(broker: &Arc<Broker>, id: TopicPartition) {
+    let on_disk = broker.store.segments_on_disk(id).unwrap_or_else(|why| {
+        warn!(partition = %id, %why, "cannot list segments on disk; unused ones stay until the next start");
+        Vec::new()
+    });
+    let metadata = broker.metadata();
+    let Some(chain) = metadata.partition(id) else { return };
+    let is_unused = |one: &SegmentId| {
+        one.revision > 0 && !is_upcoming(chain, *one) && !chain.contains((*one).into())
+    };
+    prune(broker, on_disk.into_iter().filter(is_unused).map(|one| (one, Gone::ForGood)).collect());
 }
 
 /// Segments whose replica moved from this broker to others since `old`.
@@ -231,7 +269,7 @@ fn is_wanted(broker: &Broker, metadata: &Metadata, id: SegmentId) -> bool {
     let chain = metadata.partition(id.partition);
     topic.zip(chain).is_some_and(|(topic, chain)| {
         let kept = kept(metadata, topic, chain, me(broker));
-        kept.into_iter().any(|key| segment_of(id.partition, key) == id)
+        kept.into_iter().any(|key| key.of(id.partition) == id)
     })
 }
 
@@ -285,18 +323,20 @@ fn sweep_topic(broker: &Broker, metadata: &Metadata, topic: &Topic) -> Result<()
     for (index, chain) in topic.partitions() {
         let id = TopicPartition { topic: topic.id, partition: *index };
         let kept = kept(metadata, topic, chain, me(broker)).into_iter();
-        let kept: BTreeSet<SegmentId> = kept.map(|key| segment_of(id, key)).collect();
+        let kept: BTreeSet<SegmentId> = kept.map(|key| key.of(id)).collect();
         let newest = chain.open().key.epoch;
         let on_disk = broker.store.segments_on_disk(id);
         let unread = |source| RemoveError::Io { what: topic.name.to_string(), source };
         let on_disk = on_disk.map_err(unread)?;
         for segment in on_disk {
             // A segment that was opened after the metadata was read has a greater epoch.
-            if segment.epoch <= newest && !kept.contains(&segment) {
+            if segment.epoch <= newest && !kept.contains(&segment) && !is_upcoming(chain, segment) {
                 let Some(_going) = broker.replicas.begin_removal(segment) else { continue };
                 info!(%segment, "removing a segment that this node no longer stores");
                 // Retention removed it while this broker was down.
-                let is_pruned = segment.base < chain.log_start() && !topic.name.starts_with("__");
+                let is_pruned = segment.base < chain.log_start()
+                    && is_expired(chain, segment)
+                    && !topic.name.starts_with("__");
                 let removed = if is_pruned && gc::keeps_pruned(broker) {
                     broker.store.prune_and_retain(segment, broker.clock.now())
                 } else {

@@ -255,7 +255,7 @@ impl Cluster for Fake {
             return Ok(RepairReply::UnderWay);
         }
         let sealed = self.metadata();
-        let key = SegmentKey { base: segment.base, epoch: segment.epoch };
+        let key = SegmentKey::from(segment);
         let sealed = sealed.partition(segment.partition).unwrap().sealed().get(&key);
         let bytes = sealed.ok_or_else(|| PeerError::failed("unknown segment"))?.bytes;
         Ok(RepairReply::Whole { bytes, digest: Digest::from(7) })

@@ -174,8 +174,8 @@ impl Lists {
     }
 }
 
-const fn key(segment: SegmentId) -> SegmentKey {
-    SegmentKey { base: segment.base, epoch: segment.epoch }
+fn key(segment: SegmentId) -> SegmentKey {
+    SegmentKey::from(segment)
 }
 
 /// The brokers as input for copies: a fenced broker that was draining still drains.
@@ -205,7 +205,7 @@ fn leave(metadata: &Metadata, nodes: &Nodes) -> Vec<SetReplicas> {
         let assigned = metadata.assigned(chain);
         let wish = (usize::from(topic.replicas_target), &assigned[..]);
         for (key, sealed) in chain.sealed() {
-            let of = SegmentId { partition, base: key.base, epoch: key.epoch };
+            let of = key.of(partition);
             let set = set_members((of, sealed), nodes, None, wish, None);
             sets.extend(set);
             if sets.len() >= SETS_MAX {

@@ -44,7 +44,7 @@ pub fn unsealed_segment(
 ) -> UnsealedSegment {
     let open = partition.open();
     UnsealedSegment {
-        id: SegmentId { partition: id, base: open.key.base, epoch: open.key.epoch },
+        id: open.key.of(id),
         replicas: open.replicas.to_vec(),
         write_quorum: usize::from(open.write_quorum),
         hotness: hotness(topic, partition),

@@ -5,60 +5,14 @@
 //! no transaction that began among them is open. The state of a sealed segment never changes: it is
 //! read from this disk or from another replica once, and then kept in memory.
 
-use std::{
-    collections::{HashMap, VecDeque},
-    ops::Range,
-    sync::Arc,
-};
+use std::{ops::Range, sync::Arc};
 
-use parking_lot::Mutex;
 use walrus_metadata::Segment as Link;
 use walrus_replication::{Aborted, Transactions};
-use walrus_types::{Offset, SegmentId, TopicPartition};
+use walrus_types::{Offset, TopicPartition};
 
-use super::{
-    Partition,
-    read::{FetchFailure, segment_of},
-    registry::Unavailable,
-};
+use super::{Partition, read::FetchFailure, registry::Unavailable};
 use crate::broker::Broker;
-
-/// Entries of all cached states together, at about 50 bytes each.
-const CACHED_MAX: usize = 500_000;
-/// A state without entries counts as this many.
-const STATE_WEIGHT: usize = 8;
-
-/// The transactions of sealed segments. At the limit the oldest are dropped.
-#[derive(Debug, Default)]
-pub struct SealedTransactions(Mutex<Cache>);
-
-#[derive(Debug, Default)]
-struct Cache {
-    states: HashMap<SegmentId, Arc<Transactions>>,
-    order: VecDeque<(SegmentId, usize)>,
-    weight: usize,
-}
-
-impl SealedTransactions {
-    fn get(&self, id: SegmentId) -> Option<Arc<Transactions>> {
-        self.0.lock().states.get(&id).cloned()
-    }
-
-    fn keep(&self, id: SegmentId, state: &Arc<Transactions>) {
-        let weight = STATE_WEIGHT + state.aborted_count() + state.open().len();
-        let mut cache = self.0.lock();
-        if cache.states.insert(id, Arc::clone(state)).is_none() {
-            cache.order.push_back((id, weight));
-            cache.weight += weight;
-        }
-        while cache.weight > CACHED_MAX
-            && let Some((oldest, weight)) = cache.order.pop_front()
-        {
-            cache.states.remove(&oldest);
-            cache.weight -= weight;
-        }
-    }
-}
 
 /// The aborted transactions that have records or their marker in `offsets`, which are below the
 /// last stable offset. Sorted by first offset.
@@ -101,7 +55,10 @@ async fn sealed_at(
     let metadata = broker.metadata();
     let chain = metadata.partition(id).ok_or(Unavailable::Unknown)?;
     let Some(Link::Sealed(key, sealed)) = chain.segment_at(offset) else { return Err(changed()) };
-    let segment = segment_of(id, key);
+    if key.revision > 0 {
+        return Err(changed());
+    }
+    let segment = key.of(id);
     if let Some(state) = broker.sealed_transactions.get(segment) {
         return Ok((sealed.end, state));
     }

@@ -17,12 +17,7 @@ use walrus_storage::{
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
-use super::{
-    Partition,
-    read::{segment_id, segment_of},
-    registry::Unavailable,
-    roll,
-};
+use super::{Partition, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, TopicView},
     nodes,
@@ -64,7 +59,7 @@ pub async fn load(
             debug!(partition = %id, %why, "producer state is not available yet");
             Unavailable::Sealing
         })?;
-        let segment = broker.store.segment(segment_of(id, open.key));
+        let segment = broker.store.segment(open.key.of(id));
         let found = Arc::clone(&segment);
         let end = tokio::task::spawn_blocking(move || found.end()).await;
         if !matches!(end, Ok(Ok(end)) if end == open.key.base) {
@@ -115,7 +110,7 @@ async fn restarted(
         warn!(partition = %id, why, "cannot open a partition");
         Unavailable::Loading(why.into())
     })?;
-    let segment = broker.store.segment(segment_of(id, chain.open().key));
+    let segment = broker.store.segment(chain.open().key.of(id));
     let now = broker.clock.now();
     let recovered = tokio::task::spawn_blocking(move || recover(segment, producers, now))
         .await
@@ -130,7 +125,7 @@ async fn restarted(
         let (state, end) = (producers.encode(), sealed.end);
         tokio::task::spawn_blocking(move || roll::seal_files(&segment, state, end));
     }
-    let segment = broker.store.segment(segment_of(id, open.key));
+    let segment = broker.store.segment(open.key.of(id));
     Ok((open, producers, segment))
 }
 

@@ -26,6 +26,7 @@ pub mod remote_read;
 pub mod resume;
 pub mod roll;
 mod roll_queue;
+pub(crate) mod sealed_transactions;
 mod unavailable;
 mod waiters;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use walrus_metadata::{Partition as Chain, ReplicaId, Segment as Link, SegmentKey};
+use walrus_metadata::{Partition as Chain, ReplicaId, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},
     store::Store,
@@ -92,11 +92,7 @@ pub fn locate(
 }
 
 pub fn segment_id(partition: TopicPartition, link: Link<'_>) -> SegmentId {
-    segment_of(partition, link.key())
-}
-
-pub fn segment_of(partition: TopicPartition, key: SegmentKey) -> SegmentId {
-    SegmentId { partition, base: key.base, epoch: key.epoch }
+    link.key().of(partition)
 }
 
 impl ReadSource {

@@ -40,18 +40,38 @@ pub async fn read_committed(
         else {
             return Ok(None);
         };
-        let found = match place.read_async(at, bytes_max).await {
-            Ok(chunk) if chunk.total == 0 => read(broker, &place, at, bytes_max).await,
-            found => found,
-        };
+        let found = read_anywhere(broker, &place, at, bytes_max).await;
         let now = broker.metadata();
         let log_start = now.partition(partition.id()).map(|chain| chain.log_start());
         match found {
             // Retention deleted the segment during the read.
             Err(_gone) if log_start.is_some_and(|log_start| log_start > at) => {}
+            Err(_gone) if is_replaced(broker, &place) => {}
             found => return Ok(Some((at, found?))),
         }
     }
+}
+
+/// Whether compaction has replaced the segment since it was found.
+fn is_replaced(broker: &Broker, place: &ReadSource) -> bool {
+    let (metadata, id) = (broker.metadata(), place.segment.id());
+    let now = metadata.partition(id.partition).and_then(|chain| chain.segment_at(id.base));
+    now.is_some_and(|link| link.key().revision > id.revision)
+}
+
+/// Reads from this disk, or from another replica if the records are missing here. The result has
+/// at least one batch.
+///
+/// # Errors
+/// [`FetchFailure`].
+pub async fn read_anywhere(
+    broker: &Arc<Broker>,
+    place: &ReadSource,
+    from: Offset,
+    bytes_max: usize,
+) -> Result<Chunk, FetchFailure> {
+    let chunk = place.read_async(from, bytes_max).await?;
+    if chunk.total > 0 { Ok(chunk) } else { read(broker, place, from, bytes_max).await }
 }
 
 /// Reads from the first replica that has the records.

@@ -23,7 +23,6 @@ use super::{
     AppendFailure, Marks, Partition, SealOutcome, Successor,
     followers::split_batches,
     logged_rolls::LoggedRolls,
-    read::segment_of,
     roll_queue::{self, Decided, Order},
 };
 use crate::{broker::Broker, nodes};
@@ -211,7 +210,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
                 return true;
             }
         };
-        let segment = broker.store.segment(segment_of(id, open.key));
+        let segment = broker.store.segment(open.key.of(id));
         let (record, is_by_leader) = (nodes::open_segment(open), open.reason.is_by_leader());
         Some(Successor { record, segment, carried, is_by_leader })
     } else {

@@ -34,7 +34,7 @@ impl Replicas {
         // The sender is known from the connection, not from the message.
         let from = Writer { node: from.node, broker_epoch: from.broker_epoch };
         let append = Append { from, ..append };
-        let id = SegmentId { partition, base, epoch: append.epoch };
+        let id = SegmentId::original(partition, base, append.epoch);
         let answer = match self.take(id, &append, batch, back) {
             Ok(Some(position)) => AppendAnswer::Position(position),
             Ok(None) => return,

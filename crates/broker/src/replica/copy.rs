@@ -80,7 +80,7 @@ impl CopyError {
     }
 
     /// The error when `source` is the only one.
-    fn with_source(self, source: NodeId) -> PeerError {
+    pub(super) fn with_source(self, source: NodeId) -> PeerError {
         match self {
             Self::Source(why) => PeerError::Failed(format!("{source}: {why}")),
             Self::Here(why) => why,
@@ -247,7 +247,7 @@ impl Replicas {
     }
 
     /// Checks and stores contiguous batches, and waits until they are durable.
-    async fn store_batches<T: CopyTarget>(
+    pub(super) async fn store_batches<T: CopyTarget>(
         &self,
         target: &T,
         bytes: &Bytes,
@@ -257,7 +257,9 @@ impl Replicas {
         let mut last = None;
         for item in batch::batches(bytes) {
             let (header, batch) = item.map_err(CopyError::of_source)?;
-            batch::check(batch).map_err(CopyError::of_source)?;
+            // Compaction leaves fewer records in a batch than it has offsets.
+            let check = if target.id().revision == 0 { batch::check } else { batch::check_crc };
+            check(batch).map_err(CopyError::of_source)?;
             if header.end() > to {
                 let end = header.end();
                 return Err(CopyError::Source(format!("a batch ends at {end}, past {to}")));
@@ -304,22 +306,23 @@ pub(super) fn peer_address(metadata: &Metadata, member: ReplicaId) -> Option<Pee
 }
 
 /// Limits the rate of a copy.
-pub(super) struct Pace {
+pub(crate) struct Pace {
     bytes_per_second: u64,
     /// When the bytes so far are paid for at this rate.
     due: Instant,
 }
 
 impl Pace {
-    pub(super) fn new(bytes_per_second: u64) -> Self {
+    pub(crate) fn new(bytes_per_second: u64) -> Self {
         Self { bytes_per_second: bytes_per_second.max(1), due: Instant::now() }
     }
 
     /// Waits after `bytes` until the rate allows more.
-    async fn passed(&mut self, bytes: usize) {
+    pub(crate) async fn passed(&mut self, bytes: usize) {
         let bytes = u64::try_from(bytes).expect("a length fits");
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
-        self.due += takes;
+        // Time without reads is not saved up for a burst.
+        self.due = (self.due + takes).max(Instant::now());
         sleep_until(self.due).await;
     }
 }

@@ -47,7 +47,7 @@ impl Replicas {
         let base = new.open().key.base;
         self.next_tables.lock().retain(|of, table| *of != id || table.end() == base);
         for (key, leader) in ended_since(old, new) {
-            let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+            let segment = key.of(id);
             if new.sealed().get(&key).is_some_and(|sealed| self.holds(sealed)) {
                 self.repairs.is_member(segment);
             }
@@ -74,7 +74,7 @@ impl Replicas {
             let (replicas, key) = (Arc::clone(self), open.key);
             debug!(partition = %id, epoch = %key.epoch, "opening a segment before its first append");
             self.jobs.spawn(async move {
-                let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+                let segment = key.of(id);
                 if let Err(why) = replicas.replica(segment).await {
                     debug!(%segment, %why, "cannot open a replica yet; will retry at its first append");
                 }
@@ -142,7 +142,7 @@ impl Replicas {
             SegmentState::Unknown if chain.is_none() => self.forget(replica),
             SegmentState::Open(_) | SegmentState::Unknown => {}
             SegmentState::Sealed(sealed) if self.holds(sealed) => {
-                let key = SegmentKey { base: id.base, epoch: id.epoch };
+                let key = SegmentKey::from(id);
                 let is_lossy =
                     chain.as_ref().is_some_and(|chain| chain.losses().get(&key).is_some());
                 if replica.sealed(sealed.end, is_lossy) {
@@ -179,7 +179,7 @@ impl Replicas {
     /// over the producer state.
     fn open_next(self: &Arc<Self>, chain: Option<&Chain>, old: &Replica, end: Offset) {
         let Some(open) = chain.map(Chain::open).filter(|open| open.key.base == end) else { return };
-        let id = SegmentId { base: open.key.base, epoch: open.key.epoch, ..old.id() };
+        let id = open.key.of(old.partition());
         let keeps = open.replicas.iter().any(|member| member.node == self.me.node);
         if keeps && open.leader.node != self.me.node {
             drop(self.open_fresh(id));
@@ -363,7 +363,7 @@ fn to_be_held(metadata: &Metadata, replicas: &Replicas) -> Vec<SegmentId> {
         for (key, sealed) in chain.sealed() {
             let alone = sealed.replicas.len() == 1 && sealed.leader == replicas.me.node;
             if replicas.holds(sealed) && !alone {
-                ids.push(SegmentId { partition, base: key.base, epoch: key.epoch });
+                ids.push(key.of(partition));
             }
         }
     }

@@ -7,6 +7,7 @@
 //!  other brokers ─ read.rs  ──> batches and producer state for other replicas
 //!                 copy.rs   ──> missing records from other replicas
 //!  controller  ── repair.rs ──> copies of sealed segments, to become a replica
+//!  leader      ─ revision.rs ─> compacted segments
 //! ```
 //!
 //! [`walrus_replication::ReplicaSegment`] decides; this module has the locks, the bytes and the
@@ -28,6 +29,7 @@ pub mod messages;
 mod open;
 mod read;
 mod repair;
+mod revision;
 mod segment;
 pub mod table;
 
@@ -49,8 +51,10 @@ use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 
 use crate::{counters::Metrics, peer::PeerError};
 
+pub(crate) use copy::Pace;
 pub use copy::{Linked, Sources};
 pub use open::OpenError;
+pub use revision::Piece;
 
 /// How long a request waits for the metadata that it needs.
 const METADATA_PATIENCE: Duration = Duration::from_secs(5);
@@ -172,7 +176,7 @@ impl Replicas {
     }
 
     fn slots_of(&self, partition: TopicPartition) -> Vec<Arc<Slot>> {
-        let first = SegmentId { partition, base: Offset(i64::MIN), epoch: Epoch(i32::MIN) };
+        let first = SegmentId::original(partition, Offset(i64::MIN), Epoch(i32::MIN));
         let slots = self.slots.read();
         let range = slots.range(first..).take_while(|(id, _)| id.partition == partition);
         range.map(|(_, slot)| Arc::clone(slot)).collect()

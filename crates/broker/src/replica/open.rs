@@ -55,7 +55,7 @@ pub(super) enum SegmentState<'a> {
 
 pub(super) fn segment_state(chain: Option<&Chain>, id: SegmentId) -> SegmentState<'_> {
     let Some(chain) = chain else { return SegmentState::Unknown };
-    let key = SegmentKey { base: id.base, epoch: id.epoch };
+    let key = SegmentKey::from(id);
     let open = chain.open();
     if open.key == key {
         SegmentState::Open(open)

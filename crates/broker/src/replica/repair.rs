@@ -196,8 +196,9 @@ impl Replicas {
         if !is_closed {
             self.fill(&segment, &sealed, order).await?;
         }
-        let (read, record, turn) = (Arc::clone(&segment), sealed.clone(), self.jobs.turn().await);
-        let found = blocking(move || read_back(&read, &record)).await?;
+        let (read, turn) = (Arc::clone(&segment), self.jobs.turn().await);
+        let expected = (sealed.end, sealed.bytes, sealed.digest);
+        let found = blocking(move || read_back(&read, expected)).await?;
         drop(turn);
         match found {
             Ok(whole) => {
@@ -306,7 +307,7 @@ impl Replicas {
     }
 
     /// Writes the end and the producer state, and waits for the flush.
-    async fn close(
+    pub(super) async fn close(
         &self,
         segment: &Arc<Segment>,
         end: Offset,
@@ -330,7 +331,7 @@ impl Replicas {
 }
 
 /// A segment that is being copied: the store checks that each batch is the next one.
-struct NewCopy<'a>(&'a Arc<Segment>);
+pub(super) struct NewCopy<'a>(pub(super) &'a Arc<Segment>);
 
 impl CopyTarget for NewCopy<'_> {
     fn id(&self) -> SegmentId {
@@ -401,14 +402,17 @@ fn close(segment: &Arc<Segment>, end: Offset, table: Option<Bytes>) -> Result<()
     }
 }
 
-/// Reads a sealed segment back, checks each batch, and compares it with the metadata. Blocks on the
-/// disk.
-fn read_back(segment: &Segment, sealed: &Sealed) -> Result<Whole, PeerError> {
+/// Reads a sealed segment back, checks each batch, and compares its end, length and checksum.
+/// Blocks on the disk.
+pub(super) fn read_back(
+    segment: &Segment,
+    (end, length, known): (Offset, u64, Option<Digest>),
+) -> Result<Whole, PeerError> {
     let (mut next, mut bytes, mut hash) = (segment.id().base, 0_u64, XxHash3_128::new());
-    while next < sealed.end {
-        let chunk = segment.read(next, sealed.end, CHUNK_BYTES_MAX).map_err(PeerError::failed)?;
+    while next < end {
+        let chunk = segment.read(next, end, CHUNK_BYTES_MAX).map_err(PeerError::failed)?;
         if chunk.total == 0 {
-            let why = format!("the copy ends at {next}, not at {}", sealed.end);
+            let why = format!("the copy ends at {next}, not at {end}");
             return Err(PeerError::Failed(why));
         }
         for piece in &chunk.bytes {
@@ -418,11 +422,11 @@ fn read_back(segment: &Segment, sealed: &Sealed) -> Result<Whole, PeerError> {
         next = chunk.next;
     }
     let digest = Digest::from(hash.finish_128());
-    if bytes != sealed.bytes {
-        let why = format!("the copy has {bytes} bytes, the sealed segment {}", sealed.bytes);
+    if bytes != length {
+        let why = format!("the copy has {bytes} bytes, the sealed segment {length}");
         return Err(PeerError::Failed(why));
     }
-    match sealed.digest {
+    match known {
         Some(known) if known != digest => {
             let why = format!("the copy has checksum {digest}, the sealed segment {known}");
             Err(PeerError::Failed(why))

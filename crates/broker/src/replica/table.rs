@@ -84,7 +84,7 @@ impl Replicas {
                 break ProducerTable::starting_at(next);
             }
             let (key, sealed) = before(chain, next)?;
-            let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+            let segment = key.of(id);
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.
             if !self.holds(sealed) || segment.end().ok()? < sealed.end {
@@ -206,7 +206,7 @@ impl Replicas {
         let Some((key, sealed)) = before(chain, end) else {
             return Err(PeerError::Failed(format!("no sealed segment ends at {end}")));
         };
-        let segment = SegmentId { partition: id, base: key.base, epoch: key.epoch };
+        let segment = key.of(id);
         let mut failed = "no other broker has a replica".to_owned();
         for holder in sealed.replicas.iter().filter(|holder| holder.node != self.me.node) {
             let member = ReplicaId { node: holder.node, storage: holder.storage };

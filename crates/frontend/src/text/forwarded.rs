@@ -34,7 +34,8 @@ pub async fn carry_out(
         NodeRequest::Lag
         | NodeRequest::Vitals
         | NodeRequest::Operator
-        | NodeRequest::Transaction => {
+        | NodeRequest::Transaction
+        | NodeRequest::Compacted(_) => {
             return (
                 Answer::Failed("internal error: not a request of the text protocol".into()),
                 Bytes::new(),
@@ -77,7 +78,8 @@ pub async fn carry_out(
         NodeRequest::Lag
         | NodeRequest::Vitals
         | NodeRequest::Operator
-        | NodeRequest::Transaction => {
+        | NodeRequest::Transaction
+        | NodeRequest::Compacted(_) => {
             unreachable!("rejected above")
         }
         NodeRequest::State { .. } => {

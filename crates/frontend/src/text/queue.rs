@@ -384,12 +384,18 @@ impl Queue {
         index: i32,
     ) -> Result<bool, QueueError> {
         let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(index) };
-        let cursor = self.next.get(&index).copied().unwrap_or_default();
-        let read = leader_read::read_anywhere(frontend, id, cursor, READ_BYTES).await?;
-        // `from` is greater than the cursor if retention deleted entries.
-        let Some((from, pieces)) = read else { return Ok(false) };
-        for bytes in &pieces {
-            self.unpack(index, from, bytes)?;
+        let mut cursor = self.next.get(&index).copied().unwrap_or_default();
+        // Transaction markers and the ends of compacted segments have no entries.
+        while self.ready.is_empty() {
+            let read = leader_read::read_anywhere(frontend, id, cursor, READ_BYTES).await?;
+            // `from` is greater than the cursor if retention deleted entries.
+            let Some((from, pieces)) = read else { return Ok(false) };
+            for bytes in &pieces {
+                self.unpack(index, from, bytes)?;
+            }
+            let last = pieces.last().and_then(|bytes| batch::batches(bytes).flatten().last());
+            let Some((last, _)) = last.filter(|(last, _)| last.end() > cursor) else { break };
+            cursor = last.end();
         }
         Ok(!self.ready.is_empty())
     }

@@ -32,6 +32,7 @@ impl Simulated {
             leftovers_more: 0,
             look: Some(self.look(at)),
             pause: None,
+            compaction: None,
             kept: Some(Kept {
                 segments: freed_segments / 4,
                 bytes: freed_segments / 4 * 61 * MIB,

@@ -180,7 +180,7 @@ async fn who_is_left_out_by_a_narrow_seal_lets_the_segment_go() {
     let all = [2, 3].map(member);
     world.apply(&Command::SetReplicas(vec![walrus_metadata::SetReplicas {
         partition: P,
-        segment: walrus_metadata::SegmentKey { base: Offset(0), epoch: Epoch(1) },
+        segment: walrus_metadata::SegmentKey::original(Offset(0), Epoch(1)),
         expected: vec![holder],
         replicas: all.to_vec(),
         digest: None,

@@ -38,7 +38,7 @@ fn seal_at(world: &mut World, bytes: u64) {
 fn set_members(world: &mut World, expected: &[i32], members: &[i32], digest: Option<Digest>) {
     let set = SetReplicas {
         partition: P,
-        segment: SegmentKey { base: Offset(0), epoch: Epoch(1) },
+        segment: SegmentKey::original(Offset(0), Epoch(1)),
         expected: expected.iter().map(|number| member(*number)).collect(),
         replicas: members.iter().map(|number| member(*number)).collect(),
         digest,

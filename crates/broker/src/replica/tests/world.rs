@@ -52,7 +52,7 @@ pub(super) fn writer(number: i32, broker_epoch: u64) -> Writer {
 }
 
 pub(super) fn segment(base: i64, epoch: i32) -> SegmentId {
-    SegmentId { partition: P, base: Offset(base), epoch: Epoch(epoch) }
+    SegmentId::original(P, Offset(base), Epoch(epoch))
 }
 
 /// Offsets `[base, base + count)` of producer 5, with sequence numbers equal to the offsets.

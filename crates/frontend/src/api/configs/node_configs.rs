@@ -31,7 +31,7 @@ const BYTES_PER_SECOND: Values = Values::Numbers(&[(0, i64::MAX)]);
 const AT_LEAST_ONE: Values = Values::Numbers(&[(1, i32::MAX as i64)]);
 const COPYING: &str = "No effect: Walrus limits the rate of copies between nodes by itself";
 const THREADS: &str = "No effect: the number of threads follows the number of cores";
-const CLEANER: &str = "No effect until compaction is available";
+const CLEANER: &str = "No effect: see the settings compaction.* of the node";
 
 const fn kept_entry(
     name: &'static str,

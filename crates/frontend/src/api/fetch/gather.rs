@@ -29,7 +29,7 @@ use walrus_wire::{
 };
 
 use super::{
-    encode,
+    compacted, encode,
     labels::labelled,
     sessions::{Key, LastResponse, PartitionRequest, Scope, Session, TopicKey},
 };
@@ -164,7 +164,11 @@ impl Gathering {
             let (partition, outcome) = match opened {
                 Ok(partition) => {
                     let first = pass.total == 0;
-                    let read = self.read(&partition, *wanted, (left, first)).await;
+                    let mut read = self.read(&partition, *wanted, (left, first)).await;
+                    if matches!(read, Err(FetchFailure::Storage(_))) {
+                        // Retention or compaction may have removed the segment during the read.
+                        read = self.read(&partition, *wanted, (left, first)).await;
+                    }
                     let read = read.map(|(records, charge)| {
                         pass.charges.extend(charge);
                         records
@@ -229,7 +233,7 @@ impl Gathering {
         };
         let readable = if self.committed_only { marks.stable_only() } else { marks };
         let (of, from) = ((partition.id(), readable), (wanted.from, &self.whose));
-        let Some(place) = read::locate(&self.frontend.store, chain, of, from)? else {
+        let Some(mut place) = read::locate(&self.frontend.store, chain, of, from)? else {
             return Ok((records, None));
         };
         if left == 0 && !first {
@@ -240,16 +244,25 @@ impl Gathering {
             // Other responses use the memory. This one is sent with the records that it has.
             return Ok((records, None));
         };
-        let mut chunk = place.read_async(wanted.from, bytes_max).await?;
-        if chunk.total == 0 {
-            // The record is committed but missing in this replica: read it from another one.
-            chunk = remote_read::read(&self.frontend, &place, wanted.from, bytes_max).await?;
-        }
+        let mut from = wanted.from;
+        let chunk = loop {
+            let mut chunk =
+                remote_read::read_anywhere(&self.frontend, &place, from, bytes_max).await?;
+            if place.segment.id().revision > 0 && chunk.next < readable.high_watermark {
+                compacted::keep_records(&mut chunk);
+            }
+            if chunk.total > 0 {
+                break chunk;
+            }
+            from = chunk.next;
+            place = read::locate(&self.frontend.store, chain, of, (from, &self.whose))?
+                .ok_or(Unavailable::NotLeader)?;
+        };
         // As in Kafka, a batch over the limit is returned only if it is the first of the response.
         if first || chunk.total <= left {
             records.total = chunk.total;
             if self.committed_only && has_transactions(&chunk.bytes) {
-                let found = aborted_in(&self.frontend, partition, wanted.from..chunk.next).await?;
+                let found = aborted_in(&self.frontend, partition, from..chunk.next).await?;
                 let listed = found
                     .iter()
                     .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });

@@ -4,6 +4,7 @@
 //! for new records if there are too few, and builds the response. Records are not decoded: batches
 //! are sent as they are stored.
 
+mod compacted;
 mod gather;
 mod labels;
 pub mod sessions;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use tracing::warn;
-use walrus_broker::{disk, partition::read::segment_of};
+use walrus_broker::disk;
 use walrus_metadata::{Metadata, Partition as Chain, Topic};
 use walrus_types::{PartitionIndex, SegmentId, TopicPartition};
 use walrus_wire::kafka_protocol::{
@@ -129,7 +129,7 @@ fn bytes_of(
     }
     let open = chain.open();
     if open.replicas.iter().any(|member| member.storage == own) {
-        held = Some(held.unwrap_or(0) + open_bytes(segment_of(id, open.key)));
+        held = Some(held.unwrap_or(0) + open_bytes(open.key.of(id)));
     }
     held
 }
