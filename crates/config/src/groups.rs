@@ -30,6 +30,10 @@ pub struct GroupsConfig {
     pub commit_timeout_ms: u32,
     /// Outdated records after which a partition of `__consumer_offsets` is rewritten.
     pub spent_records_max: u32,
+    /// The session timeout of members with the consumer protocol.
+    pub consumer_session_ms: u32,
+    /// Their heartbeat interval.
+    pub consumer_heartbeat_ms: u32,
 }
 
 impl Default for GroupsConfig {
@@ -45,6 +49,8 @@ impl Default for GroupsConfig {
             retention_check_ms: 600_000,
             commit_timeout_ms: 5_000,
             spent_records_max: 100_000,
+            consumer_session_ms: 45_000,
+            consumer_heartbeat_ms: 5_000,
         }
     }
 }
@@ -61,6 +67,8 @@ impl GroupsConfig {
             offset_metadata_max: length(self.metadata_max),
             offsets_retention_ms: u64::from(self.retention_minutes) * 60_000,
             commit_timeout_ms: self.commit_timeout_ms,
+            consumer_session_ms: self.consumer_session_ms,
+            consumer_heartbeat_ms: self.consumer_heartbeat_ms,
         }
     }
 }
@@ -78,8 +86,11 @@ impl Section for GroupsConfig {
             retention_check_ms,
             commit_timeout_ms,
             spent_records_max,
+            consumer_session_ms,
+            consumer_heartbeat_ms,
         } = self;
         let mut settings = members([session_ms_min, session_ms_max, initial_delay_ms], members_max);
+        settings.extend(consumers(consumer_session_ms, consumer_heartbeat_ms));
         settings.extend(offsets(
             (offsets_partitions, metadata_max),
             (retention_minutes, retention_check_ms),
@@ -95,7 +106,19 @@ impl Section for GroupsConfig {
                   raise the other"
                 .into(),
         };
-        (self.session_ms_min > self.session_ms_max).then(refuse).into_iter().collect()
+        let too_rare = || Conflict {
+            key: "groups.consumer-heartbeat-ms",
+            why:
+                "is not below groups.consumer-session-ms, so every member would be removed: lower \
+                  it, or raise the other"
+                    .into(),
+        };
+        let too_rare = (self.consumer_heartbeat_ms >= self.consumer_session_ms).then(too_rare);
+        (self.session_ms_min > self.session_ms_max)
+            .then(refuse)
+            .into_iter()
+            .chain(too_rare)
+            .collect()
     }
 }
 
@@ -138,6 +161,28 @@ fn members<'a>(
             whole(members_max, 1..=100_000),
         )
         .kafka("group.max.size", KafkaKind::Int),
+    ]
+}
+
+/// The settings of members with the consumer protocol (KIP-848).
+fn consumers<'a>(session_ms: &'a mut u32, heartbeat_ms: &'a mut u32) -> [Setting<'a>; 2] {
+    [
+        Setting::new(
+            "groups.consumer-session-ms",
+            "Session timeout of consumers with group.protocol=consumer, in milliseconds",
+            "The default is Kafka's. Lower values give the partitions of a dead consumer to \
+             others sooner, and remove consumers that only pause.",
+            millis(session_ms, 100..=86_400_000),
+        )
+        .kafka("group.consumer.session.timeout.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.consumer-heartbeat-ms",
+            "Heartbeat interval of consumers with group.protocol=consumer, in milliseconds",
+            "The default is Kafka's. A consumer learns at its next heartbeat that it has to give \
+             up a partition, so lower values make rebalances quicker.",
+            millis(heartbeat_ms, 10..=86_400_000),
+        )
+        .kafka("group.consumer.heartbeat.interval.ms", KafkaKind::Int),
     ]
 }
 

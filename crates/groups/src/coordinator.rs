@@ -13,6 +13,8 @@ use walrus_types::{
 };
 
 use crate::{
+    consumer::DescribedConsumers,
+    described::{Described, Listed},
     effects::{Answer, AppendId, Effect, Outcome, Waiter},
     errors::GroupError,
     group::Group,
@@ -23,14 +25,15 @@ use crate::{
     member::bytes_of,
     offsets::{CommittedOffset, GroupsInTransactions, IsGone},
     records::Record,
-    requests::{At, Commit, Identity, Join, Leaver, Sync},
-    views::{Described, Listed},
+    requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, Sync},
+    topics::Topics,
 };
 
 /// Invariants: `offsets` is the total of all groups; a group's `timer` is in `timers`.
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
+    topics: Box<dyn Topics>,
     groups: BTreeMap<String, Group>,
     /// When to call [`Group::tick`] for each group: no later than its deadline.
     timers: BTreeSet<(UptimeMs, String)>,
@@ -49,11 +52,24 @@ impl Coordinator {
         let offsets = groups.values().map(|group| group.offsets.len()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
         let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
-        let mut coordinator = Self { limits, groups, timers, in_flight, offsets, in_transactions };
+        let mut coordinator = Self {
+            limits,
+            topics: Box::new(()),
+            groups,
+            timers,
+            in_flight,
+            offsets,
+            in_transactions,
+        };
         for id in &ids {
             coordinator.with_group(id, at, out, |group, context| group.shrink_if_over(context));
         }
         coordinator
+    }
+
+    /// Sets where the coordinator looks up the topics whose partitions it assigns.
+    pub fn set_topics(&mut self, topics: Box<dyn Topics>) {
+        self.topics = topics;
     }
 
     /// Applies changed settings.
@@ -72,7 +88,13 @@ impl Coordinator {
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
         let before = group.offsets.len();
-        let mut context = Context { at, limits: &self.limits, in_flight: &mut self.in_flight, out };
+        let mut context = Context {
+            at,
+            limits: &self.limits,
+            topics: &*self.topics,
+            in_flight: &mut self.in_flight,
+            out,
+        };
         let done = act(group, &mut context);
         self.offsets = self.offsets - before + group.offsets.len();
         if cfg!(debug_assertions) {
@@ -149,6 +171,35 @@ impl Coordinator {
         }
         self.groups.insert(id.to_owned(), Group::new(id, at.wall));
         Ok(())
+    }
+
+    /// ConsumerGroupHeartbeat. The response is an effect.
+    pub fn consumer_heartbeat(
+        &mut self,
+        (request, matching): (&Heartbeat, Matching<'_>),
+        waiter: Waiter,
+        at: At,
+        out: &mut Vec<Effect>,
+    ) {
+        let admitted =
+            check_group_name(&request.group).and_then(|()| request.check()).and_then(|()| {
+                if self.in_flight.is_full() {
+                    Err(GroupError::Busy)
+                } else if self.groups.contains_key(&request.group) {
+                    Ok(())
+                } else if request.epoch == 0 {
+                    self.make(&request.group, at)
+                } else {
+                    // Not "group not found", which ends a client: this one joins again.
+                    Err(GroupError::UnknownMember)
+                }
+            });
+        if let Err(error) = admitted {
+            return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(error)) });
+        }
+        self.with_group(&request.group, at, out, |group, context| {
+            group.consumer_heartbeat((request, matching), waiter, context)
+        });
     }
 
     /// SyncGroup. The response is an effect.
@@ -236,7 +287,13 @@ impl Coordinator {
         }
         let change =
             Change::Ended { waiter: Some(waiter), producer: producer.id, ending: marker.ending };
-        let mut context = Context { at, limits: &self.limits, in_flight: &mut self.in_flight, out };
+        let mut context = Context {
+            at,
+            limits: &self.limits,
+            topics: &*self.topics,
+            in_flight: &mut self.in_flight,
+            out,
+        };
         context.append("", change, vec![Record::Marker { producer, marker }]);
     }
 
@@ -424,6 +481,21 @@ impl Coordinator {
     #[must_use]
     pub fn describe(&self, group: &str) -> Option<Described> {
         self.groups.get(group).map(Group::described)
+    }
+
+    /// `None` unless the group uses the consumer protocol.
+    #[must_use]
+    pub fn describe_consumers(&self, group: &str) -> Option<DescribedConsumers> {
+        Some(self.groups.get(group)?.consumers.as_ref()?.described())
+    }
+
+    /// Checks the member that an OffsetFetch names, in a group with the consumer protocol.
+    ///
+    /// # Errors
+    /// [`GroupError::UnknownMember`], [`GroupError::StaleEpoch`].
+    pub fn check_fetch(&self, group: &str, who: Identity<'_>) -> Result<(), GroupError> {
+        let consumers = self.groups.get(group).and_then(|group| group.consumers.as_ref());
+        consumers.map_or(Ok(()), |consumers| consumers.check_commit(who, &[]))
     }
 }
 

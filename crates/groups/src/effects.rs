@@ -1,6 +1,9 @@
 //! What the caller has to do: append records, and send responses to clients.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
+use walrus_types::TopicPartition;
 
 use crate::{
     errors::{GroupError, OffsetError},
@@ -56,6 +59,19 @@ pub enum Answer {
     DeleteGroup(Result<(), GroupError>),
     /// To a transaction coordinator that sent a marker.
     Marker(Result<(), GroupError>),
+    /// To ConsumerGroupHeartbeat.
+    Heartbeat(Result<Reconciled, GroupError>),
+}
+
+/// The response to a ConsumerGroupHeartbeat.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Reconciled {
+    /// The member epoch.
+    pub epoch: i32,
+    /// When to send the next heartbeat.
+    pub interval_ms: u32,
+    /// The partitions that the member may read; `None` if it knows them.
+    pub assignment: Option<BTreeSet<TopicPartition>>,
 }
 
 /// The member belongs to the next generation.

@@ -56,6 +56,21 @@ pub enum GroupError {
     NonEmpty,
     #[error("a newer producer uses the transactional id, or the transaction has timed out")]
     ProducerFenced,
+    #[error(
+        "invalid heartbeat: ids must not be empty, a member that joins sends its rebalance timeout, \
+         its subscription and no partitions, and only a static one leaves with epoch -2"
+    )]
+    InvalidHeartbeat,
+    #[error("the member has another epoch: give up all partitions and join again")]
+    FencedEpoch,
+    #[error("the member has another epoch: try again after the next heartbeat")]
+    StaleEpoch,
+    #[error(
+        "a member with this group.instance.id is still in the group: stop it, or use another id"
+    )]
+    UnreleasedInstance,
+    #[error("the group has members that are not consumers: use another group.id")]
+    NotConsumers,
 }
 
 /// Why one offset of a request was refused. The other ones were not.

@@ -12,9 +12,11 @@
 //!
 //! This file has the state. `group/join.rs` adds members, `group/rebalance.rs` moves between the
 //! phases, `group/replace.rs` replaces a static member that has restarted, `group/sync.rs`
-//! distributes assignments, and `group/commit.rs` handles offsets.
+//! distributes assignments, and `group/commit.rs` handles offsets. A group with the consumer protocol
+//! stays in the phase `Empty`: see `group/consumer.rs`.
 
 mod commit;
+mod consumer;
 mod join;
 mod rebalance;
 mod replace;
@@ -26,6 +28,7 @@ use bytes::Bytes;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::{
+    consumer::Consumers,
     errors::GroupError,
     in_flight::{Change, Context},
     member::Member,
@@ -95,6 +98,8 @@ pub(crate) struct Group {
     unsynced: BTreeSet<String>,
     /// The topics to which the members are subscribed; `None` if their metadata cannot be read.
     subscribed: Option<BTreeSet<String>>,
+    /// Set if the group uses the consumer protocol. Then it has no `members`.
+    pub(crate) consumers: Option<Box<Consumers>>,
     pub(crate) offsets: Offsets,
     /// The last committed record of the group.
     persisted: Option<GroupValue>,
@@ -119,6 +124,7 @@ impl Group {
             pending: VecDeque::new(),
             unsynced: BTreeSet::new(),
             subscribed: None,
+            consumers: None,
             offsets: Offsets::default(),
             persisted: None,
             in_flight: 0,
@@ -164,6 +170,7 @@ impl Group {
             && self.pending.is_empty()
             && self.offsets.is_empty()
             && self.persisted.is_none()
+            && self.consumers.is_none()
             && self.in_flight == 0
     }
 
@@ -186,7 +193,9 @@ impl Group {
         let pending = self.offsets.pending().map(|(named, producer, offset)| {
             Record::PendingOffset { producer, key: self.key(named.clone()), value: offset.clone() }
         });
-        offsets.chain(pending).chain(members)
+        let consumers = self.consumers.iter().flat_map(|consumers| consumers.snapshot());
+        let consumers = consumers.map(|record| Record::Consumer { group: self.id.clone(), record });
+        offsets.chain(pending).chain(members).chain(consumers)
     }
 
     /// When [`Group::tick`] has to be called.
@@ -198,7 +207,8 @@ impl Group {
         };
         let members = self.members.values().filter_map(Member::deadline);
         let pending = self.pending.iter().map(|pending| pending.expires);
-        members.chain(pending).chain(phase).min()
+        let consumers = self.consumers.as_ref().and_then(|consumers| consumers.deadline());
+        members.chain(pending).chain(phase).chain(consumers).min()
     }
 
     /// Checks that the request comes from a member of the current generation.
@@ -247,6 +257,9 @@ impl Group {
     /// Whether a member is subscribed to `topic`. If that is unknown, consumers count as
     /// subscribed.
     pub(crate) fn is_subscribed(&self, topic: &str) -> bool {
+        if let Some(consumers) = &self.consumers {
+            return consumers.is_subscribed(topic);
+        }
         match &self.subscribed {
             Some(topics) => topics.contains(topic),
             None => self.protocol_type.as_deref() == Some(CONSUMER),

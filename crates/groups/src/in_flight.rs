@@ -4,7 +4,7 @@
 //! The log keeps the order of appends, so outcomes arrive in the order of the queue. A client that
 //! waits too long gets a timeout error, but its change stays in the queue.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use walrus_types::{
@@ -20,6 +20,7 @@ use crate::{
     offsets::{CommittedOffset, NamedPartition},
     records::{GroupValue, Record},
     requests::At,
+    topics::Topics,
 };
 
 /// What to change when the records of an append are committed.
@@ -29,8 +30,10 @@ pub(crate) enum Change {
     Assigned { value: GroupValue, assignments: BTreeMap<String, Bytes> },
     /// A static member gets a new member id within the same generation.
     Replaced(Box<Replacement>),
-    /// The group has lost its last member. No client waits for this.
+    /// The group has lost its last member, or has become a classic one. No client waits for this.
     Emptied { value: GroupValue },
+    /// Members of a group with the consumer protocol have changed already. The response follows.
+    Consumers { response: Option<(Waiter, Answer)>, members: BTreeSet<String> },
     /// A transaction ends, in all groups.
     Ended { waiter: Option<Waiter>, producer: ProducerId, ending: Ending },
     /// Offsets are committed, or become part of a transaction.
@@ -70,6 +73,12 @@ impl Change {
                 Some((waiter.take()?, Answer::DeleteOffsets(Err(error))))
             }
             Self::Deleted { waiter } => Some((waiter.take()?, Answer::DeleteGroup(Err(error)))),
+            Self::Consumers { response, .. } => {
+                let (waiter, answer) = response.take()?;
+                let is_join = matches!(answer, Answer::Join(_));
+                let join = Answer::Join(Err(JoinRefusal { error, member: String::new() }));
+                Some((waiter, if is_join { join } else { Answer::Heartbeat(Err(error)) }))
+            }
             Self::Ended { waiter, .. } => Some((waiter.take()?, Answer::Marker(Err(error)))),
             Self::Assigned { .. } | Self::Replaced(_) | Self::Emptied { .. } => None,
         }
@@ -164,6 +173,34 @@ impl InFlight {
         self.queue.drain(..)
     }
 
+    /// Whether an append changes members of the group, or this one.
+    pub(crate) fn changes_members(&self, group: &str, member: Option<&str>) -> bool {
+        self.queue.iter().filter(|append| append.group == group).any(|append| {
+            match &append.change {
+                Change::Consumers { members, .. } => {
+                    member.is_none_or(|member| members.contains(member))
+                }
+                Change::Assigned { .. } | Change::Replaced(_) | Change::Emptied { .. } => {
+                    member.is_none()
+                }
+                Change::Committed { .. }
+                | Change::Ended { .. }
+                | Change::Forgotten { .. }
+                | Change::Deleted { .. } => false,
+            }
+        })
+    }
+
+    /// Refuses the responses that wait for changes of the group's members.
+    pub(crate) fn refuse_members(&mut self, group: &str, out: &mut Vec<Effect>) {
+        let own = self
+            .queue
+            .iter_mut()
+            .filter(|one| one.group == group && matches!(one.change, Change::Consumers { .. }));
+        let refused = own.filter_map(|append| append.change.refusal(GroupError::NotAvailable));
+        out.extend(refused.map(|(waiter, answer)| Effect::Answer { waiter, answer }));
+    }
+
     /// The partitions whose offsets the group's appends commit.
     pub(crate) fn partitions_of(&self, group: &str) -> impl Iterator<Item = &NamedPartition> {
         self.commits_of(group, false)
@@ -187,6 +224,7 @@ impl InFlight {
             Change::Committed { transaction: None, .. } if only_pending => &[],
             Change::Committed { offsets, .. } => offsets.as_slice(),
             Change::Assigned { .. }
+            | Change::Consumers { .. }
             | Change::Ended { .. }
             | Change::Replaced(_)
             | Change::Emptied { .. }
@@ -201,6 +239,7 @@ impl InFlight {
 pub(crate) struct Context<'a> {
     pub(crate) at: At,
     pub(crate) limits: &'a GroupLimits,
+    pub(crate) topics: &'a dyn Topics,
     pub(crate) in_flight: &'a mut InFlight,
     pub(crate) out: &'a mut Vec<Effect>,
 }

@@ -10,12 +10,16 @@
 //! only. A coordinator that is loaded on another node starts with new sessions.
 //!
 //! Where to read next: [`records`] describes the bytes; `coordinator.rs` is the interface;
-//! `group.rs` is one group, its rebalance is in `group/`; `offsets.rs` has the committed offsets;
+//! `group.rs` is one group, its classic rebalance is in `group/`, the consumer protocol in `consumer/`;
+//! `offsets.rs` has the committed offsets;
 //! `in_flight.rs` has the appends whose outcome is not known yet.
 
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
+mod assignor;
+mod consumer;
 mod coordinator;
+mod described;
 mod effects;
 mod errors;
 mod group;
@@ -24,14 +28,20 @@ mod limits;
 mod load;
 mod member;
 mod offsets;
+mod protocol;
 pub mod records;
 mod requests;
 mod subscription;
+mod topics;
 mod views;
 
+pub use assignor::Assignor;
+pub use consumer::{DescribedConsumer, DescribedConsumers};
 pub use coordinator::Coordinator;
+pub use described::{Described, DescribedMember, Listed, State};
 pub use effects::{
-    Answer, AppendId, Effect, JoinRefusal, Joined, JoinedMember, Outcome, Synced, Waiter,
+    Answer, AppendId, Effect, JoinRefusal, Joined, JoinedMember, Outcome, Reconciled, Synced,
+    Waiter,
 };
 pub use errors::{GroupError, OffsetError};
 pub use limits::{
@@ -40,10 +50,10 @@ pub use limits::{
     PROTOCOLS_MAX,
 };
 pub use load::Loader;
-pub use member::Protocol;
 pub use offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH};
-pub use requests::{At, Commit, Identity, Join, Leaver, NewOffset, Sync};
-pub use views::{Described, DescribedMember, Listed, State};
+pub use protocol::Protocol;
+pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};
+pub use topics::{TopicShape, Topics};
 
 /// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.
 /// Their offsets never expire, because a queue that nobody has read for a week must not start again

@@ -51,6 +51,10 @@ pub struct GroupLimits {
     /// `offsets.commit.timeout.ms`: after this time a commit without a known outcome gets a timeout
     /// error.
     pub commit_timeout_ms: u32,
+    /// `group.consumer.session.timeout.ms`.
+    pub consumer_session_ms: u32,
+    /// `group.consumer.heartbeat.interval.ms`.
+    pub consumer_heartbeat_ms: u32,
 }
 
 impl Default for GroupLimits {
@@ -63,6 +67,8 @@ impl Default for GroupLimits {
             offset_metadata_max: 4_096,
             offsets_retention_ms: 7 * 24 * 3_600_000,
             commit_timeout_ms: 5_000,
+            consumer_session_ms: 45_000,
+            consumer_heartbeat_ms: 5_000,
         }
     }
 }

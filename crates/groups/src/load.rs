@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use walrus_types::TimestampMs;
+
 use crate::{
+    consumer::Consumers,
     coordinator::Coordinator,
     effects::Effect,
     group::Group,
@@ -22,6 +25,8 @@ pub struct Loader {
 #[derive(Debug, Default)]
 struct Loaded {
     value: Option<GroupValue>,
+    /// The newest kind of record counts, so only one of this and `value` is set.
+    consumers: Option<Consumers>,
     offsets: Offsets,
 }
 
@@ -39,7 +44,16 @@ impl Loader {
                 }
             }
             Record::Group { group, value } => {
-                self.groups.entry(group).or_default().value = value;
+                let group = self.groups.entry(group).or_default();
+                (group.value, group.consumers) = (value, None);
+            }
+            Record::Consumer { group, record } => {
+                let group = self.groups.entry(group).or_default();
+                group.value = None;
+                group
+                    .consumers
+                    .get_or_insert(Consumers::after(0, TimestampMs::NONE))
+                    .replay(record);
             }
             Record::PendingOffset { producer, key, value } => {
                 self.in_transactions.entry(producer.id).or_default().insert(key.group.clone());
@@ -59,7 +73,12 @@ impl Loader {
     #[must_use]
     pub fn finish(self, limits: GroupLimits, at: At, out: &mut Vec<Effect>) -> Coordinator {
         let groups = self.groups.into_iter().map(|(id, loaded)| {
-            let group = Group::restored(&id, loaded.value, loaded.offsets, at.now);
+            let mut group = Group::restored(&id, loaded.value, loaded.offsets, at.now);
+            if let Some(mut consumers) = loaded.consumers {
+                consumers.resume(limits.consumer_session_ms, at.now);
+                group.consumers = Some(Box::new(consumers));
+                group.forget_members();
+            }
             (id, group)
         });
         let groups = groups.filter(|(_, group)| !group.is_vacant()).collect();

@@ -5,15 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use walrus_types::UptimeMs;
 
-use crate::{effects::Waiter, limits::NEW_MEMBER_MS, records::MemberValue, requests::Join};
-
-/// A protocol that a member supports.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Protocol {
-    pub name: String,
-    /// The member's metadata, which only the leader understands.
-    pub metadata: Bytes,
-}
+use crate::{
+    effects::Waiter, limits::NEW_MEMBER_MS, protocol::Protocol, records::MemberValue,
+    requests::Join,
+};
 
 /// Invariant: `joining` is set only in `Preparing`, or while a replacement is being written;
 /// `syncing` only while the member waits for the leader's assignments.

@@ -1,9 +1,17 @@
 //! The requests of clients, as the coordinator uses them.
 
-use bytes::Bytes;
-use walrus_types::{TimestampMs, UptimeMs};
+use std::collections::BTreeSet;
 
-use crate::member::Protocol;
+use bytes::Bytes;
+use walrus_types::{TimestampMs, TopicPartition, UptimeMs};
+
+use crate::{
+    assignor::Assignor,
+    errors::GroupError,
+    limits::{GROUP_NAME_BYTES_MAX, MEMBER_BYTES_MAX},
+    protocol::Protocol,
+    records::ConsumerValue,
+};
 
 /// The time of an event, by two clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,4 +120,84 @@ pub struct NewOffset {
     pub leader_epoch: i32,
     /// Free text of the client.
     pub metadata: String,
+}
+
+/// ConsumerGroupHeartbeat. A field without a value has not changed since the member's last one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Heartbeat {
+    pub group: String,
+    pub member: String,
+    /// The member epoch; 0 joins, -1 leaves, -2 leaves for a static member to return.
+    pub epoch: i32,
+    pub instance: Option<String>,
+    pub rack: Option<String>,
+    pub client_id: String,
+    pub client_host: String,
+    pub rebalance_timeout_ms: Option<i32>,
+    pub topics: Option<BTreeSet<String>>,
+    /// A valid regular expression; an empty one removes the last.
+    pub pattern: Option<String>,
+    pub assignor: Option<Assignor>,
+    /// The partitions that the member reads.
+    pub has: Option<BTreeSet<TopicPartition>>,
+}
+
+/// Finds the names of the topics that a regular expression matches.
+pub type Matching<'a> = &'a (dyn Fn(&str) -> BTreeSet<String> + std::marker::Sync);
+
+impl Heartbeat {
+    /// Checks what does not depend on the group.
+    pub(crate) fn check(&self) -> Result<(), GroupError> {
+        let names =
+            [&self.member, &self.client_id].into_iter().chain(&self.instance).chain(&self.rack);
+        let topics = self.topics.iter().flatten();
+        if names
+            .chain(&self.pattern)
+            .chain(topics.clone())
+            .any(|name| name.len() > GROUP_NAME_BYTES_MAX)
+            || topics.map(String::len).sum::<usize>() > MEMBER_BYTES_MAX
+        {
+            return Err(GroupError::TooLarge);
+        }
+        let is_sound = match self.epoch {
+            0 => self.is_full() && self.has.as_ref().is_some_and(BTreeSet::is_empty),
+            -2 => self.instance.is_some(),
+            epoch => epoch >= -1,
+        };
+        let is_named = [&self.member]
+            .into_iter()
+            .chain(&self.instance)
+            .chain(&self.rack)
+            .all(|name| !name.is_empty());
+        if is_sound && is_named { Ok(()) } else { Err(GroupError::InvalidHeartbeat) }
+    }
+
+    /// Whether it has all fields, as the first one and that after an error do.
+    pub(crate) const fn is_full(&self) -> bool {
+        self.rebalance_timeout_ms.is_some()
+            && self.has.is_some()
+            && (self.topics.is_some() || self.pattern.is_some())
+    }
+
+    /// What is known of the member after this heartbeat.
+    pub(crate) fn applied_to(&self, old: &ConsumerValue) -> ConsumerValue {
+        // A member that joins has nothing from its former self.
+        let kept = if self.epoch == 0 { &ConsumerValue::default() } else { old };
+        ConsumerValue {
+            instance: old.instance.clone(),
+            rack: self.rack.as_ref().or(kept.rack.as_ref()).cloned(),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+            topics: self.topics.as_ref().unwrap_or(&kept.topics).clone(),
+            pattern: self
+                .pattern
+                .as_ref()
+                .or(kept.pattern.as_ref())
+                .filter(|one| !one.is_empty())
+                .cloned(),
+            rebalance_timeout_ms: self.rebalance_timeout_ms.unwrap_or(kept.rebalance_timeout_ms),
+            assignor: self.assignor.or(kept.assignor),
+            classic: None,
+        }
+    }
 }

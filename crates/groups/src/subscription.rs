@@ -11,12 +11,19 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use bytes::{BufMut as _, Bytes};
+use walrus_types::fields::put_text;
+
 /// The protocol type of consumers.
 pub(crate) const CONSUMER: &str = "consumer";
 
 /// The topics of a subscription; `None` if the bytes are not one. Uses no more memory than a small
 /// multiple of the bytes.
 pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
+    topics_and_rest(metadata).map(|(topics, _)| topics)
+}
+
+fn topics_and_rest(metadata: &[u8]) -> Option<(BTreeSet<String>, &[u8])> {
     let (count, mut rest) = count(metadata)?;
     let mut topics = BTreeSet::new();
     for _ in 0..count {
@@ -24,7 +31,42 @@ pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
         topics.insert(topic.to_owned());
         rest = after;
     }
-    Some(topics)
+    Some((topics, rest))
+}
+
+/// The partitions that a member reads when it joins. They follow its user data, since version 1.
+pub(crate) fn owned(metadata: &[u8]) -> Vec<(Arc<str>, i32)> {
+    let read = || {
+        let (user_data, rest) = topics_and_rest(metadata)?.1.split_first_chunk::<4>()?;
+        let rest = rest.get(usize::try_from(i32::from_be_bytes(*user_data)).unwrap_or(0)..)?;
+        partitions(&[&[0, 0], rest].concat())
+    };
+    read().unwrap_or_default()
+}
+
+/// A subscription of version 0, without user data.
+pub(crate) fn metadata<'a>(topics: impl Iterator<Item = &'a String>) -> Bytes {
+    let topics: BTreeSet<&String> = topics.collect();
+    encode(topics.len(), |out| topics.iter().for_each(|topic| put_text(out, topic)))
+}
+
+/// An assignment of version 0, without user data.
+pub(crate) fn assignment(topics: &[(&str, Vec<i32>)]) -> Bytes {
+    encode(topics.len(), |out| {
+        for (topic, partitions) in topics {
+            put_text(out, topic);
+            out.put_i32(i32::try_from(partitions.len()).expect("partitions are counted in an i32"));
+            partitions.iter().for_each(|partition| out.put_i32(*partition));
+        }
+    })
+}
+
+fn encode(count: usize, topics: impl FnOnce(&mut Vec<u8>)) -> Bytes {
+    let mut out = vec![0, 0];
+    out.put_i32(i32::try_from(count).expect("a subscription is bounded"));
+    topics(&mut out);
+    out.put_i32(-1);
+    out.into()
 }
 
 /// The partitions of an assignment; `None` if the bytes are not one. Uses no more memory than a

@@ -69,6 +69,13 @@ pub struct ClusterId(pub Uuid);
 #[serde(transparent)]
 pub struct TopicId(pub Uuid);
 
+impl TopicId {
+    #[must_use]
+    pub const fn from_bytes(bytes: [u8; 16]) -> Self {
+        Self(Uuid::from_bytes(bytes))
+    }
+}
+
 impl fmt::Display for StorageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

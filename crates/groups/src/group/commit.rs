@@ -37,7 +37,7 @@ impl Group {
             generation: commit.generation,
         };
         let checked = self
-            .check_commit(identity, transaction.is_some())
+            .check_commit((identity, &commit.offsets), transaction.is_some())
             .and_then(|()| self.check_bytes(&commit));
         if let Err(error) = checked {
             return context.answer(waiter, Answer::Commit(Err(error)));
@@ -87,17 +87,28 @@ impl Group {
 
     /// Only members of the current generation may commit, or any client while there are no members.
     /// A transaction need not name a member: before KIP-447 its producer could not.
-    fn check_commit(&self, identity: Identity<'_>, in_transaction: bool) -> Result<(), GroupError> {
+    fn check_commit(
+        &self,
+        (identity, offsets): (Identity<'_>, &[NewOffset]),
+        in_transaction: bool,
+    ) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
         }
-        if identity.generation < 0 && self.phase == Phase::Empty {
+        if identity.generation < 0 && self.is_without_members() {
             return Ok(());
         }
         let is_anonymous =
             identity.generation < 0 && identity.member.is_empty() && identity.instance.is_none();
         if is_anonymous {
             return if in_transaction { Ok(()) } else { Err(GroupError::UnknownMember) };
+        }
+        if let Some(consumers) = &self.consumers {
+            let is_old = |why| in_transaction && why == GroupError::StaleEpoch;
+            // Producers know only the classic error.
+            return consumers
+                .check_commit(identity, offsets)
+                .map_err(|why| if is_old(why) { GroupError::IllegalGeneration } else { why });
         }
         self.check_member(identity.member, identity.instance)?;
         if identity.generation != self.generation && !planted::is("old-generation-commits") {
@@ -108,6 +119,10 @@ impl Group {
             return Err(GroupError::Rebalancing);
         }
         Ok(())
+    }
+
+    fn is_without_members(&self) -> bool {
+        self.phase == Phase::Empty && !self.has_consumers()
     }
 
     fn check_bytes(&self, commit: &Commit) -> Result<(), GroupError> {
@@ -203,9 +218,12 @@ impl Group {
     /// Deletes the group with its offsets, if it has no members.
     pub(crate) fn delete(&mut self, waiter: Waiter, context: &mut Context<'_>) {
         match self.phase {
-            Phase::Empty => self.delete_all(Some(waiter), context),
+            Phase::Empty if !self.has_consumers() => self.delete_all(Some(waiter), context),
             Phase::Dead => context.answer(waiter, Answer::DeleteGroup(Err(GroupError::NotFound))),
-            Phase::Preparing { .. } | Phase::Completing { .. } | Phase::Stable { .. } => {
+            Phase::Empty
+            | Phase::Preparing { .. }
+            | Phase::Completing { .. }
+            | Phase::Stable { .. } => {
                 context.answer(waiter, Answer::DeleteGroup(Err(GroupError::NonEmpty)));
             }
         }
@@ -240,7 +258,7 @@ impl Group {
             .map(named)
             .collect();
         let nothing_stays = over.len() == self.offsets.len();
-        if nothing_stays && self.phase == Phase::Empty && self.pending.is_empty() {
+        if nothing_stays && self.is_without_members() && self.pending.is_empty() {
             self.delete_all(None, context);
         } else if !over.is_empty() {
             self.forget(over, None, Vec::new(), context);
@@ -251,10 +269,10 @@ impl Group {
     /// member left. For clients that were never members, and for topics to which no member is
     /// subscribed any more, it starts with the commit.
     fn is_expired(&self, topic: &str, offset: &CommittedOffset, context: &Context<'_>) -> bool {
+        let since = self.consumers.as_ref().map_or(self.since, |consumers| consumers.empty_since);
         let from = match (&self.protocol_type, self.phase) {
             (None, _) => offset.committed_at,
-            (Some(_), Phase::Empty) if self.since == TimestampMs::NONE => offset.committed_at,
-            (Some(_), Phase::Empty) => self.since.max(offset.committed_at),
+            (Some(_), Phase::Empty) => since.max(offset.committed_at),
             (Some(_), Phase::Stable { .. }) if self.subscribed.is_some() => offset.committed_at,
             (Some(_), _) => return false,
         };
@@ -306,6 +324,9 @@ impl Group {
         match change {
             Change::Assigned { value, assignments } => {
                 self.assigned(value, assignments, outcome, context);
+            }
+            Change::Consumers { response, members } => {
+                self.saved(response, members, outcome, context)
             }
             Change::Replaced(replacement) => self.replaced(*replacement, outcome, context),
             Change::Emptied { value } if is_committed => self.persisted = Some(value),

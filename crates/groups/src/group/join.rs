@@ -8,13 +8,17 @@ use crate::{
     errors::GroupError,
     in_flight::Context,
     limits::{GROUP_BYTES_MAX, PENDING_MEMBERS_MAX},
-    member::{Member, Protocol, bytes_of},
+    member::{Member, bytes_of},
+    protocol::Protocol,
     requests::Join,
 };
 
 impl Group {
     /// Handles a JoinGroup whose names, sizes and timeouts the coordinator has checked.
     pub(crate) fn join(&mut self, join: &Join, waiter: Waiter, context: &mut Context<'_>) {
+        if self.join_consumers(join, waiter, context) {
+            return;
+        }
         if self.is_full(&join.member, context.limits.members_max) {
             if self.members.contains_key(&join.member) {
                 self.remove(&join.member, context);

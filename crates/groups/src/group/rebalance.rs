@@ -159,6 +159,10 @@ impl Group {
 
     /// Ends what is due: sessions, pending member ids and the phase.
     pub(crate) fn tick(&mut self, context: &mut Context<'_>) {
+        if let Some(consumers) = &mut self.consumers {
+            consumers.tick(context.at);
+            return self.save(None, context);
+        }
         let now = context.at.now;
         let is_out = |member: &&Member| member.deadline().is_some_and(|deadline| deadline <= now);
         let out: Vec<String> =

@@ -19,6 +19,10 @@ use crate::{
 impl Group {
     /// A member requests its assignment. The leader sends the assignments of all members with it.
     pub(crate) fn sync(&mut self, sync: Sync, waiter: Waiter, context: &mut Context<'_>) {
+        if let Some(consumers) = &mut self.consumers {
+            let synced = consumers.classic_sync(sync.identity(), sync.protocol.as_deref(), context);
+            return context.answer(waiter, Answer::Sync(synced));
+        }
         let checked = self.check_sync(&sync);
         if let Err(error) = checked {
             return context.answer(waiter, Answer::Sync(Err(error)));
@@ -135,6 +139,9 @@ impl Group {
         identity: Identity<'_>,
         now: walrus_types::UptimeMs,
     ) -> Result<(), GroupError> {
+        if let Some(consumers) = &mut self.consumers {
+            return consumers.classic_heartbeat(identity, now);
+        }
         self.check(identity)?;
         let member = self.members.get_mut(identity.member).expect("it was checked");
         member.renew_session(now);
@@ -153,6 +160,12 @@ impl Group {
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         if self.phase == Phase::Dead {
             return Err(GroupError::NotAvailable);
+        }
+        if let Some(consumers) = &mut self.consumers {
+            let results =
+                leavers.iter().map(|one| consumers.classic_leave(one, context.at.wall)).collect();
+            self.save(None, context);
+            return Ok(results);
         }
         let before = self.members.len();
         let results = leavers.iter().map(|leaver| self.leaves(leaver, context)).collect();

@@ -8,12 +8,14 @@
 //! kind    content                           format in
 //! 0, 1    committed offset of a partition   offset.rs
 //! 2       generation and members of a group group.rs
-//! other   later protocols of Kafka, ignored
+//! 3, 5, 8 a group with the consumer protocol consumer.rs
+//! other   ignored
 //! ```
 //!
 //! The bytes come from a disk. They never cause a panic, and decoding uses no more memory than a
 //! small multiple of them.
 
+mod consumer;
 mod group;
 mod offset;
 
@@ -24,6 +26,7 @@ use walrus_types::{
 };
 
 pub use self::{
+    consumer::{AssignmentValue, ClassicValue, ConsumerRecord, ConsumerValue, Progress},
     group::{GroupValue, MemberValue},
     offset::OffsetKey,
 };
@@ -35,6 +38,8 @@ pub enum Record {
     Offset { key: OffsetKey, value: Option<CommittedOffset> },
     /// The generation and members of a group. Without a value the group is deleted.
     Group { group: String, value: Option<GroupValue> },
+    /// A part of a group with the consumer protocol.
+    Consumer { group: String, record: ConsumerRecord },
     /// An offset in a transactional batch of `producer`. Its bytes are those of `Offset`.
     PendingOffset { producer: Producer, key: OffsetKey, value: CommittedOffset },
     /// The end of a transaction. It is a control batch of its own.
@@ -52,6 +57,7 @@ impl Record {
             Self::Group { group, value } => {
                 (group::encode_key(group), value.as_ref().map(GroupValue::encode))
             }
+            Self::Consumer { group, record } => record.encode(group),
             Self::PendingOffset { key, value, .. } => (key.encode(), Some(value.encode())),
             Self::Marker { .. } => (Vec::new(), None),
         }
@@ -81,6 +87,10 @@ impl Record {
             let group = rest.text()?;
             let value = value.map(GroupValue::decode).transpose()?;
             Self::Group { group, value }
+        } else if consumer::KINDS.contains(&kind) {
+            let group = rest.text()?;
+            return Ok(ConsumerRecord::decode(kind, &mut rest, value)?
+                .map(|record| Self::Consumer { group, record }));
         } else {
             return Ok(None);
         };

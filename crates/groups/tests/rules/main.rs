@@ -1,6 +1,7 @@
 //! The rules of groups. Each is a table of events and responses; `play.rs` documents its syntax.
 
 mod admin;
+mod consumers;
 mod membership;
 mod moves;
 mod offsets;

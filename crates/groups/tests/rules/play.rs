@@ -9,6 +9,7 @@
 //! leave a b ...  leave name=i                         wait ms
 //! commit a t/0=5[:words] ... [gen=n] [keep=ms]        commit - t/0=5     (no member)
 //! commit a t/0=5 in=7                                 end 7 commit       (7 is a producer id)
+//! hb a [epoch=n] [to=t+u] [like=prefix] [has=t0+t1] [name=i]        topic t 4   (its partitions)
 //! fetch                                               forget t/0 ...     delete
 //! state                                               list
 //! hold   go   refuse   too-large       appends stay pending; are committed; are refused
@@ -17,6 +18,8 @@
 //! half-snapshot                        only the first record of a snapshot is appended
 //! expire                               gone t x<8    (a topic is deleted, or exists since a leader epoch)
 //! ```
+
+mod consumers;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -43,6 +46,7 @@ struct Client {
 pub(crate) struct Play {
     coordinator: Coordinator,
     limits: GroupLimits,
+    topics: consumers::Catalog,
     clients: BTreeMap<String, Client>,
     /// The letter of each member id.
     letters: BTreeMap<String, String>,
@@ -90,8 +94,12 @@ impl Play {
     pub(crate) fn new(limits: GroupLimits) -> Self {
         let mut out = Vec::new();
         let at = At { now: UptimeMs(0), wall: TimestampMs(WALL) };
+        let (mut coordinator, topics) =
+            (Loader::default().finish(limits, at, &mut out), consumers::Catalog::default());
+        coordinator.set_topics(Box::new(topics.clone()));
         Self {
-            coordinator: Loader::default().finish(limits, at, &mut out),
+            coordinator,
+            topics,
             limits,
             clients: BTreeMap::new(),
             letters: BTreeMap::new(),
@@ -135,6 +143,8 @@ impl Play {
                 let waiter = self.waiter("-");
                 self.coordinator.delete("g", waiter, self.at(), &mut out);
             }
+            "hb" => self.consumer_heartbeat(words, &mut out),
+            "topic" => self.topics.set(words[0], words[1].parse().expect("partitions")),
             "end" => self.end(words, &mut out),
             "wait" => self.wait(words[0].parse().expect("ms")),
             "expire" => self.coordinator.expire(self.at(), &mut out),
@@ -229,7 +239,8 @@ impl Play {
             });
         }
         let mut out = Vec::new();
-        let next = loader.finish(self.limits, self.at(), &mut out);
+        let mut next = loader.finish(self.limits, self.at(), &mut out);
+        next.set_topics(Box::new(self.topics.clone()));
         let old = std::mem::replace(&mut self.coordinator, next);
         let mut last = Vec::new();
         old.resign(&mut last);
@@ -387,7 +398,7 @@ impl Play {
                 format!("{:?}", refusal.error)
             }
             Answer::Sync(Ok(synced)) => {
-                let work = String::from_utf8_lossy(&synced.assignment).into_owned();
+                let work = consumers::shown(synced.assignment);
                 format!("does {work}").trim_end().to_owned()
             }
             Answer::Sync(Err(why)) | Answer::Commit(Err(why)) => format!("{why:?}"),
@@ -397,6 +408,7 @@ impl Play {
             }
             Answer::DeleteGroup(Ok(())) => "ok".to_owned(),
             Answer::Marker(written) => outcome(&written),
+            Answer::Heartbeat(reconciled) => self.reconciled(&letter, reconciled),
         };
         self.responses.push(format!("{letter}: {text}"));
     }
