@@ -32,6 +32,7 @@ mod retention_stats;
 pub mod rpc;
 pub mod tasks;
 mod waiting_events;
+mod watchers;
 
 pub use broker::{
     Broker, GROUPS_TOPIC, HeldCursors, INTERNAL_TOPICS, Identity, Parts, ServesClients,

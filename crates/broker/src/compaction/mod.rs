@@ -22,7 +22,10 @@ use walrus_metadata::{Command, Compact, CompactStep, Feature, Metadata, Partitio
 use walrus_types::{Offset, TopicPartition};
 
 pub use self::output::answer;
-use crate::broker::{Broker, INTERNAL_TOPICS, TopicView};
+use crate::{
+    broker::{Broker, INTERNAL_TOPICS, TopicView},
+    partition::served::Served,
+};
 
 /// Runs until the broker stops.
 pub async fn run(broker: Arc<Broker>) {
@@ -150,7 +153,11 @@ async fn compact(
         let is_held = Plan::due(chain, policy(&topic.config), Offset(i64::MAX), now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
-    run::Run::begin(broker, (&topic, &partition), chain, plan).await?.carry_out().await.map(Some)
+    run::Run::begin(broker, (&topic, Served::Leader(partition)), chain, plan)
+        .await?
+        .carry_out()
+        .await
+        .map(Some)
 }
 
 /// Whether an earlier leader is still compacting the partition. Its run goes on: with a new leader

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     broker::{Broker, TopicView},
-    partition::{Partition, aborted::aborted_in, read::FetchFailure, registry::Unavailable},
+    partition::{aborted::aborted_in, read::FetchFailure, registry::Unavailable, served::Served},
     peer::PeerError,
     replica::Pace,
 };
@@ -61,7 +61,7 @@ pub(super) struct Done {
 pub(super) struct Run<'a> {
     broker: &'a Arc<Broker>,
     topic: &'a TopicView,
-    partition: &'a Partition,
+    partition: Served,
     chain: &'a Chain,
     plan: Plan,
     /// The number of the run, and the revision of its segments.
@@ -73,7 +73,7 @@ impl<'a> Run<'a> {
     /// Ends all earlier runs. `plan` was made from `chain`.
     pub(super) async fn begin(
         broker: &'a Arc<Broker>,
-        (topic, partition): (&'a TopicView, &'a Partition),
+        (topic, partition): (&'a TopicView, Served),
         chain: &'a Chain,
         plan: Plan,
     ) -> Result<Self, RunError> {
@@ -120,7 +120,7 @@ impl<'a> Run<'a> {
             let aborted = if key.revision > 0 {
                 Vec::new()
             } else {
-                aborted_in(self.broker, self.partition, key.base..end).await?
+                aborted_in(self.broker, &self.partition, key.base..end).await?
             };
             marking.begin_segment(
                 aborted.into_iter().map(|one| (one.producer, one.first, one.marker)),

@@ -11,7 +11,7 @@ use walrus_metadata::Segment as Link;
 use walrus_replication::{Aborted, Transactions};
 use walrus_types::{Offset, TopicPartition};
 
-use super::{Partition, read::FetchFailure, registry::Unavailable};
+use super::{read::FetchFailure, registry::Unavailable, served::Served};
 use crate::broker::Broker;
 
 /// The aborted transactions that have records or their marker in `offsets`, which are below the
@@ -21,18 +21,14 @@ use crate::broker::Broker;
 /// [`FetchFailure`], if the state of a segment is not available now.
 pub async fn aborted_in(
     broker: &Broker,
-    partition: &Partition,
+    partition: &Served,
     offsets: Range<Offset>,
 ) -> Result<Vec<Aborted>, FetchFailure> {
     let Range { start: mut from, end: to } = offsets;
     let mut found = Vec::new();
     loop {
-        let in_open = partition.with_leader(|leader| {
-            let transactions = leader.producers().transactions();
-            (from >= leader.cursors().base()).then(|| transactions.aborted_between(from, to))
-        });
-        if let Some(aborted) = in_open {
-            found.extend(aborted.ok_or_else(changed)?);
+        if let Some(aborted) = partition.aborted_in_open(from, to) {
+            found.extend(aborted);
             break;
         }
         let (end, state) = sealed_at(broker, partition.id(), from).await?;

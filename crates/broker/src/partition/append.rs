@@ -37,8 +37,9 @@ use super::{
     leader_context::LeaderContext,
     outcome::{Appended, Outcome, Prepared, Receipt},
     unavailable::Unavailable,
-    waiters::{Ack, AckQueue, Watchers},
+    waiters::{Ack, AckQueue},
 };
+use crate::watchers::Watchers;
 
 /// A partition that this broker leads.
 #[derive(Debug)]

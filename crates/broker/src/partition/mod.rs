@@ -27,6 +27,7 @@ pub mod resume;
 pub mod roll;
 mod roll_queue;
 pub(crate) mod sealed_transactions;
+pub mod served;
 mod unavailable;
 mod waiters;
 

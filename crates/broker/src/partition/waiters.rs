@@ -1,8 +1,8 @@
-//! Requests that wait for an offset to be durable, committed or readable.
+//! Requests that wait for an offset to be durable or committed.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::collections::VecDeque;
 
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 use walrus_replication::AppendFailure;
 use walrus_types::Offset;
 
@@ -46,28 +46,6 @@ impl AckQueue {
     }
 }
 
-/// Fetches that wait for the high watermark to move. Each is notified once.
-#[derive(Debug, Default)]
-pub(super) struct Watchers {
-    waiting: Vec<Arc<Notify>>,
-}
-
-impl Watchers {
-    pub(super) fn push(&mut self, watcher: &Arc<Notify>) {
-        // Fetches that another partition completed are only referenced here.
-        if self.waiting.len() >= 64 {
-            self.waiting.retain(|other| Arc::strong_count(other) > 1);
-        }
-        self.waiting.push(Arc::clone(watcher));
-    }
-
-    pub(super) fn wake(&mut self) {
-        for watcher in self.waiting.drain(..) {
-            watcher.notify_one();
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,16 +63,5 @@ mod tests {
         for (end, receiver) in &mut answers {
             assert_eq!(receiver.try_recv().is_ok(), *end <= 7, "end {end}");
         }
-    }
-
-    #[test]
-    fn a_watcher_is_woken_once_and_those_that_left_are_forgotten() {
-        let mut watchers = Watchers::default();
-        for _ in 0..1_000 {
-            watchers.push(&Arc::new(Notify::new()));
-        }
-        assert!(watchers.waiting.len() <= 64, "{} are kept", watchers.waiting.len());
-        watchers.wake();
-        assert!(watchers.waiting.is_empty());
     }
 }

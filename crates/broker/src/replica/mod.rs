@@ -21,6 +21,7 @@
 
 mod answer;
 mod append;
+mod consumers;
 mod copy;
 mod end;
 mod fence;
@@ -51,6 +52,7 @@ use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 
 use crate::{counters::Metrics, peer::PeerError};
 
+pub use consumers::Follower;
 pub(crate) use copy::Pace;
 pub use copy::{Linked, Sources};
 pub use open::OpenError;

@@ -21,9 +21,12 @@ use walrus_storage::{
 use walrus_types::{Offset, SegmentId, StorageId, TopicPartition, batch::BatchHeader};
 
 use super::Replicas;
-use crate::peer::{
-    append::{AnswerMessage, AppendAnswer},
-    server::ReplySender,
+use crate::{
+    peer::{
+        append::{AnswerMessage, AppendAnswer},
+        server::ReplySender,
+    },
+    watchers::Watchers,
 };
 
 /// An open segment.
@@ -53,6 +56,8 @@ struct Core {
     is_searching_table: bool,
     /// Whether it was dropped; nothing more is done for it.
     is_closed: bool,
+    /// Fetches of consumers that wait for more to read.
+    watchers: Watchers,
 }
 
 /// What remains to be done after the seal, in this order.
@@ -115,6 +120,7 @@ impl Replica {
             is_ending: false,
             is_searching_table: false,
             is_closed: false,
+            watchers: Watchers::default(),
         };
         Arc::new(Self { id, segment, home, core: Mutex::new(core), previous_whole: Notify::new() })
     }
@@ -139,6 +145,25 @@ impl Replica {
             readable: core.decider.readable_end(),
             sealed: core.decider.sealed_end(),
         }
+    }
+
+    /// Runs `look` on the decider; `None` after the segment was dropped.
+    pub(super) fn with_decider<T>(&self, look: impl FnOnce(&ReplicaSegment) -> T) -> Option<T> {
+        let core = self.core.lock();
+        (!core.is_closed).then(|| look(&core.decider))
+    }
+
+    /// Notifies `watcher` at the next change. Returns false if more than `from` can be read already,
+    /// or if another segment follows.
+    pub(super) fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+        let mut core = self.core.lock();
+        let waits = !core.is_closed
+            && core.decider.sealed_end().is_none()
+            && core.decider.readable_end() <= from;
+        if waits {
+            core.watchers.push(watcher);
+        }
+        waits
     }
 
     pub(super) fn writer(&self) -> Writer {
@@ -274,6 +299,7 @@ impl Replica {
             return;
         }
         let Flushed { answer, finish } = core.decider.flushed(end);
+        core.watchers.wake();
         if let (Some(position), Some(back)) = (answer, &core.back) {
             let answer = AppendAnswer::Position(position);
             back.answer(AnswerMessage { partition: self.partition(), answer });
@@ -311,6 +337,7 @@ impl Replica {
             return core.is_in_use;
         }
         let Sealing { cut, pull, finish } = core.decider.sealed(end);
+        core.watchers.wake();
         core.todo = Todo { cut, pull: pull.is_some(), finish };
         self.go_on(&mut core);
         core.is_in_use
@@ -428,7 +455,9 @@ impl Replica {
 }
 
 impl Core {
+    /// A message of the leader was accepted. It may have raised the high watermark.
     fn reply_on(&mut self, back: &ReplySender) {
+        self.watchers.wake();
         self.back = Some(back.clone());
         self.is_in_use = true;
     }
@@ -436,6 +465,7 @@ impl Core {
     fn close(&mut self) {
         self.is_closed = true;
         self.back = None;
+        self.watchers.wake();
         self.todo = Todo::default();
     }
 }
