@@ -76,6 +76,29 @@ pub struct Client {
     /// The most frequent kind of request; missing before the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mostly: Option<Activity>,
+    /// Missing if the client has never exceeded a quota.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throttled: Option<Throttled>,
+}
+
+/// How quotas have slowed a connection.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Throttled {
+    /// The quota that it exceeded last, such as `producer_byte_rate`.
+    pub quota: String,
+    /// Milliseconds of all its pauses together.
+    pub total_ms: u64,
+    /// Milliseconds since its last pause ended; 0 while that lasts.
+    pub ago_ms: u64,
+}
+
+impl Client {
+    /// The quota that has paused the connection within the last ten seconds.
+    #[must_use]
+    pub fn throttled_by(&self) -> Option<&str> {
+        self.throttled.as_ref().filter(|one| one.ago_ms < 10_000).map(|one| one.quota.as_str())
+    }
 }
 
 /// The protocol of a connection.

@@ -12,6 +12,7 @@ use walrus_metadata::{
     AddRefusal, AssignRefusal, CreateRefusal, PartitionCountRefusal, PlacementRefusal,
     ProducerIdsSpent, PruneRefusal, Reply, UnknownTopic,
 };
+use walrus_quotas::QuotaRefusal;
 use walrus_raft::ProposeError;
 use walrus_replication::{OffsetOutOfRange, SequenceError};
 use walrus_security::Refusal as SecurityRefusal;
@@ -204,6 +205,11 @@ impl From<&GroupError> for Refusal {
             GroupError::TimedOut => ResponseError::RequestTimedOut,
             GroupError::NotFound => ResponseError::GroupIdNotFound,
             GroupError::NonEmpty => ResponseError::NonEmptyGroup,
+            GroupError::InvalidHeartbeat => ResponseError::InvalidRequest,
+            GroupError::FencedEpoch => ResponseError::FencedMemberEpoch,
+            GroupError::StaleEpoch => ResponseError::StaleMemberEpoch,
+            GroupError::UnreleasedInstance => ResponseError::UnreleasedInstanceId,
+            GroupError::NotConsumers => ResponseError::GroupIdNotFound,
             GroupError::ProducerFenced => ResponseError::InvalidProducerEpoch,
         };
         Self::new(code, error.to_string())
@@ -242,6 +248,15 @@ impl From<&Unconfirmed> for Refusal {
             Unconfirmed::Unavailable(_) => ResponseError::NotEnoughReplicas,
         };
         Self::new(code, unconfirmed.to_string())
+    }
+}
+
+impl From<QuotaRefusal> for Refusal {
+    fn from(refusal: QuotaRefusal) -> Self {
+        let is_limit = refusal == QuotaRefusal::TooMany;
+        let code =
+            if is_limit { ResponseError::PolicyViolation } else { ResponseError::InvalidRequest };
+        Self::new(code, refusal.to_string())
     }
 }
 

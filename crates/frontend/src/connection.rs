@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::{
     net::TcpStream,
     sync::mpsc,
-    time::{Instant, timeout_at},
+    time::{Instant, sleep, timeout_at},
 };
 use tracing::{debug, info, warn};
 use walrus_broker::frames::{Frame, FrameError, FrameReader};
@@ -48,6 +48,14 @@ pub async fn serve(
 ) {
     let Ok(at) = stream.local_addr() else { return };
     let local = LocalEndpoint { listener, at };
+    let admitted = frontend.usage.admit(frontend.metadata().quotas(), peer.ip());
+    match admitted {
+        Some(Duration::ZERO) => {}
+        Some(wait) => sleep(wait).await,
+        None => {
+            return debug!(%peer, "connection closed: connection_creation_rate of its address is exceeded");
+        }
+    }
     let begun = tokio::select! {
         begun = encryption::begin(&frontend, listener, (stream, peer)) => begun,
         () = frontend.draining() => None,
@@ -186,8 +194,11 @@ async fn read_kafka(
         let is_raw = client.session.expects_raw();
         let measure =
             |bytes: &[u8]| if is_raw { measure_raw(bytes) } else { measure(bytes, limits) };
+        wait_for_quota(frontend, client).await;
         let next = login.in_time(reader.next(measure)).await?;
         let Some(Frame { bytes, charge }) = next else { break };
+        // The response to a Fetch is counted while the next request is awaited.
+        wait_for_quota(frontend, client).await;
         client.connection.count_received(bytes.len(), frontend.clock.uptime());
         let reply = api::begin(frontend, client, bytes).await;
         drop(charge);
@@ -201,6 +212,16 @@ async fn read_kafka(
         }
     }
     Ok(Ended::Quietly)
+}
+
+/// Waits while a quota pauses the connection.
+async fn wait_for_quota(frontend: &Frontend, client: &Client) {
+    if client.connection.was_paused() {
+        let wait = client.connection.paused_for(frontend.clock.uptime());
+        if !wait.is_zero() {
+            sleep(wait).await;
+        }
+    }
 }
 
 fn measure(bytes: &[u8], limits: FrameLimits) -> Result<Measure, FrameError> {
@@ -231,6 +252,7 @@ async fn read_text(
         let measure = |bytes: &[u8]| text::measure(bytes, bytes_max).map_err(FrameError::refused);
         match login.in_time(reader.next(measure)).await {
             Ok(Some(Frame { bytes, charge })) => {
+                wait_for_quota(frontend, client).await;
                 client.connection.count_received(bytes.len(), frontend.clock.uptime());
                 let reply = text_api::begin(frontend, client, bytes).await;
                 drop(charge);

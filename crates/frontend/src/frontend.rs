@@ -49,6 +49,7 @@ use crate::{
     },
     producer_ids::ProducerIds,
     text::Queues,
+    throttle::{Throttle, Usage},
     transactions::Transactions,
     unsupported_requests::UnsupportedRequests,
 };
@@ -84,6 +85,8 @@ pub struct Frontend {
     pub transactions: Transactions,
     /// Applies the rules (ACLs).
     pub authorizer: Authorizer,
+    /// What clients have used of their quotas.
+    pub usage: Arc<Usage>,
     /// The audit log.
     pub audit: Arc<Audit>,
     /// Limits the log lines about failed logins.
@@ -149,6 +152,7 @@ impl Frontend {
             groups: Groups::default(),
             transactions: Transactions::default(),
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
+            usage: Usage::new(broker.clock),
             audit,
             failed_logins: LogLimit::default(),
             clients: Clients::default(),
@@ -201,6 +205,18 @@ impl Frontend {
         }
         let who = (&identity.principal, client.peer.ip());
         Some(self.authorizer.access(metadata.security(), who, api, self.clock))
+    }
+
+    /// The quotas of a request with this client id.
+    pub fn throttle(&self, client: &Client, client_id: Option<&str>) -> Throttle {
+        let principal = &*client.session.identity().principal;
+        let user = principal.strip_prefix("User:").unwrap_or(principal);
+        let who = walrus_quotas::Client {
+            user,
+            client_id: client_id.unwrap_or_default(),
+            ip: client.peer.ip(),
+        };
+        self.usage.throttle(self.metadata().quotas(), who, &client.connection)
     }
 
     /// Changes users, rules or tokens. Each refused change is replaced by its error.

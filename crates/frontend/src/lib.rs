@@ -25,6 +25,7 @@ pub mod pattern;
 pub mod producer_ids;
 pub mod shards;
 pub mod text;
+pub mod throttle;
 pub mod transactions;
 pub mod unsupported_requests;
 

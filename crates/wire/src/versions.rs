@@ -72,6 +72,7 @@ pub enum Api {
     ListPartitionReassignments = 46,
     OffsetDelete = 47,
     DescribeClientQuotas = 48,
+    AlterClientQuotas = 49,
     DescribeUserScramCredentials = 50,
     AlterUserScramCredentials = 51,
     /// The state of the metadata quorum.
@@ -85,6 +86,9 @@ pub enum Api {
     UnregisterBroker = 64,
     DescribeTransactions = 65,
     ListTransactions = 66,
+    /// A member with the consumer protocol joins, stays or leaves (KIP-848).
+    ConsumerGroupHeartbeat = 68,
+    ConsumerGroupDescribe = 69,
     /// Which metrics a client should send.
     GetTelemetrySubscriptions = 71,
     /// The metrics of a client.
@@ -112,7 +116,7 @@ const fn from(min: i16, max: i16) -> Served {
 
 impl Api {
     /// All APIs, by key.
-    pub const ALL: [Self; 53] = [
+    pub const ALL: [Self; 56] = [
         Self::Produce,
         Self::Fetch,
         Self::ListOffsets,
@@ -153,6 +157,7 @@ impl Api {
         Self::ListPartitionReassignments,
         Self::OffsetDelete,
         Self::DescribeClientQuotas,
+        Self::AlterClientQuotas,
         Self::DescribeUserScramCredentials,
         Self::AlterUserScramCredentials,
         Self::DescribeQuorum,
@@ -162,6 +167,8 @@ impl Api {
         Self::UnregisterBroker,
         Self::DescribeTransactions,
         Self::ListTransactions,
+        Self::ConsumerGroupHeartbeat,
+        Self::ConsumerGroupDescribe,
         Self::GetTelemetrySubscriptions,
         Self::PushTelemetry,
         Self::ListConfigResources,
@@ -177,8 +184,8 @@ impl Api {
             Self::Produce => Served { advertised_min: 0, min: 3, max: 13 },
             // Versions 15, 17 and 18 add fields that only followers in a Kafka cluster send.
             Self::Fetch => from(4, 18),
-            // Version 7 adds the greatest timestamp, later ones tiered storage, which Walrus lacks.
-            Self::ListOffsets => from(1, 7),
+            // Version 7 adds the greatest timestamp, 8 and 9 the offsets of tiered storage.
+            Self::ListOffsets => from(1, 10),
             Self::Metadata => from(0, 12),
             // librdkafka uses LZ4 only if version 0 is listed.
             Self::FindCoordinator | Self::DescribeGroups => from(0, 6),
@@ -213,6 +220,9 @@ impl Api {
             | Self::AlterPartitionReassignments
             | Self::DescribeCluster
             | Self::DescribeClientQuotas
+            | Self::AlterClientQuotas
+            | Self::ConsumerGroupHeartbeat
+            | Self::ConsumerGroupDescribe
             | Self::SaslHandshake
             | Self::ListConfigResources => from(0, 1),
             Self::OffsetDelete

@@ -57,6 +57,8 @@ pub const fn needs(api: Api) -> Needs {
         Api::OffsetFetch => Needs { topic: Some(O::Describe), ..group(O::Describe) },
         Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
         Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
+        Api::ConsumerGroupHeartbeat => Needs { topic: Some(O::Describe), ..group(O::Read) },
+        Api::ConsumerGroupDescribe => Needs { topic: Some(O::Describe), ..group(O::Describe) },
         Api::DescribeGroups => group(O::Describe),
         // Who may describe the cluster sees every group.
         Api::ListGroups => Needs { cluster: Some(O::Describe), either: true, ..group(O::Describe) },
@@ -82,6 +84,7 @@ pub const fn needs(api: Api) -> Needs {
             ..cluster(O::AlterConfigs)
         },
         Api::ListConfigResources | Api::DescribeClientQuotas => cluster(O::DescribeConfigs),
+        Api::AlterClientQuotas => cluster(O::AlterConfigs),
         Api::DescribeAcls
         | Api::DescribeUserScramCredentials
         | Api::DescribeQuorum

@@ -51,6 +51,10 @@ pub(super) fn subjects(body: &Body) -> Option<String> {
             let topics = body.markers.iter().flat_map(|marker| &marker.topics);
             list("topic", topics.map(|one| one.name.as_str()))
         }
+        Body::Admin(AdminBody::AlterClientQuotas(body)) => {
+            let parts = body.entries.iter().flat_map(|entry| &entry.entity);
+            list("quota", parts.map(|one| one.entity_name.as_deref().unwrap_or("<default>")))
+        }
         _ => return None,
     })
 }

@@ -10,6 +10,7 @@ use walrus_wire::{
 use crate::{
     access::Access,
     net::replies::{Frames, Reply},
+    throttle::Throttle,
 };
 
 /// The fields of a request's header that the response needs, and the rights of the client.
@@ -23,13 +24,21 @@ pub struct Head {
     pub correlation_id: i32,
     /// What the client may do with this request.
     pub access: Access,
+    /// The quotas of the client.
+    pub throttle: Throttle,
 }
 
 impl Head {
     /// A request of a client that may do everything, for tests.
     #[cfg(test)]
     pub(crate) fn of_test(api: Api, version: i16) -> Self {
-        Self { api, version, correlation_id: 1, access: Access::default() }
+        Self {
+            api,
+            version,
+            correlation_id: 1,
+            access: Access::default(),
+            throttle: Throttle::default(),
+        }
     }
 
     /// Encodes a response. If that fails, which is a bug in Walrus, it is logged and the result is

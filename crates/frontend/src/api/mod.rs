@@ -29,7 +29,9 @@ pub mod versions;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use tracing::{debug, info, warn};
+use walrus_quotas::Kind;
 use walrus_wire::{Api, Body, Request, RequestError};
 
 pub use self::head::Head;
@@ -38,6 +40,7 @@ use crate::{
     audit::Event,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
+    throttle::Throttle,
 };
 
 /// Processes one request until the next one of the connection may start.
@@ -56,11 +59,25 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         }
         return Reply::Close;
     }
+    let bytes = frame.len();
     match walrus_wire::decode(frame) {
         Ok(request) => {
             frontend.metrics.request(request.api);
             client.connection.count_request(request.api, request.client_id.as_deref());
-            dispatch(frontend, client, request).await
+            let throttle = frontend.throttle(client, request.client_id.as_deref());
+            if request.api == Api::Produce {
+                throttle.charge(Kind::Produce, bytes);
+            }
+            if !throttle.is_timed() {
+                return dispatch(frontend, client, (request, throttle)).await;
+            }
+            match throttle
+                .timed(dispatch(frontend, client, (request, throttle.clone())).boxed())
+                .await
+            {
+                Reply::Later(rest) => Reply::later(async move { throttle.timed(rest).await }),
+                reply => reply,
+            }
         }
         Err(refused) => refuse(frontend, client, refused),
     }
@@ -97,13 +114,17 @@ fn audit_change(frontend: &Frontend, client: &Client, api: Api, resource: &str) 
     frontend.audit.record(frontend.clock.now(), event);
 }
 
-async fn dispatch(frontend: &Arc<Frontend>, client: &mut Client, request: Request) -> Reply {
+async fn dispatch(
+    frontend: &Arc<Frontend>,
+    client: &mut Client,
+    (request, throttle): (Request, Throttle),
+) -> Reply {
     let Request { api, version, correlation_id, client_id, body } = request;
     let Some(access) = frontend.access(client, api) else {
         debug!(peer = %client.peer, "the user was deleted; the connection is closed");
         return Reply::Close;
     };
-    let head = Head { api, version, correlation_id, access };
+    let head = Head { api, version, correlation_id, access, throttle };
     if let Some(resource) = changes::subjects(&body) {
         audit_change(frontend, client, api, &resource);
     }
@@ -119,6 +140,10 @@ async fn dispatch(frontend: &Arc<Frontend>, client: &mut Client, request: Reques
             groups::join(frontend, (client, client_id.as_deref()), head, body).await
         }
         Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
+        Body::ConsumerGroupHeartbeat(body) => {
+            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).await
+        }
+        Body::ConsumerGroupDescribe(body) => groups::consumer_describe(frontend, head, body).await,
         Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
         Body::SyncGroup(body) => groups::sync(frontend, head, body).await,
         Body::DescribeGroups(body) => groups::describe(frontend, head, body).await,

@@ -29,8 +29,10 @@ const SOFTWARE_SINCE: i16 = 3;
 /// The first version with features.
 const FEATURES_SINCE: i16 = 3;
 /// Kafka's features by which clients choose a protocol, with their level and what brings them.
-pub(super) const KAFKA_FEATURES: &[(&str, i16, Feature)] =
-    &[("transaction.version", 2, Feature::Transactions)];
+pub(super) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
+    ("transaction.version", 2, Feature::Transactions),
+    ("group.version", 1, Feature::ConsumerGroups),
+];
 
 /// Returns the supported versions and stores the client's software name.
 pub fn begin(

@@ -8,6 +8,7 @@
 
 mod records;
 mod shard;
+mod topics;
 
 use std::{sync::Arc, time::Duration};
 

@@ -31,7 +31,7 @@ use walrus_groups::{
 use walrus_replication::{Acks, RollReason, SequenceError, Stored};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
 
-use super::records;
+use super::{records, topics::CurrentTopics};
 use crate::shards::{
     Unready,
     log::{self, REFUSED_AFTER, RewriteError},
@@ -119,7 +119,7 @@ impl PendingAnswer {
         let answer = self.answer.await;
         let answer = answer.map_err(|_gone| Unready::NotHere(Unavailable::NotLeader))?;
         match &answer {
-            Answer::Join(_) | Answer::Sync(_) => {
+            Answer::Join(_) | Answer::Sync(_) | Answer::Heartbeat(_) => {
                 self.shard.partition.check_lease().map_err(Unready::NotHere)?;
             }
             // These are committed in the log, so they are valid even with another leader.
@@ -179,7 +179,8 @@ impl Shard {
     pub(super) fn begin(broker: &Broker, partition: &Arc<Partition>, loader: Loader) -> Arc<Self> {
         let at = at(broker.clock);
         let mut out = Vec::new();
-        let coordinator = loader.finish(broker.config.groups.limits(), at, &mut out);
+        let mut coordinator = loader.finish(broker.config.groups.limits(), at, &mut out);
+        coordinator.set_topics(Box::new(CurrentTopics(broker.raft.watch())));
         let shard = Arc::new(Self {
             partition: Arc::clone(partition),
             clock: broker.clock,

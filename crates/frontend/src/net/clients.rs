@@ -9,12 +9,14 @@ use std::{
     net::SocketAddr,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicI32, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use parking_lot::Mutex;
-use walrus_admin::connection::{Activity, Client, Protocol};
+use walrus_admin::connection::{Activity, Client, Protocol, Throttled};
+use walrus_quotas::Kind;
 use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
@@ -51,6 +53,10 @@ pub struct Connection {
     /// The API key of the last request, [`NOTHING`] or [`TEXT`].
     last: AtomicI32,
     last_at: AtomicU64,
+    /// Until when a quota pauses it, the sum of all pauses, and the last one's place in [`Kind::ALL`].
+    paused_until: AtomicU64,
+    paused_ms: AtomicU64,
+    paused_by: AtomicUsize,
     /// Number of requests of each kind, in the order of [`ACTIVITIES`].
     did: [AtomicU64; ACTIVITIES.len()],
 }
@@ -114,6 +120,9 @@ impl Connection {
             bytes_out: AtomicU64::new(0),
             last: AtomicI32::new(NOTHING),
             last_at: AtomicU64::new(0),
+            paused_until: AtomicU64::new(0),
+            paused_ms: AtomicU64::new(0),
+            paused_by: AtomicUsize::new(0),
             did: Default::default(),
         }
     }
@@ -127,6 +136,26 @@ impl Connection {
     /// Later connections to this node have greater numbers.
     pub const fn number(&self) -> u64 {
         self.number
+    }
+
+    /// The client has exceeded a quota: no request is read for this long.
+    pub fn pause(&self, quota: Kind, wait: Duration, now: UptimeMs) {
+        let until = now.0.saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
+        let before = self.paused_until.fetch_max(until, Relaxed).max(now.0);
+        if until > before {
+            self.paused_ms.fetch_add(until - before, Relaxed);
+            self.paused_by.store(quota as usize, Relaxed);
+        }
+    }
+
+    /// How much longer a quota pauses the connection.
+    pub fn paused_for(&self, now: UptimeMs) -> Duration {
+        Duration::from_millis(UptimeMs(self.paused_until.load(Relaxed)).since(now))
+    }
+
+    /// Whether a quota has ever paused it.
+    pub fn was_paused(&self) -> bool {
+        self.paused_ms.load(Relaxed) > 0
     }
 
     /// Counts a request before it is decoded.
@@ -218,6 +247,11 @@ impl Connection {
             last: name_of(last),
             idle_ms: (requests > 0).then(|| now.since(UptimeMs(self.last_at.load(Relaxed)))),
             mostly: self.mostly(),
+            throttled: self.was_paused().then(|| Throttled {
+                quota: Kind::ALL[self.paused_by.load(Relaxed)].name().to_owned(),
+                total_ms: self.paused_ms.load(Relaxed),
+                ago_ms: now.since(UptimeMs(self.paused_until.load(Relaxed))),
+            }),
         }
     }
 

@@ -123,7 +123,8 @@ impl Frames {
         self.charges.extend(other.charges);
     }
 
-    fn bytes(&self) -> usize {
+    /// Their size.
+    pub fn bytes(&self) -> usize {
         self.pieces.iter().map(Bytes::len).sum()
     }
 

@@ -31,6 +31,8 @@ use walrus_broker::{
     rpc::{self, Answer, NodeRequest, RequestError},
 };
 
+use walrus_quotas::Kind;
+
 use self::{
     leader_read::ASK_MAX,
     put::{Put, wait_for_change},
@@ -73,10 +75,18 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
     });
     match command {
         Command::Register { topic } => register(frontend, topic).await,
-        Command::Put { topic, payload } => put(frontend, topic, frame.slice_ref(payload)).await,
+        Command::Put { topic, payload } => {
+            frontend.throttle(client, None).charge(Kind::Produce, frame.len());
+            put(frontend, topic, frame.slice_ref(payload)).await
+        }
         Command::Get { topic } => {
+            let throttle = frontend.throttle(client, None);
             let (frontend, topic) = (Arc::clone(frontend), topic.to_owned());
-            Reply::later(async move { get(&frontend, &topic).await })
+            Reply::later(async move {
+                let frames = get(&frontend, &topic).await;
+                throttle.charge(Kind::Fetch, frames.bytes());
+                frames
+            })
         }
         Command::State { topic } => match topic_named(frontend, topic).await {
             Some(view) => {

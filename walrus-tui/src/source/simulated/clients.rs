@@ -67,6 +67,7 @@ impl Simulated {
             last: Some(last.to_owned()),
             idle_ms: Some(if share == 0 { 2_300 * (number + 1) } else { 40 * number }),
             mostly: Some(mostly),
+            throttled: None,
         }
     }
 }

@@ -1,6 +1,6 @@
 use walrus_controller::seal::Blocked;
 use walrus_metadata::{BeginOperation, Command, NodeChange};
-use walrus_types::{Offset, PlanId, SegmentId, TimestampMs};
+use walrus_types::{Offset, PlanId, TimestampMs};
 
 use super::{super::node_change::tests::World, *};
 

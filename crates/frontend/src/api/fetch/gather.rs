@@ -9,16 +9,18 @@ use tokio::{
 use walrus_broker::{
     TopicView,
     partition::{
-        EpochDeadline, Partition,
+        EpochDeadline,
         aborted::aborted_in,
         read::{self, FetchFailure},
         registry::Unavailable,
         remote_read,
+        served::Served,
     },
 };
 use walrus_metadata::Feature;
+use walrus_quotas::Kind;
 use walrus_storage::segment::HeldFor;
-use walrus_types::{Epoch, Offset, TopicPartition, batch};
+use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};
 use walrus_wire::{
     fetch::{Aborted, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
     kafka_protocol::{
@@ -59,6 +61,8 @@ pub(super) struct Gathering {
     bytes_max: usize,
     /// Whether the client reads with `read_committed` and needs the list of aborted transactions.
     committed_only: bool,
+    /// `client.rack`; empty if the client has none.
+    rack: StrBytes,
     deadline: Instant,
     patience: EpochDeadline,
 }
@@ -69,7 +73,7 @@ struct PartitionRead {
     wanted: PartitionRequest,
     topic: Option<TopicView>,
     outcome: Result<Records, Refusal>,
-    partition: Option<Arc<Partition>>,
+    partition: Option<Served>,
 }
 
 /// The records of a partition for this response.
@@ -80,6 +84,8 @@ struct Records {
     commit: Offset,
     last_stable: Offset,
     aborted: Vec<Aborted>,
+    /// The follower from which the client should read instead.
+    nearer: Option<NodeId>,
     log_start: Offset,
 }
 
@@ -87,6 +93,7 @@ struct Records {
 struct ReadPass {
     found: Vec<PartitionRead>,
     total: usize,
+    /// The client has to hear of an error or of a nearer replica at once.
     failed: bool,
     /// Memory permits for the records, held until they are sent.
     charges: Vec<OwnedSemaphorePermit>,
@@ -100,14 +107,17 @@ impl Gathering {
         scope: Scope,
     ) -> Self {
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+        let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(ANSWER_BYTES_MAX);
+        let bytes_max = bytes_max.min(head.throttle.fetch_bytes_max());
         Self {
             frontend,
             local,
             whose,
             head,
+            rack: request.rack_id.clone(),
             scope,
             bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
-            bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(ANSWER_BYTES_MAX),
+            bytes_max,
             committed_only: request.isolation_level == READ_COMMITTED,
             deadline: Instant::now() + wait.min(WAIT_MAX),
             patience: EpochDeadline::new(),
@@ -179,6 +189,7 @@ impl Gathering {
                 Err(refusal) => (None, Err(refusal)),
             };
             match &outcome {
+                Ok(Records { nearer: Some(_), .. }) => pass.failed = true,
                 Ok(records) => pass.total += records.total,
                 Err(_) => pass.failed = true,
             }
@@ -201,11 +212,11 @@ impl Gathering {
         }
     }
 
-    async fn open(&self, key: &Key) -> (Option<TopicView>, Result<Arc<Partition>, Refusal>) {
+    async fn open(&self, key: &Key) -> (Option<TopicView>, Result<Served, Refusal>) {
         let (topic, index) = key;
         match self.view(topic) {
             Ok(view) => {
-                let opened = self.frontend.partition(&view, *index).await;
+                let opened = Served::open(&self.frontend, (&view, *index), &self.rack).await;
                 (Some(view), opened.map_err(|why| Refusal::from(&why)))
             }
             Err(refusal) => (None, Err(refusal)),
@@ -214,14 +225,16 @@ impl Gathering {
 
     async fn read(
         &self,
-        partition: &Arc<Partition>,
+        partition: &Served,
         wanted: PartitionRequest,
         (left, first): (usize, bool),
     ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
-        partition.check_lease()?;
-        partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
+        if let Served::Leader(partition) = partition {
+            partition.check_lease()?;
+            partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
+        }
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
-        let marks = partition.marks();
+        let marks = partition.marks(&self.frontend, wanted.from)?;
         let metadata = self.frontend.metadata();
         let chain = metadata.partition(partition.id()).ok_or(Unavailable::Unknown)?;
         let log_start = marks.log_start.max(chain.log_start());
@@ -229,8 +242,12 @@ impl Gathering {
             commit: marks.high_watermark,
             last_stable: marks.last_stable.max(log_start),
             log_start,
+            nearer: partition.nearer(&metadata, chain, (&self.rack, wanted.from)),
             ..Records::default()
         };
+        if records.nearer.is_some() {
+            return Ok((records, None));
+        }
         let readable = if self.committed_only { marks.stable_only() } else { marks };
         let (of, from) = ((partition.id(), readable), (wanted.from, &self.whose));
         let Some(mut place) = read::locate(&self.frontend.store, chain, of, from)? else {
@@ -303,6 +320,8 @@ impl Gathering {
         }
         drop(session);
         self.frontend.metrics.fetched(total);
+        self.head.throttle.charge(Kind::Fetch, total);
+        fetched.throttle_time_ms = self.head.throttle.time_ms();
         encode(&self.head, fetched).map_or_else(Frames::default, |frames| frames.charged(charges))
     }
 
@@ -329,7 +348,8 @@ impl Gathering {
             },
         };
         let news = session.has_news(&found.key, told);
-        news || found.has_records() || !only_news
+        let is_redirected = found.outcome.as_ref().is_ok_and(|records| records.nearer.is_some());
+        news || found.has_records() || is_redirected || !only_news
     }
 
     fn push(&self, fetched: &mut Fetched, found: PartitionRead) {
@@ -348,6 +368,7 @@ impl Gathering {
                 log_start_offset: records.log_start.0,
                 aborted: self.committed_only.then(|| records.aborted.clone()),
                 records: records.pieces.clone(),
+                preferred_read_replica: records.nearer.map_or(-1, |node| node.0),
                 ..FetchedPartition::default()
             },
             Err(refusal) => self.refused(fetched, *index, &found, refusal),

@@ -1,6 +1,9 @@
 //! Conversions that the requests about consumer groups share.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_groups::GroupError;
+use walrus_types::{TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::protocol::StrBytes;
 
 use crate::{codes::Refusal, groups::Unready};
@@ -35,4 +38,13 @@ pub(super) fn unexpected() -> Refusal {
 /// Converts both kinds of errors: of the coordinator, and of finding it.
 pub(super) fn told<T>(answer: Result<Result<T, GroupError>, Unready>) -> Result<T, Refusal> {
     answer.map_err(|why| Refusal::from(&why))?.map_err(|why| Refusal::from(&why))
+}
+
+/// The numbers of partitions by their topics.
+pub(super) fn by_topic(partitions: &BTreeSet<TopicPartition>) -> BTreeMap<TopicId, Vec<i32>> {
+    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
+    for TopicPartition { topic, partition } in partitions {
+        topics.entry(*topic).or_default().push(partition.0);
+    }
+    topics
 }

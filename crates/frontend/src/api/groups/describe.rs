@@ -17,7 +17,7 @@ use super::convert::text;
 use crate::{api::Head, codes::Refusal, frontend::Frontend, groups::Unready, net::replies::Reply};
 
 /// Read, delete and describe, as bits of Kafka's `AclOperation`. Without ACLs all are allowed.
-const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8;
+pub(super) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8;
 /// From this version on an unknown group is an error. Before, its state is `Dead`.
 const NOT_FOUND_SINCE: i16 = 6;
 
@@ -81,8 +81,11 @@ fn found_or_not(version: i16, found: Option<Described>) -> DescribedGroup {
             .with_member_metadata(member.metadata)
             .with_member_assignment(member.assignment)
     });
+    // Tools that send this request know only the states of classic groups.
+    let is_moving = matches!(group.state, State::Assigning | State::Reconciling);
+    let state = if is_moving { State::CompletingRebalance } else { group.state };
     DescribedGroup::default()
-        .with_group_state(StrBytes::from_static_str(group.state.name()))
+        .with_group_state(StrBytes::from_static_str(state.name()))
         .with_protocol_type(text(group.protocol_type))
         .with_protocol_data(text(group.protocol))
         .with_members(members.collect())

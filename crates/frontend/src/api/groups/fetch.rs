@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use walrus_groups::CommittedOffset;
+use walrus_groups::{CommittedOffset, Identity};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -20,7 +20,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::convert::text;
+use super::convert::{text, told};
 use crate::{
     access::Access,
     api::Head,
@@ -73,7 +73,7 @@ pub async fn fetch(
         let topics = request.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
-        let of = (&head.access, request.group_id.as_str());
+        let of = (&head.access, request.group_id.as_str(), None);
         let found = find(frontend, of, &topics, request.require_stable).await;
         return head.ready(&one(&head, is_librdkafka, topics, found));
     }
@@ -82,7 +82,9 @@ pub async fn fetch(
         let topics = group.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
-        let of = (&head.access, group.group_id.as_str());
+        let who = |member| Identity { member, instance: None, generation: group.member_epoch };
+        let who = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).map(who);
+        let of = (&head.access, group.group_id.as_str(), who);
         let found = find(frontend, of, &topics, request.require_stable).await;
         groups.push(one_of_many(&head, is_librdkafka, topics, found).with_group_id(group.group_id));
     }
@@ -91,12 +93,15 @@ pub async fn fetch(
 
 async fn find(
     frontend: &Arc<Frontend>,
-    (access, group): (&Access, &str),
+    (access, group, who): (&Access, &str, Option<Identity<'_>>),
     wanted: &RequestedPartitions,
     surely: bool,
 ) -> Result<FoundOffsets, Refusal> {
     access.group(group)?;
     let shard = frontend.groups.shard(frontend, group).await.map_err(|why| Refusal::from(&why))?;
+    if let Some(who) = who {
+        told(shard.ask_now(|coordinator, _, _| coordinator.check_fetch(group, who)).await)?;
+    }
     let found = shard.ask_now(|coordinator, _, _| {
         let unstable = if surely { coordinator.unstable(group) } else { BTreeSet::new() };
         let of = |topic: &str, index: i32| match coordinator.offset(group, topic, index) {

@@ -100,7 +100,8 @@ async fn told(asked: PendingAnswer) -> JoinResult {
         | Answer::Commit(_)
         | Answer::DeleteOffsets(_)
         | Answer::DeleteGroup(_)
-        | Answer::Marker(_) => {
+        | Answer::Marker(_)
+        | Answer::Heartbeat(_) => {
             let member = String::new();
             Ok(Err(JoinRefusal { error: GroupError::NotAvailable, member }))
         }

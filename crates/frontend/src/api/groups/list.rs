@@ -12,8 +12,10 @@ use walrus_wire::kafka_protocol::{
 use super::convert::text;
 use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
 
-/// The only group type that Walrus supports.
-const TYPE: &str = "classic";
+/// Kafka's name of the group's type.
+const fn type_of(group: &Listed) -> &'static str {
+    if group.is_consumer_group { "consumer" } else { "classic" }
+}
 
 /// Lists the groups that this node coordinates.
 pub async fn list(frontend: &Arc<Frontend>, head: Head, request: ListGroupsRequest) -> Reply {
@@ -33,10 +35,10 @@ pub async fn list(frontend: &Arc<Frontend>, head: Head, request: ListGroupsReque
         let wanted = wanted.filter(|group| head.access.sees_group(&group.group));
         groups.extend(wanted.filter(|group| is_wanted(&request, group)).map(|group| {
             ListedGroup::default()
+                .with_group_type(StrBytes::from_static_str(type_of(&group)))
                 .with_group_id(GroupId(text(group.group)))
                 .with_protocol_type(text(group.protocol_type))
                 .with_group_state(StrBytes::from_static_str(group.state.name()))
-                .with_group_type(StrBytes::from_static_str(TYPE))
         }));
     }
     head.ready(&ListGroupsResponse::default().with_groups(groups))
@@ -47,7 +49,8 @@ fn is_wanted(request: &ListGroupsRequest, group: &Listed) -> bool {
     let passes = |filter: &[StrBytes], name: &str| {
         filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(name))
     };
-    passes(&request.states_filter, group.state.name()) && passes(&request.types_filter, TYPE)
+    passes(&request.states_filter, group.state.name())
+        && passes(&request.types_filter, type_of(group))
 }
 
 #[cfg(test)]
@@ -58,8 +61,12 @@ mod tests {
 
     #[test]
     fn filters_by_state_and_type_are_combined() {
-        let group =
-            Listed { group: "g".into(), protocol_type: "consumer".into(), state: State::Stable };
+        let group = Listed {
+            is_consumer_group: false,
+            group: "g".into(),
+            protocol_type: "consumer".into(),
+            state: State::Stable,
+        };
         for (states, types, wanted) in [
             (&[][..], &[][..], true),
             (&["Stable"], &[], true),

@@ -1,6 +1,8 @@
 //! Requests about consumer groups. The coordinator itself is in `groups/`.
 
 mod commit;
+mod consumer_describe;
+mod consumer_heartbeat;
 mod convert;
 mod delete;
 mod describe;
@@ -14,6 +16,8 @@ mod transactional;
 
 pub use self::{
     commit::commit,
+    consumer_describe::consumer_describe,
+    consumer_heartbeat::consumer_heartbeat,
     delete::{delete, delete_offsets},
     describe::describe,
     fetch::fetch,

@@ -1,4 +1,4 @@
-//! ListOffsets, versions 1 to 7: the earliest offset, the latest one, or the one at a timestamp.
+//! ListOffsets, versions 1 to 10: the earliest offset, the latest one, or the one at a timestamp.
 //!
 //! Earliest and latest are known in memory. Timestamps are looked up in the log by `search.rs`, on
 //! a thread that may block.
@@ -29,6 +29,10 @@ use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
 
 /// The first version that can request the record with the greatest timestamp.
 const YOUNGEST_SINCE: i16 = 7;
+/// The first versions that can request the earliest local offset (KIP-405), and the latest tiered
+/// one (KIP-1005).
+const LOCAL_SINCE: i16 = 8;
+const TIERED_SINCE: i16 = 9;
 /// The first version whose response has the leader epoch.
 const EPOCH_SINCE: i16 = 4;
 
@@ -37,10 +41,12 @@ const EPOCH_SINCE: i16 = 4;
 enum OffsetQuery {
     /// -1: the high watermark, or the last stable offset with `read_committed`.
     Latest,
-    /// -2: the log start offset.
+    /// -2 and -4: the log start offset. All records are local.
     Earliest,
     /// -3: the record with the greatest timestamp.
     Youngest,
+    /// -5: the last offset in tiered storage, of which there is none.
+    Tiered,
     /// The first record with this timestamp or a later one.
     At(TimestampMs),
 }
@@ -115,6 +121,7 @@ async fn look_up(
                 label(current.0),
             )));
         }
+        OffsetQuery::Tiered => None,
         OffsetQuery::Earliest => Some(FoundOffset::untimed(log_start)),
         OffsetQuery::Youngest | OffsetQuery::At(_) if marks.high_watermark <= log_start => None,
         OffsetQuery::Youngest | OffsetQuery::At(_) => {
@@ -127,9 +134,10 @@ async fn look_up(
             };
             let search = move || match asked {
                 OffsetQuery::At(at) => log.first_at(at),
-                OffsetQuery::Youngest | OffsetQuery::Latest | OffsetQuery::Earliest => {
-                    log.youngest()
-                }
+                OffsetQuery::Youngest
+                | OffsetQuery::Latest
+                | OffsetQuery::Earliest
+                | OffsetQuery::Tiered => log.youngest(),
             };
             let _turn = frontend.searches.acquire().await.expect("the semaphore is never closed");
             blocking(search).await.map_err(|why| Refusal::from(&why))?
@@ -145,6 +153,8 @@ fn asked(timestamp: i64, version: i16) -> Result<OffsetQuery, Refusal> {
         -1 => Ok(OffsetQuery::Latest),
         -2 => Ok(OffsetQuery::Earliest),
         -3 if version >= YOUNGEST_SINCE => Ok(OffsetQuery::Youngest),
+        -4 if version >= LOCAL_SINCE => Ok(OffsetQuery::Earliest),
+        -5 if version >= TIERED_SINCE => Ok(OffsetQuery::Tiered),
         at if at >= 0 => Ok(OffsetQuery::At(TimestampMs(at))),
         other => Err(Refusal::new(
             ResponseError::UnsupportedVersion,

@@ -115,7 +115,7 @@ pub async fn begin(
     let (frontend, local) = (Arc::clone(frontend), client.local);
     Reply::later(async move {
         let answer = collect(&frontend, (head.version, local), answers, parts, timeout).await;
-        head.frames(&answer)
+        head.frames(&answer.with_throttle_time_ms(head.throttle.time_ms()))
     })
 }
 

@@ -82,6 +82,7 @@ pub(super) fn respond(head: &Head, body: &AdminBody, refusal: &Refusal) -> Optio
         | AdminBody::DescribeTransactions(_)
         | AdminBody::ListTransactions(_)
         | AdminBody::WriteTxnMarkers(_)
+        | AdminBody::AlterClientQuotas(_)
         | AdminBody::GetTelemetrySubscriptions(_)
         | AdminBody::PushTelemetry(_)
         | AdminBody::DescribeTopicPartitions(_) => return None,

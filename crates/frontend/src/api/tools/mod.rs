@@ -12,6 +12,7 @@ mod log_dirs;
 mod markers;
 mod producers;
 mod quorum;
+mod quotas;
 mod reassign;
 mod telemetry;
 mod transactions;
@@ -44,7 +45,8 @@ pub async fn begin(
         AdminBody::DescribeAcls(body) => acls::describe(frontend, &head, &body),
         AdminBody::CreateAcls(body) => acls::create(frontend, &head, &body).await,
         AdminBody::DeleteAcls(body) => acls::delete(frontend, &head, &body).await,
-        AdminBody::DescribeClientQuotas(_) => users::quotas(&head),
+        AdminBody::DescribeClientQuotas(body) => quotas::describe(frontend, &head, &body),
+        AdminBody::AlterClientQuotas(body) => quotas::alter(frontend, &head, &body).await,
         AdminBody::DescribeLogDirs(body) => log_dirs::begin(frontend, head, body).await,
         AdminBody::ElectLeaders(body) => elect::begin(frontend, head, body).await,
         AdminBody::AlterPartitionReassignments(body) => {

@@ -1,6 +1,5 @@
 //! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554): users with passwords. The
-//! client salts new passwords itself, so the broker never sees them. Quotas of users do not exist
-//! yet: their list is empty, because `kafka-configs` asks for it first.
+//! client salts new passwords itself, so the broker never sees them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,8 +12,7 @@ use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
         AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
-        DescribeClientQuotasResponse, DescribeUserScramCredentialsRequest,
-        DescribeUserScramCredentialsResponse,
+        DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
         alter_user_scram_credentials_request::ScramCredentialUpsertion,
         alter_user_scram_credentials_response::AlterUserScramCredentialsResult,
         describe_user_scram_credentials_response::{
@@ -25,12 +23,6 @@ use walrus_wire::kafka_protocol::{
 };
 
 use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
-
-/// Returns an empty list.
-pub(super) fn quotas(head: &Head) -> Reply {
-    let response = DescribeClientQuotasResponse::default().with_error_message(None);
-    head.ready(&response.with_entries(Some(Vec::new())))
-}
 
 /// Lists users with the mechanisms of their passwords, but nothing of the passwords.
 pub(super) fn describe(

@@ -22,6 +22,9 @@ use super::{
 };
 use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
 
+/// The first version with `THROTTLING_QUOTA_EXCEEDED`.
+const QUOTA_ERROR_SINCE: i16 = 3;
+
 /// Adds the partitions.
 pub async fn begin(
     frontend: &Arc<Frontend>,
@@ -33,7 +36,8 @@ pub async fn begin(
         *times.entry(topic.name.clone()).or_default() += 1;
     }
     let mut asked = BTreeSet::new();
-    let mut added = 0;
+    let (mut added, is_strict) = (0, head.version >= QUOTA_ERROR_SINCE);
+    let may = head.throttle.may_mutate(is_strict);
     let mut results = Vec::with_capacity(times.len());
     for topic in request.topics {
         // As in Kafka, a duplicate topic gets one error and is not changed.
@@ -42,7 +46,7 @@ pub async fn begin(
         }
         let outcome = if times.get(&topic.name).is_some_and(|times| *times > 1) {
             Err(Refusal::invalid("Duplicate topic name."))
-        } else if let Err(refusal) = head.access.topic(&topic.name) {
+        } else if let Err(refusal) = head.access.topic(&topic.name).and(may.clone()) {
             Err(refusal)
         } else {
             add(frontend, &topic, request.validate_only, &mut added).await
@@ -55,7 +59,13 @@ pub async fn begin(
         let result = result.with_name(topic.name).with_error_code(code);
         results.push(result.with_error_message(message));
     }
-    head.ready(&CreatePartitionsResponse::default().with_results(results))
+    let throttle_ms =
+        head.throttle.mutated(if request.validate_only { 0 } else { added }, is_strict);
+    head.ready(
+        &CreatePartitionsResponse::default()
+            .with_throttle_time_ms(throttle_ms)
+            .with_results(results),
+    )
 }
 
 async fn add(

@@ -27,14 +27,24 @@ use crate::{
 
 /// The first version whose response has partitions, replication factor and configs.
 const DETAILS_SINCE: i16 = 5;
+/// The first version with `THROTTLING_QUOTA_EXCEEDED`.
+const QUOTA_ERROR_SINCE: i16 = 6;
 
 /// Creates the topics.
 pub async fn begin(frontend: &Arc<Frontend>, head: Head, request: CreateTopicsRequest) -> Reply {
-    let denied: Vec<Option<Refusal>> =
-        request.topics.iter().map(|topic| head.access.topic(&topic.name).err()).collect();
+    let is_strict = head.version >= QUOTA_ERROR_SINCE;
+    let may = head.throttle.may_mutate(is_strict);
+    let denied: Vec<Option<Refusal>> = request
+        .topics
+        .iter()
+        .map(|topic| head.access.topic(&topic.name).and(may.clone()).err())
+        .collect();
     let allowed = request.topics.iter().zip(&denied).filter(|(_, denied)| denied.is_none());
     let allowed: Vec<_> = allowed.map(|(topic, _)| topic.clone()).collect();
     let made = creation::create(frontend, &allowed, request.validate_only).await;
+    let created = made.iter().flatten().filter(|_| !request.validate_only);
+    let throttle_ms =
+        head.throttle.mutated(created.map(|one| one.planned.partitions).sum(), is_strict);
     let mut made = made.into_iter();
     let made = denied.into_iter().map(|denied| match denied {
         Some(refusal) => Err(refusal),
@@ -51,7 +61,11 @@ pub async fn begin(frontend: &Arc<Frontend>, head: Head, request: CreateTopicsRe
         Ok(_made) => CreatableTopicResult::default().with_name(topic.name).with_error_message(None),
         Err(refusal) => refused(topic.name, &refusal),
     });
-    head.ready(&CreateTopicsResponse::default().with_topics(results.collect()))
+    head.ready(
+        &CreateTopicsResponse::default()
+            .with_throttle_time_ms(throttle_ms)
+            .with_topics(results.collect()),
+    )
 }
 
 fn detailed(name: TopicName, made: &Created, shown: Vec<ConfigView>) -> CreatableTopicResult {

@@ -19,6 +19,9 @@ use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
 /// The first version with topic ids.
 const BY_ID_SINCE: i16 = 6;
 
+/// The first version with `THROTTLING_QUOTA_EXCEEDED`.
+const QUOTA_ERROR_SINCE: i16 = 5;
+
 /// A topic of the request, with its id or an error.
 #[derive(Debug)]
 struct Target {
@@ -29,14 +32,23 @@ struct Target {
 
 /// Deletes the topics. Their files are deleted in the background.
 pub async fn begin(frontend: &Arc<Frontend>, head: Head, request: DeleteTopicsRequest) -> Reply {
-    let mut targets = targets(request, &head, &frontend.metadata());
+    let (metadata, is_strict) = (frontend.metadata(), head.version >= QUOTA_ERROR_SINCE);
+    let (may, mut partitions) = (head.throttle.may_mutate(is_strict), 0);
+    let mut targets = targets(request, &head, &metadata);
+    for target in &mut targets {
+        target.outcome = target.outcome.clone().and_then(|id| may.clone().map(|()| id));
+        let topic = target.outcome.as_ref().ok().and_then(|id| metadata.topic(*id));
+        partitions += topic.map_or(0, |topic| topic.partitions().len());
+    }
+    let response = DeleteTopicsResponse::default()
+        .with_throttle_time_ms(head.throttle.mutated(partitions, is_strict));
     let mut found: Vec<&mut Target> =
         targets.iter_mut().filter(|target| target.outcome.is_ok()).collect();
     for some in found.chunks_mut(CHANGES_PER_COMMAND_MAX) {
         propose(frontend, some).await;
     }
     let responses = targets.into_iter().map(|target| result(target, head.version));
-    head.ready(&DeleteTopicsResponse::default().with_responses(responses.collect()))
+    head.ready(&response.with_responses(responses.collect()))
 }
 
 fn targets(request: DeleteTopicsRequest, head: &Head, metadata: &Metadata) -> Vec<Target> {
