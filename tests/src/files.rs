@@ -103,7 +103,10 @@ pub fn the_same_on_all(cluster: &Cluster) -> Result<Duration> {
         let read = |id: i32| content(cluster, id, segment);
         let copies: BTreeSet<Vec<u8>> =
             cluster.ids().into_iter().map(read).collect::<Result<_, _>>()?;
-        ensure!(copies.len() == 1, "{segment:?} has {} contents", copies.len());
+        // The files of an open segment are written after the acknowledgement, and may still grow.
+        let longest = copies.iter().max_by_key(|copy| copy.len()).map_or(&[][..], Vec::as_slice);
+        let is_same = copies.iter().all(|copy| longest.starts_with(copy));
+        ensure!(is_same, "{segment:?} has {} contents", copies.len());
     }
     Ok(took)
 }
