@@ -7,9 +7,10 @@ mod search;
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use tokio::runtime::Handle;
 use walrus_broker::{
     TopicView,
-    partition::{EpochDeadline, read::blocking},
+    partition::{EpochDeadline, read::blocking, remote_read::read_anywhere},
 };
 use walrus_metadata::{Feature, Partition as Chain};
 use walrus_types::{Offset, TimestampMs};
@@ -125,7 +126,11 @@ async fn look_up(
         OffsetQuery::Earliest => Some(FoundOffset::untimed(log_start)),
         OffsetQuery::Youngest | OffsetQuery::At(_) if marks.high_watermark <= log_start => None,
         OffsetQuery::Youngest | OffsetQuery::At(_) => {
+            let (broker, runtime) = (Arc::clone(&frontend.broker), Handle::current());
             let log = Log {
+                read: Box::new(move |place, from, bytes| {
+                    runtime.block_on(read_anywhere(&broker, place, from, bytes))
+                }),
                 store: frontend.store.clone(),
                 id: led.id(),
                 chain: Arc::clone(chain),

@@ -3,15 +3,16 @@
 //!
 //! Producers write the headers of batches. If a header claims a later timestamp than its records
 //! have, the search continues with the next batch. If records cannot be read, the first offset of
-//! their batch is returned, so that a consumer that starts there misses nothing.
+//! their batch is returned, so that a consumer that starts there misses nothing. A segment that
+//! only other nodes have is read from there, batch by batch.
 
 use std::sync::Arc;
 
 use tracing::debug;
-use walrus_broker::partition::read::{FetchFailure, segment_id};
+use walrus_broker::partition::read::{FetchFailure, ReadSource, segment_id};
 use walrus_metadata::{Partition as Chain, Segment as Link};
 use walrus_storage::{
-    segment::{Held, Purpose, Segment},
+    segment::{Chunk, Purpose},
     store::Store,
 };
 use walrus_types::{
@@ -42,8 +43,11 @@ impl FoundOffset {
     }
 }
 
+/// Reads this many bytes of a segment from an offset on, from any node that has them. It blocks.
+pub(super) type Read =
+    Box<dyn Fn(&ReadSource, Offset, usize) -> Result<Chunk, FetchFailure> + Send>;
+
 /// The part of a partition that clients can read.
-#[derive(Debug)]
 pub(super) struct Log {
     pub(super) store: Store,
     pub(super) id: TopicPartition,
@@ -52,6 +56,7 @@ pub(super) struct Log {
     pub(super) start: Offset,
     /// The high watermark.
     pub(super) end: Offset,
+    pub(super) read: Read,
 }
 
 impl Log {
@@ -75,16 +80,21 @@ impl Log {
         link: Link<'_>,
         at: TimestampMs,
     ) -> Result<Option<FoundOffset>, FetchFailure> {
-        let (segment, from, end) = self.open(link)?;
-        let Some(batch) = segment.find_timestamp(at, end)? else { return Ok(None) };
-        let header = header(&batch)?;
-        let found = if header.end() > from { first_of(&batch, &header, from, at) } else { None };
-        if found.is_some() {
-            return Ok(found);
+        let (place, from) = self.open(link);
+        let mut next = from;
+        if is_here(&place)? {
+            let Some(batch) = place.segment.find_timestamp(at, place.end)? else { return Ok(None) };
+            let header = header(&batch)?;
+            let found =
+                if header.end() > from { first_of(&batch, &header, from, at) } else { None };
+            if found.is_some() {
+                return Ok(found);
+            }
+            // The batch lies below the log start, or has no such record: search those after it.
+            next = from.max(header.end());
         }
-        // The batch lies below the log start, or has no such record: search the batches after it.
         let mut found = None;
-        walk(&segment, from.max(header.end()), end, &mut |header, batch| {
+        self.walk(&place, next, &mut |header, batch| {
             if header.max_timestamp >= at {
                 found = first_of(batch, header, from, at);
             }
@@ -124,8 +134,7 @@ impl Log {
         if kept.is_some_and(|kept| kept.timestamp > claimed) {
             return Ok(kept);
         }
-        let (segment, from, end) = self.open(link)?;
-        let read = youngest_read(&segment, from, end)?;
+        let read = self.youngest_read(link)?;
         Ok(match (read, kept) {
             // The first of equal timestamps wins, and this segment is the first of the chain.
             (Some(read), Some(kept)) if kept.timestamp > read.timestamp => Some(kept),
@@ -139,8 +148,8 @@ impl Log {
             Link::Sealed(_, sealed) => Some(sealed.max_timestamp),
             Link::Open(open) if open.key.base >= self.end => None,
             Link::Open(_) => {
-                let (segment, _, end) = self.open(link)?;
-                segment.max_timestamp(end)?.map(|(claimed, _batch)| claimed)
+                let (place, _) = self.open(link);
+                place.segment.max_timestamp(place.end)?.map(|(claimed, _batch)| claimed)
             }
         };
         // Records without a timestamp cannot be the result.
@@ -148,63 +157,70 @@ impl Log {
     }
 
     fn youngest_whole(&self, link: Link<'_>) -> Result<Option<FoundOffset>, FetchFailure> {
-        let (segment, from, end) = self.open(link)?;
-        let Some((_, batch)) = segment.max_timestamp(end)? else { return Ok(None) };
+        let (place, from) = self.open(link);
+        if !is_here(&place)? {
+            return self.youngest_read(link);
+        }
+        let Some((_, batch)) = place.segment.max_timestamp(place.end)? else { return Ok(None) };
         Ok(youngest_of(&batch, &header(&batch)?, from))
     }
 
-    /// A segment with the range of offsets that clients can read.
-    fn open(&self, link: Link<'_>) -> Result<(Held, Offset, Offset), FetchFailure> {
+    /// A segment with the first offset that clients can read.
+    fn open(&self, link: Link<'_>) -> (ReadSource, Offset) {
         let segment = self.store.segment_for(segment_id(self.id, link), Purpose::Lookup, None);
         let end = link.end().unwrap_or(self.end).min(self.end);
-        Ok((segment, self.start.max(link.key().base), end))
+        (
+            ReadSource { segment, end, holders: link.replicas().into() },
+            self.start.max(link.key().base),
+        )
     }
-}
 
-/// The record with the greatest timestamp in `[from, end)`, found by reading every batch.
-fn youngest_read(
-    segment: &Segment,
-    from: Offset,
-    end: Offset,
-) -> Result<Option<FoundOffset>, FetchFailure> {
-    let mut best: Option<FoundOffset> = None;
-    walk(segment, from, end, &mut |header, batch| {
-        if best.is_none_or(|best| header.max_timestamp > best.timestamp)
-            && let Some(found) = youngest_of(batch, header, from)
-            && best.is_none_or(|best| found.timestamp > best.timestamp)
-            && found.timestamp > TimestampMs::NONE
-        {
-            best = Some(found);
-        }
-        true
-    })?;
-    Ok(best)
-}
+    /// The record of a segment with the greatest timestamp, found by reading every batch.
+    fn youngest_read(&self, link: Link<'_>) -> Result<Option<FoundOffset>, FetchFailure> {
+        let ((place, from), mut best) = (self.open(link), None::<FoundOffset>);
+        self.walk(&place, from, &mut |header, batch| {
+            if best.is_none_or(|best| header.max_timestamp > best.timestamp)
+                && let Some(found) = youngest_of(batch, header, from)
+                && best.is_none_or(|best| found.timestamp > best.timestamp)
+                && found.timestamp > TimestampMs::NONE
+            {
+                best = Some(found);
+            }
+            true
+        })?;
+        Ok(best)
+    }
 
-/// Calls `each` for the batches of `[from, end)` in order, until it returns false.
-fn walk(
-    segment: &Segment,
-    mut from: Offset,
-    end: Offset,
-    each: &mut dyn FnMut(&BatchHeader, &[u8]) -> bool,
-) -> Result<(), FetchFailure> {
-    while from < end {
-        let chunk = segment.read(from, end, CHUNK_BYTES)?;
-        if chunk.next <= from {
-            break;
-        }
-        for bytes in &chunk.bytes {
-            for item in batch::batches(bytes) {
-                let (header, batch) =
-                    item.map_err(|why| FetchFailure::Damaged(why.to_string().into()))?;
-                if !each(&header, batch) {
-                    return Ok(());
+    /// Calls `each` for the batches from `from` on in order, until it returns false.
+    fn walk(
+        &self,
+        place: &ReadSource,
+        mut from: Offset,
+        each: &mut dyn FnMut(&BatchHeader, &[u8]) -> bool,
+    ) -> Result<(), FetchFailure> {
+        while from < place.end {
+            let chunk = (self.read)(place, from, CHUNK_BYTES)?;
+            if chunk.next <= from {
+                break;
+            }
+            for bytes in &chunk.bytes {
+                for item in batch::batches(bytes) {
+                    let (header, batch) =
+                        item.map_err(|why| FetchFailure::Damaged(why.to_string().into()))?;
+                    if !each(&header, batch) {
+                        return Ok(());
+                    }
                 }
             }
+            from = chunk.next;
         }
-        from = chunk.next;
+        Ok(())
     }
-    Ok(())
+}
+
+/// Whether this node has the segment up to its last batch.
+fn is_here(place: &ReadSource) -> Result<bool, FetchFailure> {
+    Ok(place.end <= place.segment.id().base || place.read(Offset(place.end.0 - 1), 1)?.total > 0)
 }
 
 fn header(batch: &[u8]) -> Result<BatchHeader, FetchFailure> {

@@ -100,6 +100,14 @@ impl Written {
         self.world.partition("t")
     }
 
+    /// Those that have the open segment. Another partition of the store stands for a node that has
+    /// only every second segment.
+    fn holders(&self) -> Vec<TopicPartition> {
+        let other = TopicPartition { partition: walrus_types::PartitionIndex(9), ..self.id() };
+        let has_it = self.chain().open().key.epoch.0 % 2 == 0;
+        [self.id()].into_iter().chain(has_it.then_some(other)).collect()
+    }
+
     fn chain(&self) -> &Arc<Chain> {
         self.world.metadata.partition(self.id()).unwrap()
     }
@@ -110,7 +118,6 @@ impl Written {
 
     fn append(&mut self, times: &[i64], stamp: Option<i64>) {
         let open = self.chain().open().key;
-        let segment = self.store.segment(segment_id(self.id(), Link::Open(self.chain().open())));
         let record = |at: &i64| NewRecord {
             timestamp: TimestampMs(*at),
             key: None,
@@ -122,10 +129,12 @@ impl Written {
             set_log_append_time(&mut batch, TimestampMs(stamp));
         }
         set_place(&mut batch, Offset(self.end()), open.epoch);
-        let (tell, told) = mpsc::channel();
-        let done = Box::new(move |result| tell.send(result).unwrap());
-        segment.append(Bytes::from(batch), done).unwrap();
-        told.recv().unwrap().unwrap();
+        for id in self.holders() {
+            let (tell, told) = mpsc::channel();
+            let done = Box::new(move |result| tell.send(result).unwrap());
+            self.store.segment(open.of(id)).append(Bytes::from(batch.clone()), done).unwrap();
+            told.recv().unwrap().unwrap();
+        }
         self.times.extend(times.iter().map(|at| stamp.unwrap_or(*at)));
     }
 
@@ -146,7 +155,13 @@ impl Written {
     fn log(&self, end: i64) -> Log {
         let chain = Arc::clone(self.chain());
         let start = chain.log_start();
-        Log { store: self.store.clone(), id: self.id(), chain, start, end: Offset(end) }
+        let (store, partition) = (self.store.clone(), self.id());
+        let read: Read = Box::new(move |place, from, bytes| {
+            let whole = store.segment(walrus_types::SegmentId { partition, ..place.segment.id() });
+            Ok(whole.read(from, place.end, bytes)?)
+        });
+        let id = self.holders().pop().unwrap();
+        Log { store: self.store.clone(), id, chain, start, end: Offset(end), read }
     }
 
     #[track_caller]
