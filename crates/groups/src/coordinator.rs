@@ -198,7 +198,7 @@ impl Coordinator {
             return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(error)) });
         }
         self.with_group(&request.group, at, out, |group, context| {
-            group.consumer_heartbeat((request, matching), waiter, context)
+            group.consumer_heartbeat((request, matching), waiter, context);
         });
     }
 
@@ -268,7 +268,7 @@ impl Coordinator {
         }
         let room = OFFSETS_MAX.saturating_sub(self.offsets);
         self.with_group(&id, at, out, |group, context| {
-            group.commit((commit, transaction), room, waiter, context)
+            group.commit((commit, transaction), room, waiter, context);
         });
     }
 

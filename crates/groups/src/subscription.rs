@@ -56,7 +56,9 @@ pub(crate) fn assignment(topics: &[(&str, Vec<i32>)]) -> Bytes {
         for (topic, partitions) in topics {
             put_text(out, topic);
             out.put_i32(i32::try_from(partitions.len()).expect("partitions are counted in an i32"));
-            partitions.iter().for_each(|partition| out.put_i32(*partition));
+            for partition in partitions {
+                out.put_i32(*partition);
+            }
         }
     })
 }

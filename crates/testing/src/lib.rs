@@ -4,3 +4,4 @@
 
 pub mod docs;
 pub mod metadata;
+pub mod seeds;

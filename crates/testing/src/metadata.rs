@@ -2,8 +2,8 @@
 
 use uuid::Uuid;
 use walrus_metadata::{
-    Address, Addresses, Command, Coverage, Leader, Metadata, NewTopic, Placement, Reason, Register,
-    Reply, Roll, SealedAt,
+    Address, Addresses, Command, ConfigResource, Coverage, FeatureLevel, Leader, Metadata,
+    NewTopic, Placement, Reason, Register, Reply, Roll, SealedAt, SetConfigs, features::CONFIG,
 };
 use walrus_replication::{ReplicaId, write_quorum};
 use walrus_types::{
@@ -66,6 +66,13 @@ pub fn cluster(nodes: i32, partitions: usize) -> Metadata {
         add_topic(&mut metadata, TOPIC, &(1..=nodes.min(3)).collect::<Vec<_>>(), partitions);
     }
     metadata
+}
+
+/// Finishes the upgrade to the newest feature level.
+pub fn upgrade(metadata: &mut Metadata) {
+    let level = (CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()));
+    let changes = SetConfigs { resource: ConfigResource::Cluster, changes: vec![level] };
+    apply(metadata, &Command::SetConfigs(vec![changes]));
 }
 
 /// One more topic; the first of `members` leads all its partitions, in its present life.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_types::{PartitionIndex, TopicPartition};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 
 use crate::{assignor::Assignor, topics::TopicShape};
 
@@ -70,8 +70,13 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
             loads.insert((load + 1, at));
         }
     }
+    // Topics with the same readers are balanced together, so that no member gives up too much.
+    let mut shared: BTreeMap<Vec<usize>, BTreeSet<TopicId>> = BTreeMap::new();
+    for (topic, readers) in readers {
+        shared.entry(readers).or_default().insert(topic.id);
+    }
     for _ in 0..PASSES_MAX {
-        let moved = readers.iter().map(|(topic, readers)| balance(&mut targets, *topic, readers));
+        let moved = shared.iter().map(|(readers, topics)| balance(&mut targets, topics, readers));
         if moved.sum::<usize>() == 0 {
             break;
         }
@@ -83,7 +88,7 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
 fn of_topic(
     all: &BTreeSet<TopicPartition>,
     topic: TopicShape,
-) -> impl DoubleEndedIterator<Item = TopicPartition> {
+) -> impl Iterator<Item = TopicPartition> {
     let at = |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) };
     all.range(at(0)..at(topic.partitions.max(0))).copied()
 }
@@ -92,15 +97,16 @@ fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> BTreeSet<(u
     members.map(|at| (targets[at].len(), at)).collect()
 }
 
-/// Moves partitions of one topic from its busiest readers to its idlest, and returns their number.
-fn balance(targets: &mut Targets, topic: TopicShape, readers: &[usize]) -> usize {
+/// Moves partitions of some topics from their busiest readers to their idlest, and returns their number.
+fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize]) -> usize {
     let mut takers = loads(targets, readers.iter().copied());
     let (mut givers, mut moved) = (takers.clone(), 0);
     while let (Some((most, from)), Some(&(least, to))) = (givers.pop_last(), takers.first()) {
         if most <= least + 1 {
             break;
         }
-        let Some(partition) = of_topic(&targets[from], topic).next_back() else { continue };
+        let last = targets[from].iter().rfind(|one| topics.contains(&one.topic));
+        let Some(&partition) = last else { continue };
         targets[from].remove(&partition);
         targets[to].insert(partition);
         for loads in [&mut takers, &mut givers] {
@@ -115,7 +121,7 @@ fn balance(targets: &mut Targets, topic: TopicShape, readers: &[usize]) -> usize
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::{TopicId, chance::Chance};
+    use walrus_types::chance::Chance;
 
     use super::*;
 

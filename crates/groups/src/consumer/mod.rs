@@ -89,7 +89,7 @@ impl Consumers {
     pub(crate) fn replay(&mut self, record: ConsumerRecord) {
         match record {
             ConsumerRecord::Epoch { epoch, empty_since } => {
-                (self.epoch, self.empty_since) = (epoch, empty_since)
+                (self.epoch, self.empty_since) = (epoch, empty_since);
             }
             ConsumerRecord::Member { member, value: Some(value) } => {
                 self.members.entry(member).or_default().value = value;
@@ -216,7 +216,7 @@ impl Consumers {
                     before.get(pattern).is_none_or(|(_, at)| now.since(*at) >= PATTERNS_EVERY_MS);
                 match matching {
                     Some(matching) if is_due => {
-                        drop(self.matched.insert(pattern.clone(), (matching(pattern), now)))
+                        drop(self.matched.insert(pattern.clone(), (matching(pattern), now)));
                     }
                     // A target without these topics would take them from their members.
                     None if !before.contains_key(pattern) => return,

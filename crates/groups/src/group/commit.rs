@@ -326,7 +326,7 @@ impl Group {
                 self.assigned(value, assignments, outcome, context);
             }
             Change::Consumers { response, members } => {
-                self.saved(response, members, outcome, context)
+                self.saved(response, members, outcome, context);
             }
             Change::Replaced(replacement) => self.replaced(*replacement, outcome, context),
             Change::Emptied { value } if is_committed => self.persisted = Some(value),

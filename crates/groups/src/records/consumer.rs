@@ -105,7 +105,9 @@ impl ConsumerRecord {
         };
         let mut key = kind.to_be_bytes().to_vec();
         put_text(&mut key, group);
-        member.into_iter().for_each(|member| put_text(&mut key, member));
+        if let Some(member) = member {
+            put_text(&mut key, member);
+        }
         (key, is_there.then_some(out.0))
     }
 

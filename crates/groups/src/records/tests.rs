@@ -161,7 +161,7 @@ fn older_and_newer_values_are_read() {
 
 #[test]
 fn later_kinds_are_passed_over_and_later_values_are_refused() {
-    assert_eq!(Record::decode(b"\0\x03\0\x01g", Some(b"\0\0")), Ok(None));
+    assert_eq!(Record::decode(b"\0\x0a\0\x01g", Some(b"\0\0")), Ok(None));
     let (key, _) = all()[0].encode();
     assert_eq!(Record::decode(&key, Some(b"\0\x05")), Err(DecodeError::Version(5)));
     assert_eq!(Record::decode(&key, Some(b"\xff\xff")), Err(DecodeError::Version(-1)));

@@ -18,7 +18,7 @@ fn a_partition_is_given_only_after_its_owner_has_given_it_up() {
         ("hb a has=t0+t1", "a: 1"),
         ("hb b", "b: 2"),
         ("state", "Reconciling 2 a b"),
-        ("hb a has=t0", "a: 2"),
+        ("hb a has=t0", "a: 2 [t0]"),
         ("hb b", "b: 2 [t1]"),
         ("state", "Stable 2 a b"),
     ]);
@@ -31,12 +31,12 @@ fn the_next_coordinator_knows_who_has_what_and_moves_nothing() {
             ("hb a", "a: 1 [t0]"),
             (rewrite, ""),
             ("move", ""),
-            ("hb b", "b: 3"),
-            ("hb a has=t0", "a: 3"),
+            ("hb b", "b: 3 []"),
+            ("hb a has=t0", "a: 3 [t0]"),
             ("hb b", "b: 3 [t1]"),
             ("move", ""),
-            ("hb a", "a: 4"),
-            ("hb b", "b: 4"),
+            ("hb a", "a: 4 [t0]"),
+            ("hb b", "b: 4 [t1]"),
         ]);
     }
 }
@@ -72,7 +72,7 @@ fn a_member_that_is_silent_or_keeps_a_partition_too_long_is_removed() {
 fn only_the_current_epoch_a_missed_response_or_a_join_is_accepted() {
     after_two(&[
         ("hb a", "a: 1 [t0]"),
-        ("hb a has=t0", "a: 2"),
+        ("hb a has=t0", "a: 2 [t0]"),
         ("hb a epoch=3", "a: FencedEpoch"),
         ("hb a epoch=1", "a: FencedEpoch"),
         ("hb a epoch=1 has=t0+t1", "a: FencedEpoch"),
@@ -89,7 +89,7 @@ fn only_the_current_epoch_a_missed_response_or_a_join_is_accepted() {
 fn an_older_epoch_commits_only_partitions_that_the_member_has_had_since() {
     after_two(&[
         ("hb a", "a: 1 [t0]"),
-        ("hb a has=t0", "a: 2"),
+        ("hb a has=t0", "a: 2 [t0]"),
         ("commit a t/0=5 gen=1", "a: ok"),
         ("commit a t/1=5 gen=1", "a: StaleEpoch"),
         ("commit a t/1=5 gen=1 in=7", "a: IllegalGeneration"),
