@@ -342,6 +342,12 @@ impl Coordinator {
         self.ids.get(id).map(|entry| &entry.transaction)
     }
 
+    /// The number of transactions that producers have begun and not ended.
+    #[must_use]
+    pub fn open_count(&self) -> usize {
+        self.deadlines.len()
+    }
+
     /// All transactional ids, in their order.
     pub fn list(&self) -> impl ExactSizeIterator<Item = (&str, &Transaction)> {
         self.ids.iter().map(|(id, entry)| (id.as_str(), &entry.transaction))

@@ -1,0 +1,217 @@
+//! Kafka's rules for one transactional id, as scripts.
+//!
+//! ```text
+//! init [e]      InitProducerId, by the producer with this epoch   add e      AddPartitionsToTxn
+//! commit e      EndTxn without KIP-890; also abort                commit2 e  with it; also abort2
+//! done          all markers are written                           wait ms    time passes
+//! move          another node loads the log                        expire     unused ids expire
+//! ```
+//!
+//! An epoch of the second producer id is written `+0`.
+
+#![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
+
+use walrus_transactions::{At, Coordinator, Effect, Loader, Protocol, Record, Sender};
+use walrus_types::{
+    ProducerId, TimestampMs, UptimeMs,
+    marker::{Ending, Producer},
+};
+
+struct Play {
+    coordinator: Coordinator,
+    log: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    now: i64,
+}
+
+impl Play {
+    fn at(&self) -> At {
+        At { now: UptimeMs(self.now.unsigned_abs()), wall: TimestampMs(self.now) }
+    }
+
+    /// Returns the response, or the state for steps without one.
+    fn step(&mut self, step: &str) -> String {
+        let (verb, word) = step.split_once(' ').unwrap_or((step, ""));
+        let given = word
+            .parse()
+            .ok()
+            .map(|epoch| Producer::new(1 + i64::from(word.starts_with('+')), epoch));
+        let sender =
+            || Sender { transactional_id: "x", producer: given.unwrap(), connection: None };
+        let unused = Some(ProducerId(1 + i64::from(self.coordinator.describe("x").is_some())));
+        let (at, mut out, coordinator) = (self.at(), Vec::new(), &mut self.coordinator);
+        let answer = match verb {
+            "init" => Some(coordinator.init(("x", given), (1_000, unused), at, &mut out)),
+            "add" => Some(
+                coordinator.add(sender(), &[("t".into(), 0)], at, &mut out).map(|_| given.unwrap()),
+            ),
+            "commit" | "abort" | "commit2" | "abort2" => {
+                let protocol = if verb.ends_with('2') { Protocol::V2 } else { Protocol::V1 };
+                Some(coordinator.end(
+                    sender(),
+                    (Ending::of(verb.starts_with('c')), protocol, unused),
+                    at,
+                    &mut out,
+                ))
+            }
+            _ => {
+                self.event(verb, word, &mut out);
+                None
+            }
+        };
+        for effect in out {
+            if let Effect::Append { id, record } = effect {
+                self.log.push(record.encode());
+                self.coordinator.committed(id, &mut Vec::new());
+            }
+        }
+        match answer {
+            Some(Ok(Producer { id, epoch })) => {
+                format!("{}{epoch}", if id.0 > 1 { "+" } else { "" })
+            }
+            Some(Err(why)) => format!("{why:?}"),
+            None => {
+                self.coordinator.describe("x").map_or("gone", |one| one.state.name()).to_owned()
+            }
+        }
+    }
+
+    fn event(&mut self, verb: &str, word: &str, out: &mut Vec<Effect>) {
+        match verb {
+            "done" => self.coordinator.markers_written("x", self.at(), out),
+            "expire" => self.coordinator.expire(TimestampMs(self.now), out),
+            "wait" => {
+                self.now += word.parse::<i64>().unwrap();
+                self.coordinator.tick(self.at(), out);
+            }
+            "move" => {
+                let mut loader = Loader::default();
+                for (key, value) in &self.log {
+                    loader.replay(Record::decode(key, value.as_deref()).unwrap());
+                }
+                let next = loader.finish(1_000, self.at(), out);
+                assert!(next.list().eq(self.coordinator.list()), "the log lacks something");
+                self.coordinator = next;
+            }
+            other => panic!("{other}?"),
+        }
+    }
+}
+
+/// Plays each script after `start`, with and without a move before each step, and compares the
+/// results of its last step.
+#[track_caller]
+fn rule(start: &str, cases: &[(&str, &str)]) {
+    for ((script, expected), moves) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
+        let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
+        let coordinator = Loader::default().finish(1_000, at, &mut Vec::new());
+        let (mut play, mut last) = (Play { coordinator, log: Vec::new(), now: 0 }, String::new());
+        start.split(", ").for_each(|step| drop(play.step(step)));
+        for step in script.split(", ") {
+            if moves {
+                play.step("move");
+            }
+            last = play.step(step);
+        }
+        assert_eq!(last, *expected, "{script}");
+    }
+}
+
+#[test]
+fn init_fences_earlier_producers_and_a_retry_gets_the_same_epoch() {
+    rule(
+        "wait 0",
+        &[
+            ("init", "0"),
+            ("init, init", "1"),
+            ("init, init, add 0", "Fenced"),
+            ("init, init 0", "1"),
+            ("init, init 0, init 0", "1"),
+            ("init, init, init 0", "Fenced"),
+            ("init, add 0, init", "Concurrent"),
+            ("init, add 0, init, commit 0", "Fenced"),
+            ("init, add 0, init, done", "CompleteAbort"),
+            ("init, add 0, init, done, init", "2"),
+            ("add 0", "UnknownProducer"),
+            ("init, add +0", "UnknownProducer"),
+        ],
+    );
+}
+
+#[test]
+fn an_end_without_kip_890_keeps_the_epoch_and_may_be_repeated() {
+    rule(
+        "init",
+        &[
+            ("commit 0", "InvalidState"),
+            ("abort 0", "InvalidState"),
+            ("add 0, commit 0", "0"),
+            ("add 0, commit 0, commit 0", "Concurrent"),
+            ("add 0, commit 0, abort 0", "InvalidState"),
+            ("add 0, commit 0, add 0", "Concurrent"),
+            ("add 0, commit 0, done, commit 0", "0"),
+            ("add 0, commit 0, done, abort 0", "InvalidState"),
+            ("add 0, commit 1", "Fenced"),
+        ],
+    );
+}
+
+#[test]
+fn an_end_with_kip_890_raises_the_epoch_once() {
+    rule(
+        "init",
+        &[
+            ("abort2 0", "1"),
+            ("commit2 0", "InvalidState"),
+            ("add 0, commit2 0", "1"),
+            ("add 0, commit2 0, commit2 0", "Concurrent"),
+            ("add 0, commit2 0, abort2 0", "InvalidState"),
+            ("add 0, commit2 0, done, commit2 0", "1"),
+            ("add 0, commit2 0, done, abort2 0", "InvalidState"),
+            ("add 0, commit2 0, done, commit2 1", "InvalidState"),
+            ("add 0, commit2 0, done, abort2 1", "2"),
+            ("add 0, abort2 0, done, abort2 0", "1"),
+            ("add 0, abort2 0, done, commit2 0", "InvalidState"),
+            ("add 0, commit2 0, done, add 0", "Fenced"),
+            ("add 0, commit2 0, done, add 1, commit2 0", "Fenced"),
+        ],
+    );
+}
+
+#[test]
+fn a_transaction_is_aborted_at_its_timeout_and_its_producer_may_recover() {
+    rule(
+        "init, add 0",
+        &[
+            ("wait 999", "Ongoing"),
+            ("wait 500, add 0, wait 500", "PrepareAbort"),
+            ("wait 1000, done, commit 0", "Fenced"),
+            ("wait 1000, done, init 0", "1"),
+            ("commit 0, wait 1000", "PrepareCommit"),
+        ],
+    );
+}
+
+#[test]
+fn only_ids_without_an_open_transaction_expire() {
+    rule(
+        "init",
+        &[
+            ("expire", "gone"),
+            ("add 0, expire", "Ongoing"),
+            ("add 0, commit 0, expire", "PrepareCommit"),
+            ("add 0, commit 0, done, expire, move", "gone"),
+        ],
+    );
+}
+
+#[test]
+fn no_producer_gets_the_last_epoch_but_a_new_id() {
+    rule(
+        &["init"; 32_767].join(", "),
+        &[
+            ("init 32766, init 32766", "+0"),
+            ("add 32766, commit2 32766, done, commit2 32766", "+0"),
+            ("add 32766, wait 1000, done, init 32766, add +0", "+0"),
+        ],
+    );
+}
