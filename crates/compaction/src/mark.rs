@@ -13,6 +13,7 @@ use walrus_types::{
     Offset, ProducerId,
     batch::{self, BatchHeader},
     limits::INFLATED_BYTES_MAX,
+    planted,
 };
 use walrus_wire::records::Records;
 
@@ -116,7 +117,9 @@ impl Marking {
     fn is_aborted(&self, header: &BatchHeader) -> bool {
         let (producer, at) = (header.producer_id, header.base_offset);
         let latest = self.aborted.range((producer, Offset::ZERO)..=(producer, at)).next_back();
-        header.is_transactional() && latest.is_some_and(|(_, marker)| at < *marker)
+        header.is_transactional()
+            && latest.is_some_and(|(_, marker)| at < *marker)
+            && !planted::is("aborted-record-kept")
     }
 
     fn read_records(

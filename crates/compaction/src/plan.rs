@@ -5,7 +5,7 @@ use std::ops::Range;
 use walrus_metadata::{
     Cleaned, Partition as Chain, Sealed, SegmentKey, limits::TOMBSTONE_RANGES_MAX,
 };
-use walrus_types::{Offset, TimestampMs, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{Offset, TimestampMs, limits::CHANGES_PER_COMMAND_MAX, planted};
 
 use crate::mark::Marked;
 
@@ -51,8 +51,9 @@ impl Plan {
         let age_ms = |at: TimestampMs| now.0.saturating_sub(at.0);
         let is_old_enough =
             |one: &Sealed| policy.lag_ms_min == 0 || age_ms(one.max_timestamp) >= policy.lag_ms_min;
-        let may =
-            |one: &Sealed| one.end <= before.to || (one.end <= last_stable && is_old_enough(one));
+        let is_decided =
+            |one: &Sealed| one.end <= last_stable || planted::is("undecided-compacted");
+        let may = |one: &Sealed| one.end <= before.to || (is_decided(one) && is_old_enough(one));
         let inputs = || chain.sealed().iter().take_while(|(_, sealed)| may(sealed));
         let (mut clean, mut dirty) = (0_u128, 0_u128);
         // The dirty records are not older than the newest clean one.
@@ -65,10 +66,9 @@ impl Plan {
                 dirty += u128::from(sealed.bytes);
             }
         }
-        let expired = before
-            .tombstones
-            .iter()
-            .take_while(|(_, kept_at)| age_ms(*kept_at) >= policy.tombstone_ms);
+        let expired = before.tombstones.iter().take_while(|(_, kept_at)| {
+            age_ms(*kept_at) >= policy.tombstone_ms || planted::is("tombstone-removed-early")
+        });
         let tombstones_expired_to = expired.last().map_or(Offset::ZERO, |(to, _)| *to);
         let is_dirty = dirty * 1_000_000 >= (clean + dirty) * u128::from(policy.dirty_ppm);
         let is_due = (dirty > 0 && (is_dirty || age_ms(dirty_since) >= policy.lag_ms_max))
@@ -124,7 +124,7 @@ pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, bytes_max: u64) -> Ve
                 (range.end, *sum, *is_changed) = (at + 1, *sum + bytes, true);
             }
             Some(_) | None => {
-                groups.push((at..at + 1, bytes, kept < all || counted.has_transactions))
+                groups.push((at..at + 1, bytes, kept < all || counted.has_transactions));
             }
         }
     }

@@ -110,7 +110,9 @@ impl Sorter {
                 each(before[2]);
             }
         }
-        greatest.into_iter().for_each(|last| each(last[2]));
+        if let Some(last) = greatest {
+            each(last[2]);
+        }
         Ok(())
     }
 }

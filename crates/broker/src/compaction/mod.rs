@@ -5,8 +5,8 @@
 //!                                      read again, send to the replicas, Replace
 //! ```
 //!
-//! A run may stop anywhere: the chain changes only by `Replace`, and older segments first, so no
-//! record outlives a tombstone or a newer record that was removed.
+//! A run may stop anywhere: the chain changes only by `Replace`, and a tombstone is removed only
+//! after a finished run has removed the older records of its key.
 
 mod input;
 mod output;

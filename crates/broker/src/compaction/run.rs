@@ -8,10 +8,11 @@ use walrus_compaction::{
     CompactionError, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
 use walrus_metadata::{
-    Command, Compact, CompactRefusal, CompactStep, Partition as Chain, ReplicaId, Reply,
+    Command, Compact, CompactRefusal, CompactStep, Partition as Chain, ReplicaId, Reply, Sealed,
+    SegmentKey,
 };
 use walrus_raft::ProposeError;
-use walrus_types::{NodeId, Offset, SegmentId, TimestampMs};
+use walrus_types::{Offset, SegmentId, TimestampMs};
 
 use super::{
     input::{Input, scratch_files},
@@ -29,10 +30,8 @@ use crate::{
 pub(super) enum RunError {
     #[error("a transaction is open since offset {0}; see walrusctl txn list")]
     OpenTransaction(Offset),
-    #[error("node {0}, which would store the result, is not in service")]
-    ReplicaDown(NodeId),
-    #[error("the open segment has fewer replicas than the segments before it")]
-    FewerReplicas,
+    #[error("the result needs {needed} replicas, and the open segment has {in_service} in service")]
+    FewerReplicas { in_service: usize, needed: usize },
     #[error("{0}")]
     Unavailable(#[from] Unavailable),
     #[error("a segment cannot be read: {0}")]
@@ -178,20 +177,24 @@ impl<'a> Run<'a> {
         self.propose(CompactStep::Replace(replace)).await.map(|()| bytes)
     }
 
-    /// Who stores the result: the replicas of the open segment, if they are no fewer than before.
+    /// Who stores the result: the replicas of the open segment that are in service. They must be no
+    /// fewer than those of the inputs, and a majority. Repair adds the others later.
     fn replicas(&self, inputs: Range<usize>) -> Result<Vec<ReplicaId>, RunError> {
         let metadata = self.broker.metadata();
         let open = metadata.partition(self.partition.id()).ok_or(Unavailable::Unknown)?.open();
         let serves =
             |one: &ReplicaId| metadata.node(one.node).is_some_and(|node| node.state.serves());
-        if let Some(down) = open.replicas.iter().find(|one| !serves(one)) {
-            return Err(RunError::ReplicaDown(down.node));
+        let target = usize::from(self.topic.topic.replicas_target);
+        let needs = |(_, sealed): &(SegmentKey, Sealed)| {
+            let in_service = sealed.replicas.iter().filter(|one| serves(one)).count();
+            in_service.max(sealed.replicas.len().min(target) / 2 + 1).min(target)
+        };
+        let needed = self.plan.inputs[inputs].iter().map(needs).max().unwrap_or(1);
+        let replicas: Vec<ReplicaId> = open.replicas.iter().copied().filter(serves).collect();
+        if replicas.len() < needed {
+            return Err(RunError::FewerReplicas { in_service: replicas.len(), needed });
         }
-        let before = self.plan.inputs[inputs].iter().map(|(_, sealed)| sealed.replicas.len()).max();
-        if open.replicas.len() < before.unwrap_or(0).min(self.topic.topic.replicas_target.into()) {
-            return Err(RunError::FewerReplicas);
-        }
-        Ok(open.replicas.to_vec())
+        Ok(replicas)
     }
 
     async fn read(&mut self, input: &mut Input) -> Result<Option<Vec<Bytes>>, RunError> {

@@ -407,13 +407,13 @@ impl Replica {
     }
 
     /// Sets the producer state if it matches the log end; otherwise returns it.
-    pub(super) fn set_producers(&self, table: ProducerTable) -> Result<(), ProducerTable> {
+    pub(super) fn set_producers(&self, table: ProducerTable) -> Result<(), Box<ProducerTable>> {
         let mut core = self.core.lock();
         if core.is_closed || core.decider.producers().is_some() {
             return Ok(());
         }
         if table.end() != core.decider.end() {
-            return Err(table);
+            return Err(Box::new(table));
         }
         core.decider.learn_producers(table).map_err(|end| unreachable!("it ends at {end} too"))
     }

@@ -299,7 +299,7 @@ fn catch_up(replica: &Replica, mut table: ProducerTable) -> Result<bool, ReadErr
         feed(&mut table, replica.segment(), (marks.end, marks.readable))?;
         match replica.set_producers(table) {
             Ok(()) => return Ok(true),
-            Err(back) => table = back,
+            Err(back) => table = *back,
         }
     }
     // The log grows faster than it is read. The rest is small and in memory.
