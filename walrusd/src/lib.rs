@@ -41,6 +41,7 @@ mod running;
 pub mod server;
 pub mod shutdown;
 pub mod startup;
+pub mod transactions;
 pub mod unavailable;
 
 pub use server::run;

@@ -10,6 +10,7 @@ use walrus_types::TopicPartition;
 use crate::{
     metrics::{ClusterFacts, Facts, NodeFacts, PartitionFacts, RaftFacts},
     operator::Operator,
+    transactions,
 };
 
 /// Reads the state of the node. Weak, because the admin port stops after the broker.
@@ -55,6 +56,9 @@ fn read(operator: &Operator) -> NodeFacts {
         led: led(operator),
         // The handler of `/metrics` adds it, because it needs requests to other nodes.
         lags: None,
+        transactions: Some(transactions::view(operator)),
+        compaction: Some(operator.compactions.view()),
+        throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
     }
 }
 

@@ -32,7 +32,7 @@ use walrus_storage::{
 use walrus_types::{Epoch, NodeId, Offset, TimestampMs, TopicPartition, UptimeMs};
 
 pub use self::cache::{Cached, StatsCache};
-use crate::{operator::Operator, unavailable::Unavailable};
+use crate::{operator::Operator, transactions, unavailable::Unavailable};
 
 /// How long a snapshot waits for the stats of other nodes.
 const PATIENCE: Duration = Duration::from_millis(300);
@@ -42,7 +42,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 const END_MAX: Duration = Duration::from_millis(500);
 
 /// A request to another node. As JSON, so the names of the variants are part of the protocol.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum Question {
     /// Its stats. The response is [`NodeStats`] as JSON.
     #[serde(rename = "Vitals")]
@@ -56,6 +56,8 @@ enum Question {
         /// Connections in the page, at most.
         limit: usize,
     },
+    /// About its transactions.
+    Transactions(transactions::Request),
 }
 
 /// A page of the client connections of one node, oldest first.
@@ -146,6 +148,15 @@ fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> Client
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
 }
 
+/// Sends a request about transactions to another node.
+pub(crate) async fn transactions_of<T: DeserializeOwned>(
+    operator: &Operator,
+    node: NodeId,
+    request: transactions::Request,
+) -> Result<T, Unavailable> {
+    ask(operator, node, Question::Transactions(request), ANSWER_MAX).await
+}
+
 async fn ask<T: DeserializeOwned>(
     operator: &Operator,
     node: NodeId,
@@ -210,6 +221,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         cpu_ms: cpu_seconds.map(milliseconds),
         busiest: Some(busiest(operator, now)),
         security: Some(security(operator)),
+        transactions: Some(transactions::view(operator)),
     }
 }
 
@@ -298,6 +310,9 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
             serde_json::to_vec(&clients_here(operator, after, limit)).ok()
         }
         Ok(Question::Open(id)) => serde_json::to_vec(&open_here(operator, id)).ok(),
+        Ok(Question::Transactions(request)) => {
+            Some(transactions::answer(operator, request).boxed().await)
+        }
         Err(_of_a_later_version) => None,
     };
     response.unwrap_or_default().into()

@@ -10,6 +10,7 @@ use walrus_frontend::Frontend;
 
 use crate::{
     certificates::Certificates, events, lag::Lags, node_stats::StatsCache, operations::Operations,
+    transactions::Held,
 };
 
 /// A node that serves clients and operators.
@@ -19,6 +20,8 @@ pub struct Operator {
     pub frontend: Arc<Frontend>,
     /// The lag of consumer groups.
     pub lags: Lags,
+    /// The partitions that open transactions hold back.
+    pub held: Held,
     /// The last stats of the other nodes.
     pub node_stats: StatsCache,
     /// Plans and long-running operations.
@@ -50,6 +53,7 @@ impl Operator {
         let operator = Arc::new(Self {
             frontend,
             lags: Lags::default(),
+            held: Held::default(),
             node_stats: StatsCache::default(),
             operations: Operations::default(),
             events: events::Log::default(),

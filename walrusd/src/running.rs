@@ -212,6 +212,7 @@ fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
     tasks.spawn("groups", Arc::clone(frontend).run_groups());
     tasks.spawn("transactions", Arc::clone(frontend).run_transactions());
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
+    tasks.spawn("hanging transactions", crate::transactions::run(Arc::clone(operator)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
     tasks.spawn("GET cursors", Queues::run(Arc::clone(frontend)));
     let sweeper = Arc::clone(broker);

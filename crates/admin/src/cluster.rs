@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
-use crate::{document::Kind, features::first_level, gc::RetentionPause, node::Node};
+use crate::{
+    document::Kind, features::first_level, gc::RetentionPause, node::Node,
+    transaction::HangingTransaction,
+};
 
 /// The node that responds. Available before the node has joined a cluster too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +38,9 @@ pub struct SelfStatus {
     /// Why new certificate files cannot be used; the earlier ones stay in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_problem: Option<String>,
+    /// Transactions that hang in partitions which the node leads; 100 at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hanging: Vec<HangingTransaction>,
 }
 
 impl Kind for SelfStatus {

@@ -28,6 +28,7 @@ pub mod raft;
 pub mod security;
 pub mod settings;
 pub mod snapshot;
+pub mod transaction;
 
 pub use document::{API_VERSION, Document, Head, Kind};
 pub use endpoint::{Endpoint, NotAnEndpoint};

@@ -11,6 +11,7 @@ use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{
     cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node, operation::Operation,
+    transaction::TransactionsView,
 };
 
 /// Finished operations in a snapshot, at most.
@@ -281,6 +282,9 @@ pub struct NodeStats {
     /// Missing if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<SecurityView>,
+    /// Missing if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<TransactionsView>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

@@ -120,9 +120,15 @@ fn needed(method: &Method, uri: &Uri, open_metrics: bool) -> Option<Role> {
         // What such a request may do depends on its plan: see `v1/operations.rs`.
         ("POST", "/v1/plans" | "/v1/rules/test") => Some(Role::Viewer),
         ("POST" | "PUT", path)
-            if ["/v1/plans/", "/v1/operations/", "/v1/playbooks/", "/v1/gc/"]
-                .iter()
-                .any(|start| path.starts_with(start)) =>
+            if [
+                "/v1/plans/",
+                "/v1/operations/",
+                "/v1/playbooks/",
+                "/v1/gc/",
+                "/v1/transactions/",
+            ]
+            .iter()
+            .any(|start| path.starts_with(start)) =>
         {
             Some(Role::Operator)
         }
@@ -278,6 +284,8 @@ mod tests {
             ("POST", "/v1/plans", Some(Role::Viewer)),
             ("POST", "/v1/plans/7/run", Some(Role::Operator)),
             ("POST", "/v1/operations/7/cancel", Some(Role::Operator)),
+            ("POST", "/v1/transactions/a/abort", Some(Role::Operator)),
+            ("POST", "/v1/topics/a/partitions/0/abort-hanging", Some(Role::Admin)),
             ("POST", "/v1/cluster/join", Some(Role::Admin)),
             ("PUT", "/v1/users/alice", Some(Role::Admin)),
             ("POST", "/test/fail", Some(Role::Admin)),

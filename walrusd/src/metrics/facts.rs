@@ -1,5 +1,6 @@
 //! The state of the node's parts, for a scrape.
 
+use walrus_admin::{compaction::CompactionView, transaction::TransactionsView};
 use walrus_storage::wal::WalStats;
 use walrus_types::{NodeId, PartitionIndex};
 
@@ -53,6 +54,10 @@ pub struct NodeFacts {
     pub led: Vec<PartitionFacts>,
     /// The groups that this node coordinates.
     pub lags: Option<LagFacts>,
+    pub transactions: Option<TransactionsView>,
+    pub compaction: Option<CompactionView>,
+    /// How often each quota was exceeded, by its name.
+    pub throttled: Vec<(&'static str, u64)>,
 }
 
 /// The lag of consumer groups.

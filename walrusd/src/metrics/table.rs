@@ -8,6 +8,7 @@
 
 mod clients;
 mod cluster;
+mod ecosystem;
 mod storage;
 
 use std::borrow::Cow;
@@ -103,7 +104,7 @@ impl Family {
 }
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 9] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 12] = [
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
     ("Write-ahead log", storage::WAL),
@@ -112,6 +113,9 @@ pub(super) const SUBJECTS: [(&str, &[Family]); 9] = [
     ("Metadata quorum (Raft)", cluster::RAFT),
     ("Cluster and partitions", cluster::CLUSTER),
     ("Consumer groups", cluster::GROUPS),
+    ("Transactions", ecosystem::TRANSACTIONS),
+    ("Compaction", ecosystem::COMPACTION),
+    ("Quotas", ecosystem::QUOTAS),
     ("Process", cluster::PROCESS),
 ];
 

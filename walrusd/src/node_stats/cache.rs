@@ -110,6 +110,7 @@ mod tests {
             cpu_ms: None,
             busiest: None,
             security: None,
+            transactions: None,
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::{
     cluster::{AffectedTopics, ClusterStatus, SelfStatus},
     gc::RetentionPause,
     node::{Node, NodeState},
+    transaction::HangingTransaction,
 };
 
 /// Certificates that are valid for more days are no finding.
@@ -113,6 +114,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.retention_pause.as_ref().map(|pause| paused(id, pause)));
     found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
+    found.extend(hanging(id, &answer.hanging));
     found
 }
 
@@ -181,6 +183,18 @@ fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
         }
         _ => warning("node_not_ready", id, what).next("wait: it is starting"),
     })
+}
+
+/// Transactions that no coordinator will end.
+fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
+    let HangingTransaction { topic, partition, first_offset, .. } = all.first()?;
+    let more =
+        if all.len() > 1 { format!(" (and in {} more)", all.len() - 1) } else { String::new() };
+    let what = format!(
+        "a transaction hangs in {topic}/{partition}{more}: read_committed consumers get no records \
+         from offset {first_offset} on"
+    );
+    Some(critical("transaction_hangs", id, what).next("see its producer: walrusctl txn list"))
 }
 
 /// A certificate that expires soon: nobody can connect to the node after that.

@@ -54,6 +54,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         retention_pause: None,
         certificate_days: None,
         certificate_problem: None,
+        hanging: Vec::new(),
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }

@@ -170,6 +170,11 @@ impl Shard {
         self.core.lock().coordinator.as_ref().map(look).ok_or(GONE)
     }
 
+    /// The number of its partition of `__transaction_state`.
+    pub fn index(&self) -> i32 {
+        self.partition.id().partition.0
+    }
+
     /// Deletes the ids that were last used at `quiet_since` or before.
     pub(super) fn expire(&self, quiet_since: TimestampMs) {
         self.now(|coordinator, _, out| coordinator.expire(quiet_since, out));
@@ -277,7 +282,7 @@ impl Shard {
     async fn complete(&self, with: (&Arc<Broker>, &Groups), markers: Markers) {
         if markers::write_all(with, (&markers, self.epoch), || !self.has_resigned()).await {
             self.now(|coordinator, at, out| {
-                coordinator.markers_written(&markers.transactional_id, at, out)
+                coordinator.markers_written(&markers.transactional_id, at, out);
             });
             self.completed.notify_waiters();
         }

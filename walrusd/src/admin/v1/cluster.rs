@@ -25,6 +25,7 @@ use crate::{
     features,
     operations::{census_of, refusal::broken_off},
     operator::Operator,
+    transactions,
 };
 
 pub(super) async fn myself(Extract(sources): Extract<Sources>) -> Answer<SelfStatus> {
@@ -49,6 +50,7 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         retention_pause: operator.and_then(|operator| gc::pause(operator)),
         certificate_days: operator.and_then(|operator| operator.certificate_days()),
         certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
+        hanging: operator.map(transactions::hanging).unwrap_or_default(),
     }
 }
 

@@ -8,6 +8,7 @@
 //! | `events.rs`, `stream/` | `/v1/events`, `/v1/stream` |
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `groups.rs`, `clients.rs` | `/v1/groups`, `/v1/clients` |
+//! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `playbooks/` | `/v1/playbooks` |
 //! | `users.rs`, `rules.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules` |
@@ -33,6 +34,7 @@ mod raft;
 mod rules;
 mod snapshot;
 mod stream;
+mod transactions;
 mod users;
 
 use axum::{
@@ -45,7 +47,7 @@ use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
 /// All routes, for the error response of unknown paths.
-pub(super) const ROUTES: [&str; 39] = [
+pub(super) const ROUTES: [&str; 43] = [
     "GET /v1/self",
     "GET /v1/self/vitals",
     "GET /v1/snapshot",
@@ -63,6 +65,10 @@ pub(super) const ROUTES: [&str; 39] = [
     "GET /v1/topics/{topic}/partitions/{partition}/segments",
     "GET /v1/groups",
     "GET /v1/groups/{group}",
+    "GET /v1/transactions",
+    "GET /v1/transactions/{id}",
+    "POST /v1/transactions/{id}/abort",
+    "POST /v1/topics/{topic}/partitions/{partition}/abort-hanging",
     "GET /v1/clients",
     "GET /v1/gc",
     "POST /v1/gc/resume",
@@ -106,6 +112,13 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/topics/{topic}/partitions/{partition}/segments", get(partitions::chain))
         .route("/v1/groups", get(groups::list))
         .route("/v1/groups/{group}", get(groups::one))
+        .route("/v1/transactions", get(transactions::list))
+        .route("/v1/transactions/{id}", get(transactions::one))
+        .route("/v1/transactions/{id}/abort", post(transactions::abort))
+        .route(
+            "/v1/topics/{topic}/partitions/{partition}/abort-hanging",
+            post(transactions::abort_hanging),
+        )
         .route("/v1/clients", get(clients::list))
         .route("/v1/gc", get(gc::status))
         .route("/v1/gc/resume", post(gc::resume))

@@ -122,7 +122,7 @@ async fn ask(
             .collect()
     };
     let asked = shard.ask(|coordinator, waiter, at, out| {
-        coordinator.consumer_heartbeat((heartbeat, &matching), waiter, at, out)
+        coordinator.consumer_heartbeat((heartbeat, &matching), waiter, at, out);
     });
     asked.await.map_err(|why| Refusal::from(&why))
 }

@@ -12,7 +12,12 @@ use walrus_wire::kafka_protocol::{
     },
 };
 
-use crate::{api::Head, codes::Refusal, frontend::Frontend, net::replies::Reply};
+use crate::{
+    api::{Head, versions::KAFKA_FEATURES},
+    codes::Refusal,
+    frontend::Frontend,
+    net::replies::Reply,
+};
 
 /// The first version with one result for all features.
 const TOGETHER_SINCE: i16 = 2;
@@ -44,8 +49,10 @@ pub(super) async fn begin(
 /// Why a feature level cannot be finalised.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 enum InvalidLevel {
-    #[error("unknown feature {0}: the only one is {CONFIG}")]
+    #[error("unknown feature {0}: kafka-features describe lists those that Walrus has")]
     UnknownFeature(String),
+    #[error("{0} has only the level {1}")]
+    OtherLevel(&'static str, i16),
     #[error(
         "{CONFIG} {0} is not supported: this node supports levels up to {newest}; upgrade all \
          nodes first",
@@ -58,6 +65,15 @@ enum InvalidLevel {
 
 /// The requested level, if this version of Walrus can finalise it.
 fn wanted(update: &FeatureUpdateKey, finalized: FeatureLevel) -> Result<u16, InvalidLevel> {
+    if let Some(&(name, level, _)) =
+        KAFKA_FEATURES.iter().find(|(name, ..)| *update.feature == **name)
+    {
+        // These come with the newest level of Walrus.
+        let is_served = update.max_version_level == level;
+        return is_served
+            .then_some(FeatureLevel::NEWEST.0)
+            .ok_or(InvalidLevel::OtherLevel(name, level));
+    }
     if *update.feature != *CONFIG {
         return Err(InvalidLevel::UnknownFeature(update.feature.to_string()));
     }
@@ -106,6 +122,8 @@ mod tests {
             (CONFIG, 0, 1, Err("cannot be lowered")),
             (CONFIG, -1, 1, Err("cannot be lowered")),
             (CONFIG, 3, 1, Err("up to 2")),
+            ("transaction.version", 2, 1, Ok(2)),
+            ("transaction.version", 1, 2, Err("only the level 2")),
             ("metadata.version", 2, 1, Err("unknown feature metadata.version")),
         ] {
             let update = FeatureUpdateKey::default()

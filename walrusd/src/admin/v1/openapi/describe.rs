@@ -133,6 +133,7 @@ impl Route {
                 "topic" => "topic name",
                 "partition" => "partition number",
                 "group" => "group.id",
+                "id" => "transactional.id",
                 "plan" => "plan id: 12 hex digits",
                 "operation" => "operation id",
                 "run" => "run number",

@@ -19,6 +19,9 @@ use walrus_admin::{
         TokenList, TokenRequest, User, UserList, UserRequest,
     },
     snapshot::{NodeStats, NodeStatsList, Snapshot},
+    transaction::{
+        AbortHangingRequest, AbortRequest, HangingTransaction, TransactionList, TransactionStatus,
+    },
 };
 
 use super::describe::{Query, Route};
@@ -34,6 +37,7 @@ const fn text(name: &'static str, what: &'static str) -> Query {
 }
 
 #[rustfmt::skip]
+#[expect(clippy::too_many_lines, reason = "a table: a row for each route")]
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::get("/v1/self", "State of this node; available before it joins a cluster").returns::<SelfStatus>(),
@@ -77,6 +81,14 @@ pub(super) fn routes() -> Vec<Route> {
             .query(number("limit", (1, 1_000), "groups in the page"))
             .returns::<GroupList>(),
         Route::get("/v1/groups/{group}", "A consumer group with its members and its lag in each partition").returns::<GroupStatus>(),
+        Route::get("/v1/transactions", "Open transactions, in pages, and those that hang in a partition")
+            .query(number("all", (0, 1), "1: also transactional ids without an open transaction"))
+            .query(text("after", "the `next` of the previous page: a transactional id"))
+            .query(number("limit", (1, 1_000), "transactional ids in the page"))
+            .returns::<TransactionList>(),
+        Route::get("/v1/transactions/{id}", "A transactional id with all partitions of its open transaction").returns::<TransactionStatus>(),
+        Route::post("/v1/transactions/{id}/abort", "Aborts an open transaction, as its timeout would").takes::<AbortRequest>().returns::<TransactionStatus>(),
+        Route::post("/v1/topics/{topic}/partitions/{partition}/abort-hanging", "Aborts a hanging transaction in this partition").takes::<AbortHangingRequest>().returns::<HangingTransaction>(),
         Route::get("/v1/clients", "Client connections of all nodes, oldest first, in pages")
             .query(text("node", "only connections to this node"))
             .query(text("after", "the `next` of the previous page, as NODE/CONNECTION"))

@@ -55,7 +55,7 @@ fn zstd(batch: &[u8]) -> Vec<u8> {
 #[test]
 fn an_invalid_batch_gets_kafka_s_error_code() {
     use ResponseError::{
-        CorruptMessage, InvalidRecord, InvalidRequest, InvalidTimestamp, MessageTooLarge,
+        CorruptMessage, InvalidRecord, InvalidTimestamp, MessageTooLarge,
         UnsupportedCompressionType,
     };
     let sound = with(|_| {});
@@ -96,7 +96,11 @@ fn an_invalid_batch_gets_kafka_s_error_code() {
         ("an offset", with(|header| header.base_offset = Offset(7)), Some(InvalidRecord)),
         ("zstd, which is not decompressed", with(|header| header.attributes = 4), None),
         ("a control batch", with(|header| header.attributes = 1 << 5), Some(InvalidRecord)),
-        ("a transaction", with(|header| header.attributes = 1 << 4), Some(InvalidRequest)),
+        (
+            "a transaction without a producer",
+            with(|header| header.attributes = 1 << 4),
+            Some(InvalidRecord),
+        ),
         ("LogAppendTime", with(|header| header.attributes = 1 << 3), Some(InvalidTimestamp)),
         ("a large one", build_batch(&[at(NOW.0); 40]), Some(MessageTooLarge)),
     ] {
