@@ -19,6 +19,7 @@ mod segment;
 mod shell;
 mod tls;
 mod topic;
+mod txn;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -46,6 +47,7 @@ pub use self::{
     shell::Shell,
     tls::{Invite, Issue, Tls},
     topic::{ConfigChanges, Topic},
+    txn::Txn,
 };
 use crate::pace::duration;
 
@@ -73,6 +75,8 @@ Examples:
       Show the lag of each group, and which groups will lose records to retention
   walrusctl group reset readers --to earliest --dry-run
       Show what the group would read again; --yes carries it out
+  walrusctl txn list
+      Show open transactions, and those that hang
   walrusctl client list
       Show client connections: node, library, address, traffic
   walrusctl gc status
@@ -232,6 +236,11 @@ Examples:
         #[command(subcommand)]
         verb: Group,
     },
+    /// Show and abort transactions
+    Txn {
+        #[command(subcommand)]
+        verb: Txn,
+    },
     /// Check recorded client histories for lost, duplicate or reordered records
     History {
         #[command(subcommand)]
@@ -262,7 +271,7 @@ Examples:
         #[command(subcommand)]
         verb: Client,
     },
-    /// Show segment deletion: done, pending, blocked
+    /// Show segment deletion and compaction: done, pending, blocked
     Gc {
         #[command(subcommand)]
         verb: Gc,

@@ -1,8 +1,10 @@
 //! The list of segment deletions over all nodes: deleted but in use, failed removals, due, next.
+//! Partitions that wait for compaction are in it too.
 
 use std::cmp::Reverse;
 
 use walrus_admin::{
+    compaction::PendingCompaction,
     gc::{DueSegment, GcView, HeldSegment, Leftover, NextSegment},
     snapshot::{NodeEntry, Snapshot},
 };
@@ -22,6 +24,8 @@ pub enum Entry<'a> {
     Due(&'a DueSegment),
     /// One of the next to be deleted.
     Next(&'a NextSegment),
+    /// A partition that is being compacted or waits for it.
+    Compaction(&'a PendingCompaction),
 }
 
 impl Entry<'_> {
@@ -33,6 +37,7 @@ impl Entry<'_> {
             Self::Leftover(_) => "failed",
             Self::Due(_) => "due",
             Self::Next(_) => "next",
+            Self::Compaction(_) => "compact",
         }
     }
 
@@ -47,6 +52,7 @@ impl Entry<'_> {
             Self::Leftover(one) => one.what.clone(),
             Self::Due(one) => of(&one.topic, one.partition, one.epoch),
             Self::Next(one) => of(&one.topic, one.partition, one.epoch),
+            Self::Compaction(one) => format!("{}/{}", one.topic, one.partition),
         }
     }
 
@@ -58,6 +64,7 @@ impl Entry<'_> {
             Self::Leftover(_) => return None,
             Self::Due(one) => (&one.topic, one.partition),
             Self::Next(one) => (&one.topic, one.partition),
+            Self::Compaction(one) => (&one.topic, one.partition),
         };
         Some(PartitionName { topic: topic.clone(), partition })
     }
@@ -67,7 +74,7 @@ impl Entry<'_> {
     pub const fn bytes(self) -> Option<u64> {
         match self {
             Self::Held(one) => one.bytes,
-            Self::Leftover(_) => None,
+            Self::Leftover(_) | Self::Compaction(_) => None,
             Self::Due(one) => Some(one.bytes),
             Self::Next(one) => Some(one.bytes),
         }
@@ -77,7 +84,7 @@ impl Entry<'_> {
         match self {
             Self::Held(_) => 0,
             Self::Leftover(_) => 1,
-            Self::Due(_) => 2,
+            Self::Due(_) | Self::Compaction(_) => 2,
             Self::Next(_) => 3,
         }
     }
@@ -89,7 +96,8 @@ fn entries(gc: &GcView) -> impl Iterator<Item = Entry<'_>> {
     let due = look.clone().flat_map(|look| &look.due).map(Entry::Due);
     let next = look.flat_map(|look| &look.next).map(Entry::Next);
     let failed = gc.leftovers.iter().map(Entry::Leftover);
-    gc.held.iter().map(Entry::Held).chain(failed).chain(due).chain(next)
+    let compactions = gc.compaction.iter().flat_map(|view| &view.pending).map(Entry::Compaction);
+    gc.held.iter().map(Entry::Held).chain(failed).chain(due).chain(compactions).chain(next)
 }
 
 fn told(node: &NodeEntry) -> Option<&GcView> {

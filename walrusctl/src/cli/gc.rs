@@ -8,7 +8,7 @@ use super::order::Consent;
 /// `walrusctl gc`.
 #[derive(Debug, Subcommand)]
 pub enum Gc {
-    /// Show deleted segments, pending deletions and what blocks them
+    /// Show deleted segments, pending deletions and compactions, and what blocks them
     ///
     /// Each node reports its own files and the partitions that it leads. After retention deletes a
     /// segment, its files are kept for a grace time while the disk has room (KEPT). Then they are

@@ -71,6 +71,7 @@ fn list_text(list: &ClientList) -> String {
         ("OUT", Flush::Right),
         ("LAST REQUEST", Flush::Left),
         ("IDLE", Flush::Right),
+        ("THROTTLED BY", Flush::Left),
     ];
     table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
 }
@@ -93,5 +94,6 @@ fn row(one: &Connected) -> Vec<String> {
         bytes(one.bytes_out),
         one.last.clone().unwrap_or_default(),
         one.idle_ms.map_or_else(String::new, age),
+        one.throttled_by().unwrap_or_default().to_owned(),
     ]
 }

@@ -139,7 +139,47 @@ fn status_text(status: &GcStatus) -> String {
         text += "\n";
         text += &table(&head, &next);
     }
-    text
+    text + &compaction_text(status)
+}
+
+/// What compaction has saved, and the partitions that are due. Empty if no node has either.
+fn compaction_text(status: &GcStatus) -> String {
+    let (mut totals, mut pending) = (Vec::new(), Vec::new());
+    for one in &status.items {
+        let view = one.gc.as_ref().and_then(|gc| gc.compaction.as_ref());
+        let Some(view) = view.filter(|view| view.runs + view.due > 0) else { continue };
+        let (node, counts) = (one.node.to_string(), [view.runs, view.failures, view.due]);
+        let [runs, failures, due] = counts.map(|count| count.to_string());
+        totals.push(vec![
+            node.clone(),
+            runs,
+            bytes(view.read_bytes),
+            bytes(view.saved_bytes),
+            failures,
+            due,
+        ]);
+        pending.extend(view.pending.iter().map(|one| {
+            vec![
+                node.clone(),
+                format!("{}/{}", one.topic, one.partition),
+                age(one.for_ms),
+                one.state(),
+            ]
+        }));
+    }
+    let (left, right) = (|name| (name, Flush::Left), |name| (name, Flush::Right));
+    let of_totals = [
+        left("NODE"),
+        right("COMPACTIONS"),
+        right("READ"),
+        right("SAVED"),
+        right("FAILED"),
+        right("DUE"),
+    ];
+    let of_pending = [left("NODE"), left("TO COMPACT"), right("DUE FOR"), left("STATE")];
+    let tables = [(&of_totals[..], totals), (&of_pending[..], pending)];
+    let filled = tables.iter().filter(|(_, rows)| !rows.is_empty());
+    filled.map(|(head, rows)| "\n".to_owned() + &table(head, rows)).collect()
 }
 
 fn node(one: &NodeGc) -> Vec<String> {

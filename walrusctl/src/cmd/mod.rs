@@ -28,6 +28,7 @@ mod segment;
 pub(crate) mod shell;
 pub(crate) mod tls;
 mod topic;
+mod txn;
 
 use walrus_admin::{operation::OperationState, plan::Wanted};
 use walrus_client::Client;
@@ -82,6 +83,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Group { verb: Group::Delete { group, consent, bootstrap } } => {
             group::delete(client, console, (&group, &bootstrap), consent).await
         }
+        Command::Txn { verb } => txn::run(verb, client, console).await,
         Command::Client { verb: cli::Client::List { node, limit } } => {
             client::list(client, console, node, limit).await
         }

@@ -6,6 +6,7 @@ use walrus_admin::{
         BUSIEST_MAX, Busy, DiskView, LeaseView, NodeEntry, NodeStats, RaftView, SecurityView,
         StoreView, WalView,
     },
+    transaction::TransactionsView,
 };
 use walrus_types::{BrokerEpoch, Epoch, StorageId};
 
@@ -70,6 +71,7 @@ impl Simulated {
                 pruned_holders: u64::from(at == 1) * 3,
             },
             gc: Some(self.gc(at)),
+            transactions: Some(transactions(leads)),
             disk: Some(DiskView {
                 total_bytes: 1 << 40,
                 free_bytes: (3_u64 << 38).saturating_sub(stored),
@@ -106,6 +108,10 @@ impl Simulated {
             silent: is_down.then(|| "connection refused".to_owned()),
         }
     }
+}
+
+const fn transactions(leads: u64) -> TransactionsView {
+    TransactionsView { open: leads / 4, stable_age_ms: 1_000, hanging: 0 }
 }
 
 fn wal(life: &SimulatedNode) -> WalView {

@@ -28,6 +28,8 @@ const NODES: &[Column] = &[
     numbers("RECORDS/s", 9, 1),
     numbers("IN/s", 9, 0),
     numbers("OUT/s", 9, 0),
+    numbers("OPEN TXN", 8, 1),
+    numbers("OLDEST TXN", 10, 1),
     numbers("AGE", 6, 0),
 ];
 const CLIENTS: &[Column] = &[
@@ -50,6 +52,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let table = ("Connections per node", NODES);
     let rows = nodes_above(app, snapshot, canvas, table, |row| {
+        let transactions = row.entry.vitals.as_ref().and_then(|vitals| vitals.transactions);
         vec![
             row.name(),
             row.address(),
@@ -58,6 +61,11 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
             row.per_second(|rate| rate.records_in, text::count),
             row.per_second(|rate| rate.bytes_in, text::bytes),
             row.per_second(|rate| rate.bytes_out, text::bytes),
+            row.cell(transactions.map(|view| view.open.to_string())),
+            match transactions {
+                Some(view) if view.hanging > 0 => row.state((Level::Error, "HANGS")),
+                view => row.cell(view.map(|view| text::span(view.stable_age_ms))),
+            },
             row.age(),
         ]
     });
@@ -98,13 +106,21 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     }
 }
 
-/// Notes on missing parts of the list.
+/// Notes on throttled clients and on missing parts of the list.
 fn notes(clients: &ClientList, failed: Option<&str>) -> Vec<String> {
     let missing = clients.missing.iter();
     let mut notes: Vec<String> = missing
         .map(|one| format!("! the clients of {} are not listed: {}", one.node, one.why))
         .collect();
     notes.extend(failed.map(|why| format!("! the list could not be updated: {why}")));
+    let mut throttled = clients.items.iter().filter_map(|one| Some((one, one.throttled_by()?)));
+    if let Some((one, quota)) = throttled.next() {
+        let who = one.client_id.as_ref().unwrap_or(&one.address);
+        let more = Some(throttled.count()).filter(|more| *more > 0);
+        let more =
+            more.map_or_else(String::new, |more| format!("; so are {more} more connections"));
+        notes.push(format!("! {who} is throttled by {quota}{more}"));
+    }
     if clients.next.is_some() {
         notes.push(format!("! only the first {} are listed", clients.items.len()));
     }
@@ -130,7 +146,10 @@ fn cells(app: &App, one: &Client, node: Option<usize>) -> Vec<Cell> {
                 .as_deref()
                 .map_or_else(unknown, |user| user.trim_start_matches("User:").to_owned()),
         ),
-        Cell::from(one.mostly.map_or_else(unknown, |mostly| mostly.word().to_owned())),
+        match one.throttled_by() {
+            Some(_) => Cell::new("! quota".to_owned(), theme.level(Level::Warn)),
+            None => Cell::from(one.mostly.map_or_else(unknown, |mostly| mostly.word().to_owned())),
+        },
         Cell::from(whole(one.requests)),
         Cell::from(whole(one.under_way)),
         Cell::from(text::bytes(one.bytes_in as f64)),

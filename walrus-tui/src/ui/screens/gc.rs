@@ -49,12 +49,13 @@ const NODES: &[Column] = &[
     numbers("DUE", 5, 0),
     numbers("IN USE", 6, 0),
     numbers("KEPT", 9, 2),
+    numbers("COMPACTED", 9, 2),
     words("STATE", 16, 1),
     numbers("AGE", 6, 0),
 ];
 const GOING: &[Column] = &[
     words("NODE", 4, 0),
-    words("STATE", 8, 0),
+    words("STATE", 9, 0),
     words("SEGMENT", 22, 0),
     numbers("BYTES", 9, 2),
     numbers("FOR", 7, 3),
@@ -117,6 +118,10 @@ fn cells(
         Entry::Leftover(one) => (Level::Error, Some(one.since_ms), one.why.clone()),
         Entry::Due(one) => (Level::Warn, None, format!("for {}; {}", one.waits_for, one.why)),
         Entry::Next(one) => (Level::Info, None, goes(one, snapshot.at_ms)),
+        Entry::Compaction(one) => {
+            let level = if one.waits_for.is_some() { Level::Warn } else { Level::Info };
+            (level, Some(one.for_ms), one.state())
+        }
     };
     let state = match level {
         Level::Info => Cell::new(format!("  {}", entry.word()), theme.text()),
@@ -193,6 +198,10 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         row.cell(look.map(|look| look.due_segments.to_string())),
         row.own(|vitals| vitals.store.pruned_held.to_string()),
         row.cell(gc.and_then(|gc| gc.kept).map(|kept| text::bytes(kept.bytes as f64))),
+        row.cell(
+            gc.and_then(|gc| gc.compaction.as_ref())
+                .map(|view| text::bytes(view.saved_bytes as f64)),
+        ),
         row.state(state),
         row.age(),
     ]

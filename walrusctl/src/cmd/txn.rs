@@ -1,0 +1,197 @@
+//! `walrusctl txn`.
+
+use walrus_admin::{
+    escape, printable,
+    transaction::{
+        AbortHangingRequest, AbortRequest, HangingTransaction, TransactionList, TransactionStatus,
+    },
+};
+use walrus_client::Client;
+
+use crate::{
+    cli::{Consent, Place, Txn},
+    consent::confirm,
+    failure::{Exit, Failure},
+    out::{Console, Flush, age, table},
+};
+
+/// Runs a command about transactions.
+///
+/// # Errors
+/// The command failed.
+pub(super) async fn run(verb: Txn, client: &Client, console: &Console) -> Result<(), Failure> {
+    match verb {
+        Txn::List { all } => console.show(&list(client, console, all).await?, list_text),
+        Txn::Describe { id } => console.show(&describe(client, &id).await?, status_text),
+        Txn::Abort { hanging: Some(place), consent, .. } => {
+            abort_hanging(client, console, &place, consent).await
+        }
+        Txn::Abort { id, consent, .. } => {
+            abort(client, console, &id.unwrap_or_default(), consent).await
+        }
+    }
+}
+
+async fn list(client: &Client, console: &Console, all: bool) -> Result<TransactionList, Failure> {
+    let path = format!("/v1/transactions?all={}", u8::from(all));
+    let mut list: TransactionList = client.get(&path).await?;
+    while let Some(next) = list.next.take() {
+        let page: TransactionList = client.get(&format!("{path}&after={}", escape(&next))).await?;
+        list.items.extend(page.items);
+        list.next = page.next;
+        let new = page.missing.into_iter().filter(|one| !list.missing.contains(one));
+        list.missing.extend(new.collect::<Vec<_>>());
+    }
+    for missing in &list.missing {
+        console.note(format_args!(
+            "the transactions of {} are not listed: {}",
+            missing.node, missing.why
+        ));
+    }
+    Ok(list)
+}
+
+async fn describe(client: &Client, id: &str) -> Result<TransactionStatus, Failure> {
+    Ok(client.get(&format!("/v1/transactions/{}", escape(id))).await?)
+}
+
+async fn abort(
+    client: &Client,
+    console: &Console,
+    id: &str,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let status = describe(client, id).await?;
+    let name = printable(id);
+    let Some(started_ms) = status.started_ms else {
+        return console
+            .show(&status, |_| format!("nothing to do: {name} has no open transaction\n"));
+    };
+    if consent.dry_run {
+        return console.show(&status, |status| {
+            format!("{}\nthis transaction would be aborted\n", status_text(status))
+        });
+    }
+    console.note(status_text(&status).trim_end());
+    confirm(
+        console,
+        consent.yes,
+        "Abort this transaction? Its records are lost to read_committed consumers.",
+    )?;
+    let path = format!("/v1/transactions/{}/abort", escape(id));
+    let status: TransactionStatus = client.send(&path, &AbortRequest { started_ms }).await?;
+    console.show(&status, |_| format!("the transaction of {name} is aborted\n"))
+}
+
+async fn abort_hanging(
+    client: &Client,
+    console: &Console,
+    place: &Place,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let mut list = TransactionList { items: Vec::new(), ..list(client, console, false).await? };
+    list.hanging.retain(|one| {
+        one.topic == place.topic && place.partition.is_none_or(|index| index == one.partition.0)
+    });
+    if list.hanging.is_empty() {
+        let why = "no transaction hangs there; one that has an id is aborted by that id";
+        return Err(
+            Failure::new(Exit::Failed, "nothing was changed", why).next("walrusctl txn list")
+        );
+    }
+    if consent.dry_run {
+        return console.show(&list, |list| {
+            format!("{}\nthese transactions would be aborted\n", hanging_text(&list.hanging))
+        });
+    }
+    console.note(hanging_text(&list.hanging).trim_end());
+    confirm(
+        console,
+        consent.yes,
+        "Abort these transactions? Their records are lost to read_committed consumers.",
+    )?;
+    for HangingTransaction { topic, partition, first_offset, .. } in &list.hanging {
+        let path = format!("/v1/topics/{topic}/partitions/{partition}/abort-hanging");
+        let request = AbortHangingRequest { first_offset: *first_offset };
+        let _aborted: HangingTransaction = client.send(&path, &request).await?;
+    }
+    console.show(&list, |list| {
+        let lines = list.hanging.iter().map(|one| {
+            format!("the hanging transaction in {}/{} is aborted\n", one.topic, one.partition)
+        });
+        lines.collect::<Vec<_>>().concat()
+    })
+}
+
+fn list_text(list: &TransactionList) -> String {
+    let head = [
+        ("ID", Flush::Left),
+        ("STATE", Flush::Left),
+        ("COORDINATOR", Flush::Left),
+        ("PRODUCER", Flush::Right),
+        ("EPOCH", Flush::Right),
+        ("OPEN FOR", Flush::Right),
+        ("TIMEOUT", Flush::Right),
+        ("PARTITIONS", Flush::Left),
+    ];
+    let row = |one: &TransactionStatus| {
+        vec![
+            one.id.clone(),
+            one.state.clone(),
+            one.coordinator.to_string(),
+            one.producer_id.to_string(),
+            one.producer_epoch.to_string(),
+            one.open_ms.map_or_else(String::new, age),
+            age(one.timeout_ms.into()),
+            partitions(one),
+        ]
+    };
+    let text = table(&head, &list.items.iter().map(row).collect::<Vec<_>>());
+    match list.hanging.first() {
+        None => text,
+        Some(HangingTransaction { topic, partition, .. }) => format!(
+            "{text}\n{}next: walrusctl txn abort --hanging {topic}/{partition} --dry-run\n",
+            hanging_text(&list.hanging)
+        ),
+    }
+}
+
+fn hanging_text(hanging: &[HangingTransaction]) -> String {
+    let head = [
+        ("HANGS IN", Flush::Left),
+        ("PRODUCER", Flush::Right),
+        ("FROM OFFSET", Flush::Right),
+        ("SEEN FOR", Flush::Right),
+    ];
+    let row = |one: &HangingTransaction| {
+        let HangingTransaction { topic, partition, producer_id, first_offset, for_ms } = one;
+        vec![
+            format!("{topic}/{partition}"),
+            producer_id.to_string(),
+            first_offset.to_string(),
+            age(*for_ms),
+        ]
+    };
+    table(&head, &hanging.iter().map(row).collect::<Vec<_>>())
+}
+
+fn status_text(status: &TransactionStatus) -> String {
+    let TransactionStatus { id, coordinator, state, producer_id, producer_epoch, .. } = status;
+    let open = status.open_ms.map_or_else(String::new, |ms| {
+        format!("open for     {}\npartitions   {}\n", age(ms), partitions(status))
+    });
+    format!(
+        "id           {}\nstate        {state}\ncoordinator  {coordinator}\n\
+         producer     {producer_id}, epoch {producer_epoch}\ntimeout      {}\n{open}",
+        printable(id),
+        age(status.timeout_ms.into())
+    )
+}
+
+fn partitions(status: &TransactionStatus) -> String {
+    let named = status.partitions.join(", ");
+    match status.partitions_more {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}
