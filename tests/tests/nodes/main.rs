@@ -2,15 +2,18 @@
 //! files side by side: most of them wait more than they compute.
 
 mod cluster;
+mod compaction;
 mod console;
 mod console_acts;
 mod console_records;
+mod consumer_protocol;
 mod control_plane;
 mod crash;
 mod data_plane;
 mod fault_table;
 mod faults;
 mod fenced;
+mod follower_reads;
 mod full_disk;
 mod groups;
 mod groups_lag;

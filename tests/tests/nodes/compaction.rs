@@ -1,0 +1,144 @@
+//! Compaction on real nodes, read with librdkafka, while nodes are killed and a disk is lost.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Result, ensure};
+use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
+use walrus_load::{client, topic};
+use walrus_tests::{
+    Cluster, Node, configured, folder,
+    load::{PATIENCE, Topics, until},
+    reading::{self, Read},
+    transactions::RawProducer,
+};
+
+const TOPIC: &str = "table";
+const KEYS: usize = 40;
+const SETTINGS: &str = "segments: { check-ms: 100 }\ntransactions: { partitions: 1 }";
+
+type Table = BTreeMap<String, String>;
+
+fn create(client: &client::Cluster, copies: i32, entries: u32) -> Result<()> {
+    let configs = [
+        ("cleanup.policy", "compact"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("delete.retention.ms", "1000"),
+        ("segment.ms", "1000"),
+        ("walrus.segment.entries", &entries.to_string()),
+    ];
+    let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
+    topic::create(client, &Topics::one(TOPIC, 1), copies, &configs)
+}
+
+/// Gives every key a new value or deletes it, five times, and returns the table after that.
+fn write(client: &client::Cluster, round: usize) -> Result<Table> {
+    let mut config = client.admin()?;
+    let codec = ["none", "gzip", "snappy", "lz4"][round % 4];
+    config.set("enable.idempotence", "true").set("batch.num.messages", "15");
+    let producer: ThreadedProducer<DefaultProducerContext> =
+        config.set("compression.type", codec).create()?;
+    let mut table = Table::new();
+    for number in 0..5 * KEYS {
+        let (key, value) = (format!("k{}", number % KEYS), format!("{round}-{number}").repeat(9));
+        let mut record = BaseRecord::<str, str>::to(TOPIC).key(&key);
+        if (number + round).is_multiple_of(7) {
+            table.remove(&key);
+        } else {
+            record = record.payload(&value);
+            table.insert(key.clone(), value.clone());
+        }
+        producer.send(record).map_err(|(why, _)| why)?;
+    }
+    producer.flush(PATIENCE)?;
+    Ok(table)
+}
+
+fn table_of(read: &[Read]) -> Table {
+    let newest: BTreeMap<_, _> =
+        read.iter().map(|one| (one.key.clone(), one.value.clone())).collect();
+    newest.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
+}
+
+/// Reads the topic again and again until `is_done`. Every read has to end with `expected`.
+fn read_until(
+    client: &client::Cluster,
+    expected: &Table,
+    is_done: impl Fn(&[Read]) -> bool,
+) -> Result<()> {
+    let mut last = Ok(Vec::new());
+    let waited = until("the compaction", || {
+        last = reading::committed(client, TOPIC, 1);
+        !last.as_ref().is_ok_and(|read| table_of(read) == *expected && !is_done(read))
+    });
+    let last = last?;
+    ensure!(table_of(&last) == *expected, "read {last:?}, written {expected:?}");
+    ensure!(waited.is_ok(), "{} records are left for {} keys", last.len(), expected.len());
+    ensure!(last.is_sorted_by(|one, next| one.offset < next.offset));
+    Ok(())
+}
+
+#[test]
+fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), SETTINGS)?)?;
+    let client = cluster.client();
+    create(&client, 3, 50)?;
+    let mut table = Table::new();
+    for (round, id) in cluster.ids().into_iter().enumerate() {
+        write(&client, 2 * round)?;
+        cluster.node_mut(id).kill()?;
+        table = write(&client, 2 * round + 1)?;
+        read_until(&client, &table, |read| read.len() < 4 * KEYS)?;
+        cluster.node_mut(id).restart()?;
+        cluster.wait_until_all_are_shown()?;
+    }
+    read_until(&client, &table, |read| read.len() == table.len())?;
+
+    // A node that was away has older revisions, and has to get the newest ones.
+    let is_whole = || {
+        let health = cluster.node(1).admin_get("/v1/cluster/health");
+        health.is_ok_and(|(_, health)| health.contains(r#""findings":[]"#))
+    };
+    until("all replicas", is_whole)?;
+    for id in cluster.ids() {
+        cluster.node_mut(id).kill()?;
+    }
+    for id in [2, 3] {
+        cluster.node_mut(id).spawn()?;
+    }
+    for id in [2, 3] {
+        cluster.node_mut(id).wait_ready()?;
+    }
+    read_until(&client, &table, |read| read.len() == table.len())
+}
+
+#[test]
+fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
+    let folder = folder()?;
+    let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let client = node.cluster();
+    create(&client, 1, 1)?;
+    let mut one = RawProducer::init(node.client_address(), ("one", TOPIC), (true, 600_000))?;
+    ensure!([one.send("k", "old")?, one.send("k", "kept")?, one.end(true)?] == [0; 3]);
+    ensure!([one.send("k", "aborted")?, one.send("other", "aborted")?] == [0; 2]);
+    let table = Table::from([("k".to_owned(), "kept".to_owned())]);
+    until("the commit", || {
+        reading::committed(&client, TOPIC, 1).is_ok_and(|read| !read.is_empty())
+    })?;
+    let waits = || {
+        node.admin_get("/v1/gc")
+            .is_ok_and(|(_, gc)| gc.contains("a transaction is open since offset 3"))
+    };
+    until("the compaction waits for the transaction", waits)?;
+    read_until(&client, &table, |_| true)?;
+
+    ensure!(one.end(false)? == 0);
+    let saved = node.metric("walrus_compaction_saved_bytes_total")?;
+    until("savings", || {
+        node.metric("walrus_compaction_saved_bytes_total").is_ok_and(|now| now > saved)
+    })?;
+    read_until(&client, &table, |read| read.len() == 1)?;
+    node.kill()?;
+    node.restart()?;
+    read_until(&client, &table, |read| read.len() == 1 && read[0].offset == 1)
+}

@@ -1,0 +1,88 @@
+//! Groups with the consumer protocol (KIP-848), with librdkafka.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use walrus_load::{client, topic};
+use walrus_tests::{
+    Node, configured, folder,
+    load::{Topics, until},
+};
+
+const SETTINGS: &str =
+    "groups: { offsets-partitions: 2, consumer-heartbeat-ms: 100, initial-delay-ms: 0 }";
+
+fn member(client: &client::Cluster, protocol: &str, subscription: &str) -> Result<BaseConsumer> {
+    let mut config = client.admin()?;
+    config
+        .set("group.id", "g")
+        .set("group.protocol", protocol)
+        .set("topic.metadata.refresh.interval.ms", "200");
+    if protocol == "classic" {
+        config.set("heartbeat.interval.ms", "100");
+    }
+    let consumer: BaseConsumer = config.create()?;
+    consumer.subscribe(&[subscription])?;
+    Ok(consumer)
+}
+
+/// Polls until the members have these numbers of partitions. No partition may have two owners
+/// meanwhile.
+fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
+    let mut owned: Vec<Vec<(String, i32)>> = Vec::new();
+    let has_twice = |owned: &[Vec<(String, i32)>]| {
+        let mut all = owned.concat();
+        all.sort();
+        all.windows(2).any(|pair| pair[0] == pair[1])
+    };
+    let waited = until("the assignment", || {
+        for member in members {
+            drop(member.poll(Duration::from_millis(10)));
+        }
+        let of = |member: &&BaseConsumer| {
+            let list = member.assignment().unwrap_or_default();
+            list.elements().iter().map(|one| (one.topic().to_owned(), one.partition())).collect()
+        };
+        owned = members.iter().map(of).collect();
+        has_twice(&owned) || owned.iter().map(Vec::len).eq(shares.iter().copied())
+    });
+    ensure!(waited.is_ok() && !has_twice(&owned), "expected {shares:?}, assigned {owned:?}");
+    Ok(())
+}
+
+#[test]
+fn members_share_the_topics_of_an_expression_also_after_a_restart() -> Result<()> {
+    let folder = folder()?;
+    let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let client = node.cluster();
+    for name in ["orders-a", "other"] {
+        topic::create(&client, &Topics::one(name, 4), 1, &[])?;
+    }
+    let first = member(&client, "consumer", "^orders-.*")?;
+    settle(&[&first], &[4])?;
+    let second = member(&client, "consumer", "^orders-.*")?;
+    settle(&[&first, &second], &[2, 2])?;
+    node.kill()?;
+    node.restart()?;
+    topic::create(&client, &Topics::one("orders-b", 2), 1, &[])?;
+    settle(&[&first, &second], &[3, 3])?;
+    drop(first);
+    settle(&[&second], &[6])
+}
+
+#[test]
+fn a_running_group_changes_its_protocol_in_both_directions() -> Result<()> {
+    let folder = folder()?;
+    let node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let client = node.cluster();
+    topic::create(&client, &Topics::one("t", 6), 1, &[])?;
+    let old = member(&client, "classic", "t")?;
+    settle(&[&old], &[6])?;
+    let new = member(&client, "consumer", "t")?;
+    settle(&[&old, &new], &[3, 3])?;
+    drop(new);
+    settle(&[&old], &[6])?;
+    let other = member(&client, "classic", "t")?;
+    settle(&[&old, &other], &[3, 3])
+}
