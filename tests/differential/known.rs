@@ -53,7 +53,6 @@ fn known([cases, path, kafka, walrus]: [&'static str; 4], why: &'static str) -> 
 
 const WORDS: &str = "the code is the same, and where there is room for words we say why";
 const NO_WORDS: &str = "no words are told as null; Kafka has both";
-const TRANSACTIONS: &str = "there are no transactions: what needs one is refused by name";
 const REPEATED: &str = "the answer has a place for each that was asked for; Kafka merges them";
 const LOG_START: &str = "a refusal tells no log start: nothing was looked up";
 const PLUGIN: &str = "Kafka takes clients' metrics only with a plugin; here it is told: none";
@@ -79,15 +78,6 @@ fn writes() -> Vec<Known> {
         known(
             ["produce a batch of an unknown codec v9", "*error_code", "-1", "76"],
             "Kafka fails with an exception that has no code",
-        ),
-        known(["produce a transactional batch v9", "*error_code", "53", "42"], TRANSACTIONS),
-        known(
-            ["produce in a transaction that nobody began v9", "*error_code", "0", "42"],
-            TRANSACTIONS,
-        ),
-        known(
-            ["produce in a transaction that nobody began v9", "*base_offset", "0", "-1"],
-            TRANSACTIONS,
         ),
         known(
             ["produce a batch again v9", "*log_append_time_ms", "some", "-1"],
@@ -143,20 +133,17 @@ fn reads() -> Vec<Known> {
 fn served() -> Vec<Known> {
     let absent: &[(&[&str], &str)] = &[
         (&["38", "39", "40", "41"], "there are no delegation tokens"),
-        (&["24", "25", "26", "27", "28"], "transactions come later"),
-        (&["49"], "quotas come later"),
-        (&["68", "69"], "the group protocol of KIP-848 comes later"),
-        (&["76", "77", "78", "79", "90", "91", "92"], "share groups come later, if ever"),
+        (&["76", "77", "78", "79", "90", "91", "92"], "there are no share groups"),
         (&["83", "84", "85", "86", "87"], "what Kafka's nodes ask each other about share groups"),
-        (&["88", "89"], "groups of streams come later, if ever"),
+        (&["88", "89"], "there are no groups with Streams' own protocol"),
         (&["34"], "a node has one folder"),
         (&["80", "81"], "nodes are taken in and out by walrusctl"),
     ];
     let newer: &[(&[&str], &str)] = &[
-        (&["2"], "later versions ask for tiers that are not there"),
-        (&["3", "35", "60"], "the last version is newer than what is decoded here"),
-        (&["8", "9"], "topic ids in commits came with KIP-848's groups"),
-        (&["22", "66"], "the last version is about transactions"),
+        (&["24"], "later versions are for Kafka's nodes; here they use the peer port"),
+        (&["27"], "the last version is for Kafka's nodes; here they use the peer port"),
+        (&["2", "3", "35", "60"], "the last version is newer than what is decoded here"),
+        (&["8", "9"], "the last version names topics by id, which no client needs"),
     ];
     let key = |key: &str, suffix, [kafka, walrus]: [&'static str; 2], why| {
         let path = format!("api_keys[{key}]{suffix}");
@@ -170,7 +157,7 @@ fn served() -> Vec<Known> {
     for (some, why) in newer {
         keys.extend(some.iter().map(|one| key(one, ".max_version", ["*", "*"], why)));
     }
-    let features = "the features of Kafka's own log of metadata, and of groups that come later";
+    let features = "the features of Kafka's own log of metadata, and of share and Streams groups";
     for path in ["supported_features*", "finalized_features*"] {
         keys.push(known(["what is served v*", path, "*", "*"], features));
     }
@@ -235,15 +222,36 @@ fn tools() -> Vec<Known> {
             ["*by pages v0", "*topic_authorized_operations", "3576", "-2147483648"],
             "who may do what with a topic that is not there is not told",
         ),
-        known(["describe*transaction*", "*error_code", "*", "105"], TRANSACTIONS),
-        known(["describe*transaction*", "*producer_*", "0", "-1"], TRANSACTIONS),
-        known(["describe*transaction*", "*transaction_start_time_ms", "0", "-1"], TRANSACTIONS),
+    ]
+}
+
+fn coordinators() -> Vec<Known> {
+    let first = "the first assignment of a group has epoch 1 here, and 2 there";
+    vec![
+        known(["beat as a consumer*", "member_epoch", "2", "1"], first),
+        known(["describe a group of consumers v*", "*_epoch", "2", "1"], first),
+        known(
+            ["describe a group of consumers v*", "*regex", "\"\"", "None"],
+            "no expression is told as null",
+        ),
+        known(
+            ["beat as a consumer of an unknown group v1", "error_code", "69", "25"],
+            "the member joins again after this code, and gives up after Kafka's",
+        ),
+        known(
+            ["init during a transaction v4", "*", "*", "*"],
+            "the request waits for the abort; Kafka's client has to ask again",
+        ),
+        known(["write a plain batch within*", "*log_start_offset", "0", "-1"], LOG_START),
     ]
 }
 
 /// All of them.
 pub(crate) fn all() -> Vec<Known> {
-    [everywhere(), writes(), reads(), served(), topics(), tools()].into_iter().flatten().collect()
+    [everywhere(), writes(), reads(), served(), topics(), tools(), coordinators()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 #[cfg(test)]

@@ -124,6 +124,7 @@ def requests(topic_id, batch, transactional):
                 "includeTopicAuthorizedOperations": True}
 
     member = {"groupId": "thing", "memberId": "nobody"}
+    stranger = {"transactionalId": "thing", "producerId": 777_777}
     rule = {"resourceType": TOPIC, "resourceName": "unused", "principal": "User:unused",
             "host": "*", "operation": 3, "permissionType": ALLOW}
     which = {"resourceTypeFilter": TOPIC, "resourceNameFilter": "unused",
@@ -218,6 +219,22 @@ def requests(topic_id, batch, transactional):
             "DescribeProducers", {"topics": [{"name": "thing", "partitionIndexes": [0]}]}),
         "DescribeTransactions": Request("DescribeTransactions", {"transactionalIds": ["thing"]}),
         "ListTransactions": Request("ListTransactions", {}),
+        "AddPartitionsToTxn": Request("AddPartitionsToTxn", {
+            "v3AndBelowTransactionalId": "thing", "v3AndBelowProducerId": 777_777,
+            "v3AndBelowTopics": [{"name": "thing", "partitions": [0]}]}),
+        "AddOffsetsToTxn": Request("AddOffsetsToTxn", {**stranger, "groupId": "thing"}),
+        "EndTxn": Request("EndTxn", stranger),
+        "TxnOffsetCommit": Request("TxnOffsetCommit", {**stranger, "groupId": "thing", "topics": [
+            {"name": "gone", "partitions": [{**PARTITION, "committedOffset": 0}]}]}),
+        "WriteTxnMarkers": Request("WriteTxnMarkers", {"markers": [
+            {"producerId": 777_777, "topics": [{"name": "gone", "partitionIndexes": [0]}]}]}),
+        "ConsumerGroupHeartbeat": Request("ConsumerGroupHeartbeat", {
+            "groupId": "gone", "memberId": "nobody", "memberEpoch": 1,
+            "subscribedTopicNames": ["thing"]}),
+        "ConsumerGroupDescribe": Request("ConsumerGroupDescribe", {"groupIds": ["gone"]}),
+        "AlterClientQuotas": Request("AlterClientQuotas", {"validateOnly": True, "entries": [
+            {"entity": [{"entityType": "user", "entityName": "absent"}],
+             "ops": [{"key": "producer_byte_rate", "remove": True}]}]}),
     }
 
 

@@ -166,7 +166,7 @@ class Scene:
         until(lambda: not self.find(topic), f"{topic} is deleted")
 
     def coordinate(self):
-        """A group with an offset, and a transactional id where there are transactions."""
+        """A group with an offset, and a transactional id."""
         commit = {"groupId": "thing", "topics": [
             {"name": "thing", "partitions": [{"partitionIndex": 0, "committedOffset": 0}]}]}
 
@@ -176,11 +176,10 @@ class Scene:
 
         self.admin.ask("FindCoordinator", {"keyType": 0, "coordinatorKeys": ["thing"]})
         until(committed, "there is a group")
-        if isinstance(self.broker, Kafka):
-            begin = {"transactionalId": "thing", "transactionTimeoutMs": 60000}
-            self.admin.ask("FindCoordinator", {"keyType": 1, "coordinatorKeys": ["thing"]})
-            until(lambda: self.admin.ask("InitProducerId", begin)["ErrorCode"] == 0,
-                  "there is a transactional id")
+        begin = {"transactionalId": "thing", "transactionTimeoutMs": 60000}
+        self.admin.ask("FindCoordinator", {"keyType": 1, "coordinatorKeys": ["thing"]})
+        until(lambda: self.admin.ask("InitProducerId", begin)["ErrorCode"] == 0,
+              "there is a transactional id")
 
     def make_users(self):
         answer = self.admin.ask("AlterUserScramCredentials", {"upsertions": [

@@ -7,21 +7,18 @@ import re
 #: `\1` stands for the same words, and None for the same answer with other operations.
 Known = collections.namedtuple("Known", "request kafka walrus reason")
 
-NO_TRANSACTIONS = "there are no transactions"
 ONE_REFUSAL = "clients read the refusal of the whole request first; its parts are not repeated"
 NEVER_A_REPLICA = "a client is never a replica: it is answered as any other client"
+NOT_OF_BROKERS = "ClusterAction is a right of brokers, which do not use this request"
 NO_GROUP_CONFIGS = "groups have no configs"
 
 DIFFERENCES = [
-    Known("Produce, transactional", r"id \d+", "id 42", NO_TRANSACTIONS),
-    Known("FindCoordinator, transactional id", "0", "53", NO_TRANSACTIONS),
-    Known("InitProducerId, transactional", "0", "53", NO_TRANSACTIONS),
-    Known("DescribeTransactions", r"\d+ thing", "105 thing", NO_TRANSACTIONS),
-    Known("ListTransactions", "0 thing", "0", NO_TRANSACTIONS),
     Known("Fetch, as a replica", "0 thing .*", "0 thing 0", NEVER_A_REPLICA),
     Known("Fetch, as a replica", "0 thing .*", "0 thing 29", NEVER_A_REPLICA),
-    Known("OffsetForLeaderEpoch", "thing 0", "thing 29",
-          "ClusterAction is a right of brokers, which do not use this request"),
+    Known("OffsetForLeaderEpoch", "thing 0", "thing 29", NOT_OF_BROKERS),
+    Known("WriteTxnMarkers", "gone 3", "gone 31", NOT_OF_BROKERS),
+    Known("ConsumerGroupHeartbeat", "69", "25",
+          "a member of an unknown group joins again after this code"),
     Known("Metadata, creates a topic", r"3 gone no-id( may.*)", r"0 gone id 0\1",
           "the topic is created before the answer, not after it"),
     Known("Metadata, missing topic", r"(3 gone no-id) may.*", r"\1",

@@ -2,12 +2,9 @@
 distribution has, and the programs of `examples/` where their folder is given (they are in no
 package).
 
-An example fails that says something else than on Kafka, or ends otherwise. What Walrus has not is
-listed with the words of the failure and the reason: an example that is listed and passes is taken
-from the list.
+An example fails that says something else than on Kafka, or ends otherwise.
 """
 
-import collections
 import hashlib
 import re
 import shutil
@@ -32,13 +29,6 @@ PROGRAMS = {
 #: An example that takes longer hangs; each takes a second or two, those of groups a few.
 PATIENCE_S = 30
 RECORDS = 12
-
-#: Words of what it fails with, and why.
-Known = collections.namedtuple("Known", "words reason")
-#: Where the broker is Walrus.
-WALRUS = {
-    "transactions": Known("does not support transactions", "there are no transactions"),
-}
 
 
 class Failed(Exception):
@@ -402,19 +392,12 @@ def checked(examples, folder):
 
 def attempt(name, case, bench, tally):
     began = time.monotonic()
-    known = None if bench.broker.kind == "kafka" else WALRUS.get(name)
     try:
         case(bench)
     except Failed as why:
         first, _, rest = str(why).partition("\n")
-        if known and re.search(known.words, str(why)):
-            tally.known(name, f"fails, as listed: {known.reason}")
-        else:
-            tally.fail(name, first, rest)
+        tally.fail(name, first, rest)
     else:
-        if known:
-            tally.fail(name, f"passes: take it from the list ({known.reason})", "")
-            return
         tally.passed += 1
         tally.say(name, f"passed in {time.monotonic() - began:.0f} s")
 

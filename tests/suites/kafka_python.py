@@ -21,8 +21,6 @@ TEST_TIMEOUT_S, SUITE_TIMEOUT_S = 60, 170
 #: report has, and why.
 Known = collections.namedtuple("Known", "outcome words reason")
 
-NO_TRANSACTIONS = Known("failed", "TransactionalIdAuthorizationFailed",
-                        "there are no transactions")
 OWN_KAFKA = Known("skipped", "Testing on external Kafka Broker",
                   "starts a Kafka of its own with SASL")
 OWN_TLS = Known("failed", "FileNotFoundError|no Kafka is started here",
@@ -44,8 +42,6 @@ WALRUS = {
     "admin::test_alter_replica_log_dirs":
         Known("failed", "does not support the 'AlterReplicaLogDirsRequest'",
               "a node has one folder: no replica can move to another"),
-    "producer::test_transactional_producer_messages": NO_TRANSACTIONS,
-    "producer::test_transactional_producer_offsets": NO_TRANSACTIONS,
 }
 #: Where it is three nodes, which are 1 to 3.
 THREE = {

@@ -2,11 +2,13 @@
 
 #![expect(clippy::too_many_lines, reason = "tables: a row for each case")]
 
+mod consumers;
 mod groups;
 mod offsets;
 mod reads;
 mod tools;
 mod topics;
+mod transactions;
 mod writes;
 
 use std::{fmt::Debug, io::ErrorKind, net::SocketAddr};
@@ -85,6 +87,8 @@ pub(crate) fn all() -> Vec<Case> {
         offsets::cases(),
         topics::cases(),
         tools::cases(),
+        consumers::cases(),
+        transactions::cases(),
     ];
     tables.into_iter().flatten().collect()
 }

@@ -278,10 +278,6 @@ fn producing() -> Vec<Case> {
         case("describe an unknown topic's producers", &[0], nothing, |_| {
             producers("not-there", &[0])
         }),
-        case("describe an unknown transaction", &[0], nothing, |_| {
-            DescribeTransactionsRequest::default()
-                .with_transactional_ids(vec![TransactionalId(text("t"))])
-        }),
         case("describe a transaction without a name", &[0], nothing, |_| {
             DescribeTransactionsRequest::default()
                 .with_transactional_ids(vec![TransactionalId(text(""))])
