@@ -2,7 +2,7 @@
 
 Every row is the median over the rounds with the least and the greatest beside it. The same files
 give the same text, so `run 1 --check` and its like can hold BENCHMARKS.md against them.
-Which rows there are is told by `rows.py`, `rows3.py` and `rows_groups.py`.
+Which rows there are is told by the files `rows*.py`.
 """
 
 import json
