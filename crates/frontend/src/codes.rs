@@ -245,7 +245,9 @@ impl From<&Unconfirmed> for Refusal {
         let code = match unconfirmed {
             Unconfirmed::Refused(TransactionError::Fenced) => ResponseError::InvalidProducerEpoch,
             Unconfirmed::Refused(error) => return Self::from(error),
-            Unconfirmed::Unavailable(_) => ResponseError::NotEnoughReplicas,
+            Unconfirmed::Unavailable(_) | Unconfirmed::Overtaken => {
+                ResponseError::NotEnoughReplicas
+            }
         };
         Self::new(code, unconfirmed.to_string())
     }

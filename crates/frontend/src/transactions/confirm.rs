@@ -44,6 +44,9 @@ pub enum Unconfirmed {
     /// The same batch may succeed later.
     #[error("the transaction coordinator has not confirmed the transaction: {0}")]
     Unavailable(String),
+    /// The same batch may succeed later.
+    #[error("a marker was written while the transaction coordinator was asked")]
+    Overtaken,
 }
 
 impl Shards<Shard> {
@@ -54,9 +57,25 @@ impl Shards<Shard> {
         broker: &Arc<Broker>,
         of: Confirmation<'_>,
     ) -> Vec<(usize, Unconfirmed)> {
+        let mut unconfirmed = self.confirm_once(broker, of, 0..of.partitions.len()).await;
+        // The marker of the previous transaction often arrives while the coordinator is asked.
+        let is_overtaken = |(_, why): &mut (usize, _)| matches!(why, Unconfirmed::Overtaken);
+        let again: Vec<usize> =
+            unconfirmed.extract_if(.., is_overtaken).map(|(at, _)| at).collect();
+        unconfirmed.extend(self.confirm_once(broker, of, again.into_iter()).await);
+        unconfirmed
+    }
+
+    async fn confirm_once(
+        &self,
+        broker: &Arc<Broker>,
+        of: Confirmation<'_>,
+        places: impl Iterator<Item = usize>,
+    ) -> Vec<(usize, Unconfirmed)> {
         let Confirmation { transactional_id, producer, add, partitions } = of;
         let (mut asked, mut named) = (Vec::new(), Vec::new());
-        for (at, (topic, partition)) in partitions.iter().enumerate() {
+        for at in places {
+            let (topic, partition) = &partitions[at];
             let log_end = partition.with_leader(|leader| {
                 let is_open = leader.producers().transactions().is_open(producer);
                 (!is_open).then(|| leader.cursors().log_end())
@@ -82,7 +101,7 @@ impl Shards<Shard> {
             };
             let permit = Permit { producer, serial, asked_at };
             let is_valid = partitions[at].1.with_leader(|leader| leader.permit(permit));
-            (!is_valid).then(|| (at, Unconfirmed::Unavailable("a marker came in between".into())))
+            (!is_valid).then_some((at, Unconfirmed::Overtaken))
         };
         asked.into_iter().filter_map(permit).collect()
     }

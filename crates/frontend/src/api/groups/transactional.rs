@@ -87,7 +87,7 @@ async fn add(
     match frontend.transactions.confirm(frontend, of).await.pop() {
         None => {}
         // With this code clients retry at the same node.
-        Some((_, why @ Unconfirmed::Unavailable(_))) => {
+        Some((_, why @ (Unconfirmed::Unavailable(_) | Unconfirmed::Overtaken))) => {
             return Err(Refusal::new(ResponseError::CoordinatorLoadInProgress, why.to_string()));
         }
         Some((_, why)) => {

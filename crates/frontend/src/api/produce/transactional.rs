@@ -87,7 +87,7 @@ pub(super) async fn confirm(
     let unconfirmed =
         frontend.transactions.confirm(frontend, of).await.into_iter().map(|(at, why)| {
             let id = partitions[at].1.id();
-            if matches!(why, Unconfirmed::Unavailable(_)) {
+            if !matches!(why, Unconfirmed::Refused(_)) {
                 let (refused, now) = (&frontend.leader_context().refused, frontend.clock.uptime());
                 refused.note(id, &headers[at], &AppendFailure::Unverified, now);
             }
