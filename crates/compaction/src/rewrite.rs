@@ -21,7 +21,7 @@ use walrus_types::{
 };
 use walrus_wire::records::{Record, Records, deflate};
 
-use crate::{error::CompactionError, survivors::Survivors};
+use crate::{error::CompactionError, mark::Counted, survivors::Survivors};
 
 /// Records of successive batches are collected into one of this size, before compression.
 const BATCH_BYTES: usize = 64 << 10;
@@ -51,6 +51,16 @@ impl Rewriting {
     #[must_use]
     pub const fn new(base: Offset, epoch: Epoch, number: u64) -> Self {
         Self { epoch, end: base, number, filling: None, finished: Vec::new() }
+    }
+
+    /// Passes over the next segment of the input if none of its records stays. Returns whether it
+    /// did: then that segment must not be read.
+    pub fn skips(&mut self, segment: &Counted, survivors: &Survivors) -> bool {
+        let is_dead = survivors.among(segment.records.clone()) == 0;
+        if is_dead {
+            self.number = segment.records.end;
+        }
+        is_dead
     }
 
     /// Reads the next whole batches of the input.

@@ -61,11 +61,12 @@ impl Sorter {
 
     /// Sorts the buffer and keeps the greatest entry of each hash.
     fn keep_greatest(&mut self) {
-        self.entries.sort_unstable();
+        self.entries
+            .sort_unstable_by_key(|[high, low, _]| u128::from(*high) << 64 | u128::from(*low));
         self.entries.dedup_by(|later, kept| {
             let is_same = later[..2] == kept[..2];
             if is_same {
-                *kept = *later;
+                kept[2] = kept[2].max(later[2]);
             }
             is_same
         });

@@ -13,7 +13,7 @@ pub struct CompactionConfig {
 
 impl Default for CompactionConfig {
     fn default() -> Self {
-        Self { mib_per_second: 200, memory_mib: 64 }
+        Self { mib_per_second: 500, memory_mib: 64 }
     }
 }
 

@@ -16,8 +16,8 @@ use crate::{
     rpc::{self, Answer, NodeRequest},
 };
 
-/// Batches are sent in pieces of about this size.
-pub(super) const PIECE_BYTES: usize = 1 << 20;
+/// Batches are sent in pieces of about this size. Producers share a flush with one piece at most.
+pub(super) const PIECE_BYTES: usize = 256 << 10;
 /// How long a replica may take for a piece. For the last one it reads the whole segment again.
 const PIECE_MAX: Duration = Duration::from_secs(120);
 
@@ -51,14 +51,13 @@ impl Output {
     ) -> Result<(), PeerError> {
         self.hash.write(&batches);
         self.bytes += u64::try_from(batches.len()).expect("a length fits");
-        // Decompressed and compressed again, one read may have grown beyond a message.
         let (mut from, mut to) = (0, 0);
         let headers: Vec<_> =
             batch::batches(&batches).flatten().map(|(header, _)| header).collect();
         for header in headers {
             self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
             to += header.batch_bytes;
-            if to - from >= 2 * PIECE_BYTES || to == batches.len() {
+            if to - from >= PIECE_BYTES || to == batches.len() {
                 self.send(broker, None, batches.slice(from..to)).await?;
                 from = to;
             }

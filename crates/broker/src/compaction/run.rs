@@ -1,9 +1,10 @@
 //! One run over one partition.
 
-use std::{ops::Range, sync::Arc};
+use std::{io, ops::Range, sync::Arc, thread};
 
 use bytes::Bytes;
-use tokio::time::Instant;
+use rustix::{process::setpriority_process, thread::gettid};
+use tokio::{sync::oneshot, time::Instant};
 use walrus_compaction::{
     CompactionError, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
@@ -46,7 +47,9 @@ pub(super) enum RunError {
     Refused(#[from] CompactRefusal),
     #[error("cleanup.policy of the topic has changed")]
     NotCompacted,
-    #[error("the broker is stopping")]
+    #[error("a thread cannot be started: {0}")]
+    Thread(io::Error),
+    #[error("its thread has ended without a result")]
     Stopped,
 }
 
@@ -149,7 +152,10 @@ impl<'a> Run<'a> {
         let mut output = Output::new(segment, end, self.replicas(group.clone())?);
         let mut rewriting =
             Rewriting::new(first.base, first.epoch, marked.segments[group.start].records.start);
-        for one in &inputs {
+        for (one, counted) in inputs.iter().zip(&marked.segments[group]) {
+            if rewriting.skips(counted, &marked.survivors) {
+                continue;
+            }
             let mut input = Input::open(self.broker, id, one);
             while let Some(pieces) = self.read(&mut input).await? {
                 let marked = Arc::clone(marked);
@@ -237,9 +243,18 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Runs `work` on a blocking thread.
+/// Runs `work` on a thread of its own, which gives way to those that serve clients. A thread of the
+/// runtime could not get its priority back.
 async fn compute<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, CompactionError> + Send + 'static,
 ) -> Result<T, RunError> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(|_stopped| RunError::Stopped)??)
+    const NICE: i32 = 10;
+    let (done, result) = oneshot::channel();
+    let started = thread::Builder::new().name("compaction".into()).spawn(move || {
+        // If the process is nicer already, this fails and nothing is lost.
+        let _lowered = setpriority_process(Some(gettid()), NICE);
+        drop(done.send(work()));
+    });
+    started.map_err(RunError::Thread)?;
+    Ok(result.await.map_err(|_panicked| RunError::Stopped)??)
 }

@@ -322,7 +322,11 @@ impl Pace {
         let bytes = u64::try_from(bytes).expect("a length fits");
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         // Time without reads is not saved up for a burst.
-        self.due = (self.due + takes).max(Instant::now());
-        sleep_until(self.due).await;
+        let now = Instant::now();
+        self.due = (self.due + takes).max(now);
+        // Even a sleep until now lasts until the timer's next millisecond.
+        if self.due > now {
+            sleep_until(self.due).await;
+        }
     }
 }

@@ -149,8 +149,10 @@ impl World {
             let (inputs, first) = (&plan.inputs[group.clone()], plan.inputs[group.start].0);
             let mut rewriting =
                 Rewriting::new(first.base, first.epoch, marked.segments[group.start].records.start);
-            for (key, _) in inputs {
-                rewriting.read(&self.files[key], &marked.survivors).unwrap();
+            for ((key, _), counted) in inputs.iter().zip(&marked.segments[group]) {
+                if !rewriting.skips(counted, &marked.survivors) {
+                    rewriting.read(&self.files[key], &marked.survivors).unwrap();
+                }
             }
             rewriting.finish(inputs.last().unwrap().1.end);
             let file = rewriting.take();

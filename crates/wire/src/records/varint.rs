@@ -1,6 +1,7 @@
 //! The zigzag varints of records.
 
 /// Reads a varint of at most 32 bits. `None` if it is cut off or too long.
+#[inline]
 pub(super) fn read_i32(rest: &mut &[u8]) -> Option<i32> {
     // Almost every length of a small record is one byte.
     if let Some((&byte, after)) = rest.split_first()
@@ -37,6 +38,7 @@ fn read_raw(rest: &mut &[u8], bytes_max: usize) -> Option<u64> {
 
 /// Reads a length and as many bytes. `Some(None)` is the length -1, which is null.
 #[expect(clippy::option_option, reason = "damaged, null and bytes are three different results")]
+#[inline]
 pub(super) fn read_bytes<'a>(rest: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let mut after = *rest;
     let length = read_i32(&mut after)?;
