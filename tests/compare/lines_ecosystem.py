@@ -74,7 +74,7 @@ def compaction(keys, versions, value_bytes):
         for topic in (bench.topic, "quiet"):
             bench.create(topic, 1)
         report = measure(bench, "compaction", keys=bench.quicker(keys, 10_000), versions=versions,
-                         value_bytes=value_bytes, **{"for": "10m"})
+                         value_bytes=value_bytes, **{"for": "4m"})
         with open(f"/proc/{bench.broker.pid}/status") as status:
             peak = next(line for line in status if line.startswith("VmHWM"))
         return {**report, "rss_peak_kib": int(peak.split()[1])}

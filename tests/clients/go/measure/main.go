@@ -72,6 +72,12 @@ func (l *latencies) add(took time.Duration) {
 	l.all = append(l.all, took)
 }
 
+func (l *latencies) count() int {
+	l.Lock()
+	defer l.Unlock()
+	return len(l.all)
+}
+
 // take returns the quantiles so far, and begins again.
 func (l *latencies) take() report {
 	l.Lock()

@@ -30,7 +30,10 @@ func members() report {
 	joined := time.Since(began)
 
 	go steady(&produced, *topic, *partitions, 200)
-	time.Sleep(*warmup)
+	// Members begin to fetch some seconds after they have their partitions.
+	for delays.count() < *partitions*2 {
+		time.Sleep(*warmup)
+	}
 	delays.take()
 	began = time.Now()
 	for at := range min(restarts, len(group)) {

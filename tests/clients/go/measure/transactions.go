@@ -12,7 +12,13 @@ import (
 func transactions() report {
 	var producers []*kgo.Client
 	for number := range *clients {
-		producer := connect(kgo.TransactionalID(fmt.Sprint(*topic, "-", number)))
+		producer := connect(
+			kgo.TransactionalID(fmt.Sprint(*topic, "-", number)),
+			// With its defaults, the client's pauses after a retriable error would be measured.
+			kgo.MetadataMinAge(10*time.Millisecond),
+			kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
+			kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
+		)
 		_, _, err := producer.ProducerID(ctx)
 		check(err)
 		producers = append(producers, producer)
@@ -41,6 +47,6 @@ func transactions() report {
 		})
 	}
 	running.Wait()
-	perSecond := float64(len(commits.all)) / measured.Seconds()
+	perSecond := float64(commits.count()) / measured.Seconds()
 	return report{"commits_per_s": perSecond, "latency": commits.take(), "whole": whole.take()}
 }
