@@ -194,6 +194,48 @@ pub enum Entry {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         asked: Option<u64>,
     },
+    /// A transaction has ended, as far as its producer knows.
+    Transaction {
+        t: u64,
+        /// Its number, unique among all runs.
+        x: u64,
+        /// The topic of its first record.
+        topic: String,
+        /// The partition of its first record.
+        p: i32,
+        ending: Ending,
+        /// Its acknowledged records, in all partitions. They are numbered from 0.
+        records: u64,
+        /// The records whose offsets it commits, each as a transaction and a number.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        inputs: Vec<(u64, u64)>,
+    },
+    /// Reader `r`, which has `read_committed` and never seeks, received a record of a transaction.
+    ReadCommitted {
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+        /// The transaction.
+        x: u64,
+        /// The number of the record in it.
+        n: u64,
+    },
+}
+
+/// What a producer knows about the result of its transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Ending {
+    /// Its commit was acknowledged.
+    Committed,
+    /// It never asked for a commit.
+    Aborted,
+    /// It asked for a commit, and got an error or no response.
+    Unknown,
 }
 
 /// What a writer's acknowledgements mean.

@@ -10,6 +10,14 @@ pub enum Kind {
     Lost,
     /// The log lacks a record that was read before.
     Vanished,
+    /// A `read_committed` consumer received a record of an aborted transaction (G1a).
+    AbortedRead,
+    /// The log has some records of a transaction, but not all (G1b).
+    Torn,
+    /// Transactions have read each other's records (G1c).
+    Circular,
+    /// Two transactions that took effect have consumed the same record.
+    ProcessedTwice,
     /// Two records at one offset.
     Inconsistent,
     /// A record at another offset than the one at which it was acknowledged or read before.
@@ -48,9 +56,13 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, the worst first.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 23] = [
         Self::Lost,
         Self::Vanished,
+        Self::AbortedRead,
+        Self::Torn,
+        Self::Circular,
+        Self::ProcessedTwice,
         Self::Inconsistent,
         Self::Moved,
         Self::Duplicate,
@@ -81,6 +93,12 @@ impl Kind {
         match self {
             Self::Lost => "acknowledged records are missing from the log",
             Self::Vanished => "records that were read are missing from the log",
+            Self::AbortedRead => {
+                "read_committed consumers received records of aborted transactions"
+            }
+            Self::Torn => "only a part of a transaction is in the log",
+            Self::Circular => "transactions depend on their own results",
+            Self::ProcessedTwice => "two transactions have consumed the same record",
             Self::Inconsistent => "offsets have two records",
             Self::Moved => "records changed their offsets",
             Self::Duplicate => "records are in the log twice",
@@ -107,6 +125,10 @@ impl Kind {
             Self::Lost | Self::Vanished | Self::Inconsistent | Self::Moved | Self::Gap => {
                 "walrusctl segment chain TOPIC/PARTITION shows which nodes had the offset; read their \
                  logs at that time"
+            }
+            Self::AbortedRead | Self::Torn | Self::Circular | Self::ProcessedTwice => {
+                "walrusctl txn list --all shows the coordinator of the transactional id; read its log at \
+                 that time"
             }
             Self::Duplicate | Self::Reordered => {
                 "look for a change of leader at that time; the new leader has to know the last sequence \

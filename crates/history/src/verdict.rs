@@ -84,4 +84,12 @@ pub struct Seen {
     pub bounds: u64,
     /// Records that the text protocol returned.
     pub delivered: u64,
+    /// Transactions, whatever their result.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub transactions: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }

@@ -127,6 +127,9 @@ fn text(Verdict { seen, anomalies }: &Verdict) -> String {
          read          {read}; after the run: {read_back}\n",
         seen.partitions
     );
+    if seen.transactions > 0 {
+        text += &format!("transactions  {}\n", seen.transactions);
+    }
     if *pruned > 0 {
         text += &format!("deleted       {pruned} by retention\n");
     }

@@ -9,6 +9,7 @@ use super::{
     records::{self, What},
     sort::Sorter,
     tally::Tally,
+    transactions::{Read, Transaction, Transactions},
 };
 use crate::{
     entry::{Entry, Promise, Span},
@@ -24,6 +25,7 @@ pub(super) struct Intake {
     pub(super) events: Sorter<7>,
     pub(super) seen: Seen,
     pub(super) tally: Tally,
+    pub(super) transactions: Transactions,
 }
 
 impl Intake {
@@ -51,11 +53,7 @@ impl Intake {
                 let (reader, when, _) = self.when(t, r, p)?;
                 Ok(self.joined.lose(&mut self.events, reader, when.place)?)
             }
-            Entry::Stops { t, r, p } => {
-                let (reader, when, _) = self.when(t, r, p)?;
-                self.joined.end_read(&mut self.events, reader, when.place)?;
-                Ok(event::write(&mut self.events, when, reader, Event::Stops)?)
-            }
+            Entry::Stops { t, r, p } => self.stops(t, r, p),
             Entry::Bounds { t, r, p, start, end, asked } => {
                 let (start, end) = (offset(start)?, offset(end)?);
                 self.seen.bounds += 1;
@@ -76,6 +74,14 @@ impl Intake {
                 let (reader, when, _) = self.when(t, r, p)?;
                 let fetched = Event::Fetched { offset: o.map(offset).transpose()?, asked };
                 Ok(event::write(&mut self.events, when, reader, fetched)?)
+            }
+            Entry::Transaction { x, topic, p, ending, records, inputs, .. } => {
+                let place = Place::new(self.clients.topic(&topic)?, p);
+                self.seen.transactions += 1;
+                Ok(self.transactions.add(x, Transaction { ending, records, inputs, place })?)
+            }
+            Entry::ReadCommitted { t, r, p, o, x, n } => {
+                self.read_committed((t, r), (p, o), (x, n))
             }
             Entry::Unanswered { r, .. } => {
                 let topic = self.clients.reader(r)?.1.topic;
@@ -142,6 +148,18 @@ impl Intake {
         Ok(())
     }
 
+    fn read_committed(
+        &mut self,
+        (t, r): (u64, u64),
+        (p, o): (i32, i64),
+        record: (u64, u64),
+    ) -> Result<(), Refusal> {
+        offset(o)?;
+        let (reader, when, last) = self.when(t, r, p)?;
+        *(if last { &mut self.seen.read_back } else { &mut self.seen.read }) += 1;
+        Ok(self.transactions.read(Read { t, reader, at: (when.place, o), record })?)
+    }
+
     fn foreign(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
         // The text protocol returns no offsets.
@@ -160,6 +178,12 @@ impl Intake {
         let (reader, when, _) = self.when(t, r, p)?;
         self.joined.end_read(&mut self.events, reader, when.place)?;
         Ok(event::write(&mut self.events, when, reader, Event::Starts { offset })?)
+    }
+
+    fn stops(&mut self, t: u64, r: u64, p: i32) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(t, r, p)?;
+        self.joined.end_read(&mut self.events, reader, when.place)?;
+        Ok(event::write(&mut self.events, when, reader, Event::Stops)?)
     }
 
     /// The number of a reader, the partition and time of its entry, and whether it reads everything

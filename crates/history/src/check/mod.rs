@@ -4,7 +4,7 @@
 //! high watermarks, commits), by writer and number (`records`: lost, duplicate and moved records)
 //! and by offset (`offsets`: two records at one offset). Items that do not fit in memory are sorted
 //! in temporary files. So the memory depends on the number of clients and partitions, not on the
-//! number of records.
+//! number of records. Only `transactions` keeps its records in memory, up to a limit.
 
 mod clients;
 mod error;
@@ -22,6 +22,7 @@ mod tally;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod transactions;
 
 use std::{
     env,
@@ -34,6 +35,7 @@ pub use self::error::Error;
 use self::{
     clients::Clients, error::Refusal, intake::Intake, joined::Joined, offsets::Offsets,
     partitions::Partitions, records::Records, sort::Sorter, tally::Tally, timeline::Timeline,
+    transactions::Transactions,
 };
 use crate::{
     entry::Entry,
@@ -96,6 +98,7 @@ impl Checker {
             events: Sorter::new(&limits.folder, sixth),
             seen: Seen::default(),
             tally: Tally::default(),
+            transactions: Transactions::default(),
         };
         Self { limits: limits.clone(), intake }
     }
@@ -172,6 +175,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         mut events,
         mut seen,
         mut tally,
+        transactions,
     } = intake;
     joined.write_all(&mut events)?;
     let handover_us = u64::try_from(limits.handover.as_micros()).unwrap_or(u64::MAX);
@@ -193,6 +197,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     }
     .judge(records)?;
     offsets.judge(&clients, &mut tally)?;
+    transactions.judge(&clients, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);
     Ok(Verdict { seen, anomalies: tally.finish() })

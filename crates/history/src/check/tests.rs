@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    entry::{Promise, Span},
+    entry::{Ending, Promise, Span},
     verdict::Kind,
 };
 
@@ -281,4 +281,54 @@ fn members_may_share_a_partition_during_a_rebalance() {
     let handover = Duration::from_secs(90);
     let verdict = judged(&history(&shared(60)), &Limits { handover, ..limits() });
     assert!(verdict.is_clean(), "{verdict:?}");
+}
+
+/// `commit 1 2` is transaction 1 with two records, `commit 1 2 7.0` one that has consumed record 0 of
+/// transaction 7; also `abort` and `unknown`. `z 1.0@5`: reader z got record 0 of it at offset 5.
+fn of_transaction(line: &str) -> Entry {
+    let words: Vec<&str> = line.split([' ', '@']).collect();
+    let record = |word: &&str| {
+        let (x, n) = word.split_once('.').unwrap();
+        (x.parse().unwrap(), n.parse().unwrap())
+    };
+    let ending = match words[0] {
+        "commit" => Ending::Committed,
+        "abort" => Ending::Aborted,
+        "unknown" => Ending::Unknown,
+        reader => {
+            let (r, (x, n)) = (id(reader.chars().next().unwrap()), record(&words[1]));
+            return Entry::ReadCommitted { t: 1, r, p: 0, o: words[2].parse().unwrap(), x, n };
+        }
+    };
+    let (x, records) = (words[1].parse().unwrap(), words[2].parse().unwrap());
+    let inputs = words[3..].iter().map(record).collect();
+    Entry::Transaction { t: 1, x, topic: "t".into(), p: 0, ending, records, inputs }
+}
+
+#[test]
+fn a_transaction_is_read_whole_once_and_only_if_it_may_have_been_committed() {
+    for (lines, expected) in [
+        ("commit 1 2, c 1.0@0, c 1.1@4, z 1.0@0, z 1.1@4", &[][..]),
+        ("abort 1 1, unknown 2 2, unknown 3 1, z 3.0@9", &[]),
+        ("abort 1 1, z 1.0@0", &[Kind::AbortedRead]),
+        ("commit 1 2", &[Kind::Lost]),
+        ("commit 1 2, z 1.0@0", &[Kind::Torn]),
+        ("unknown 1 2, z 1.1@0", &[Kind::Torn]),
+        ("commit 1 1, z 1.0@0, z 1.0@1", &[Kind::Duplicate]),
+        ("commit 1 1, z 1.0@0, z 1.1@1", &[Kind::Foreign]),
+        ("z 1.0@0", &[Kind::Foreign]),
+        ("unknown 1 1, c 1.0@0", &[Kind::Vanished]),
+        ("unknown 1 1, commit 2 1, c 1.0@0, z 2.0@0", &[Kind::Inconsistent]),
+        ("commit 1 1, c 1.0@0, c 1.0@0, z 1.0@0", &[Kind::Repeated]),
+        ("commit 1 3, c 1.0@0, c 1.2@2, z 1.0@0, z 1.1@1, z 1.2@2", &[Kind::Skipped]),
+        ("commit 1 1, z 1.0@0, abort 2 0 1.0, commit 3 0 1.0", &[]),
+        ("commit 1 1, z 1.0@0, commit 2 0 1.0, unknown 3 1 1.0, z 3.0@1", &[Kind::ProcessedTwice]),
+        ("commit 1 1 2.0, commit 2 1 1.0, z 1.0@0, z 2.0@1", &[Kind::Circular]),
+    ] {
+        let entries: Vec<Entry> =
+            history("").into_iter().chain(lines.split(", ").map(of_transaction)).collect();
+        let found: Vec<Kind> =
+            judged(&entries, &limits()).anomalies.iter().map(|one| one.kind).collect();
+        assert_eq!(found, expected, "{lines}");
+    }
 }

@@ -19,13 +19,13 @@ struct Rule {
 const RULES: [Rule; 10] = [
     Rule {
         what: "every acknowledged record is in the log",
-        broken_by: &[Kind::Lost, Kind::Vanished],
+        broken_by: &[Kind::Lost, Kind::Vanished, Kind::Torn],
         exercised: |seen| seen.read_back.min(seen.acked),
         wanted: |does| promises(does, &[Acks::Idempotent, Acks::All]),
     },
     Rule {
         what: "every record of an idempotent producer is in the log once, in the order of sending",
-        broken_by: &[Kind::Duplicate, Kind::Reordered],
+        broken_by: &[Kind::Duplicate, Kind::Reordered, Kind::ProcessedTwice],
         exercised: |seen| seen.read_back,
         wanted: |does| promises(does, &[Acks::Idempotent]),
     },
@@ -37,7 +37,7 @@ const RULES: [Rule; 10] = [
     },
     Rule {
         what: "the log has only records that clients sent, unchanged, and no refused ones",
-        broken_by: &[Kind::RefusedButRead, Kind::Foreign],
+        broken_by: &[Kind::RefusedButRead, Kind::Foreign, Kind::AbortedRead, Kind::Circular],
         exercised: |seen| seen.read_back + seen.read + seen.delivered,
         wanted: |does| matches!(does, Does::Produce(_) | Does::Text(_)),
     },

@@ -27,7 +27,8 @@ pub(crate) struct Partition {
     held: Vec<(Offset, Message)>,
     stable: Offset,
     position: Offset,
-    pub(crate) read: Vec<Value>,
+    /// What the consumer has got, with the offsets.
+    pub(crate) read: Vec<(Offset, Value)>,
 }
 
 fn lead(epoch: i32, table: ProducerTable) -> PartitionLeader {
@@ -197,10 +198,17 @@ impl Partition {
             if header.marker.is_some_and(|marker| marker.ending == Ending::Abort) {
                 aborted.remove(&header.producer_id);
             }
-            self.read.extend(value.filter(|_| !aborted.contains(&header.producer_id)));
+            let value = value.filter(|_| !aborted.contains(&header.producer_id));
+            self.read.extend(value.map(|value| (header.base_offset, value)));
         }
         self.position = to;
         index(to) == self.log.len()
+    }
+
+    /// A new consumer begins at the start. Returns what the last one has got.
+    pub(crate) fn read_again(&mut self) -> Vec<(Offset, Value)> {
+        self.position = Offset::ZERO;
+        std::mem::take(&mut self.read)
     }
 
     /// The coordinator epochs of each producer's markers never fall.

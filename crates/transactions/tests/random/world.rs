@@ -2,10 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use walrus_history::{
+    check::{Checker, Limits},
+    entry::{Ending, Entry},
+    verdict::Anomaly,
+};
 use walrus_testing::seeds::Reached;
 use walrus_transactions::{At, Protocol, Record, State, Transaction, TransactionError};
 use walrus_types::{
-    ProducerEpoch, ProducerId, TimestampMs, UptimeMs, chance::Chance, marker::Producer,
+    Offset, ProducerEpoch, ProducerId, TimestampMs, UptimeMs, chance::Chance, marker::Producer,
 };
 
 use crate::{
@@ -189,26 +194,36 @@ impl World {
         let open: Vec<_> =
             self.shard.decider.list().filter(|(_, one)| one.state.is_open()).collect();
         assert!(open.is_empty(), "the coordinator has not ended {open:?}");
-        let mut read = vec![Vec::new(); self.attempts.len()];
-        for partition in &mut self.partitions {
-            assert!(
-                (0..10_000).any(|_| partition.fetch(100)),
-                "a transaction hangs after {:?}",
-                partition.read.last()
-            );
-            partition.check_markers();
-            partition.read.iter().for_each(|(attempt, place)| read[*attempt].push(*place));
+        let mut checker = Checker::new(&Limits::default());
+        for (r, last) in [(0, false), (1, true)] {
+            let (workload, topic) = ("read".to_owned(), "t".to_owned());
+            checker
+                .push(Entry::Reader { t: 0, id: r, workload, topic, group: None, last })
+                .unwrap();
+            for (p, partition) in (0..).zip(&mut self.partitions) {
+                assert!((0..10_000).any(|_| partition.fetch(100)), "a transaction hangs");
+                partition.check_markers();
+                for (Offset(o), (x, n)) in partition.read_again() {
+                    let (x, n) = (x.try_into().unwrap(), n.try_into().unwrap());
+                    checker.push(Entry::ReadCommitted { t: 0, r, p, o, x, n }).unwrap();
+                }
+            }
         }
-        for (attempt, mut places) in self.attempts.iter().zip(read) {
-            places.sort_unstable();
-            let is_whole = places.iter().copied().eq(0..attempt.records);
-            let (event, is_right) = match (attempt.committed, attempt.asked_to_commit) {
-                (true, _) => ("committed", is_whole),
-                (false, true) => ("unknown", is_whole || places.is_empty()),
-                (false, false) => ("aborted", places.is_empty()),
+        for (x, attempt) in (0..).zip(&self.attempts) {
+            let (event, ending) = match (attempt.committed, attempt.asked_to_commit) {
+                (true, _) => ("committed", Ending::Committed),
+                (false, true) => ("unknown", Ending::Unknown),
+                (false, false) => ("aborted", Ending::Aborted),
             };
-            assert!(is_right, "read records {places:?} of {attempt:?}");
             self.reached.count(event);
+            let (topic, records, inputs) =
+                ("t".to_owned(), attempt.records.try_into().unwrap(), Vec::new());
+            checker
+                .push(Entry::Transaction { t: 0, x, topic, p: 0, ending, records, inputs })
+                .unwrap();
+        }
+        if let Some(Anomaly { kind, examples, .. }) = checker.finish().unwrap().anomalies.first() {
+            panic!("{}: {}", kind.code(), examples[0].what);
         }
         self.reached
     }
