@@ -1,4 +1,4 @@
-//! Compaction on real nodes, read with librdkafka, while nodes are killed and a disk is lost.
+//! Compaction on real nodes, read with librdkafka, while nodes are killed.
 
 use std::collections::BTreeMap;
 

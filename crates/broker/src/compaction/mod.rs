@@ -10,6 +10,7 @@
 
 mod input;
 mod output;
+mod rate;
 mod run;
 
 use std::{sync::Arc, time::Duration};
@@ -21,7 +22,7 @@ use walrus_config::topic::TopicConfig;
 use walrus_metadata::{Command, Compact, CompactStep, Feature, Metadata, Partition as Chain};
 use walrus_types::{Offset, TopicPartition};
 
-pub use self::output::answer;
+pub use self::{output::answer, rate::RATE_CONFIG};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     partition::served::Served,

@@ -18,6 +18,7 @@ use walrus_types::{Offset, SegmentId, TimestampMs};
 use super::{
     input::{Input, scratch_files},
     output::{Output, PIECE_BYTES},
+    rate::bytes_per_second,
 };
 use crate::{
     broker::{Broker, TopicView},
@@ -79,7 +80,7 @@ impl<'a> Run<'a> {
         chain: &'a Chain,
         plan: Plan,
     ) -> Result<Self, RunError> {
-        let pace = Pace::new(u64::from(broker.config.compaction.mib_per_second) << 20);
+        let pace = Pace::new(rate(broker));
         let mut run =
             Self { broker, topic, partition, chain, plan, number: chain.compaction_run(), pace };
         run.replicas(0..run.plan.inputs.len())?;
@@ -222,6 +223,7 @@ impl<'a> Run<'a> {
         let pieces = input.next(self.broker).await?;
         let bytes = pieces.iter().flatten().map(Bytes::len).sum();
         self.broker.compactions.read(bytes);
+        self.pace.set_rate(rate(self.broker));
         self.pace.passed(bytes).await;
         Ok(pieces)
     }
@@ -241,6 +243,14 @@ impl<'a> Run<'a> {
             _ => Err(CompactRefusal::Invalid.into()),
         }
     }
+}
+
+fn rate(broker: &Broker) -> u64 {
+    bytes_per_second(
+        &broker.metadata(),
+        broker.identity.node,
+        broker.config.compaction.mib_per_second,
+    )
 }
 
 /// Runs `work` on a thread of its own, which gives way to those that serve clients. A thread of the

@@ -317,6 +317,10 @@ impl Pace {
         Self { bytes_per_second: bytes_per_second.max(1), due: Instant::now() }
     }
 
+    pub(crate) fn set_rate(&mut self, bytes_per_second: u64) {
+        self.bytes_per_second = bytes_per_second.max(1);
+    }
+
     /// Waits after `bytes` until the rate allows more.
     pub(crate) async fn passed(&mut self, bytes: usize) {
         let bytes = u64::try_from(bytes).expect("a length fits");

@@ -4,6 +4,7 @@
 //! that are settings of the node are rejected, with the name of that setting. The broker's defaults
 //! of topic configs follow the table of topic configs.
 
+use walrus_broker::compaction;
 use walrus_config::{
     Config, KafkaKind,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
@@ -12,7 +13,7 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::codes::Refusal;
 
-/// A broker config that has no effect.
+/// A broker config that is no setting of the node.
 #[derive(Debug, Clone, Copy)]
 struct NodeEntry {
     /// Kafka's name.
@@ -43,7 +44,7 @@ const fn kept_entry(
     NodeEntry { name, kind, values, default, doc }
 }
 
-/// The broker configs without an effect, by name.
+/// The broker configs that are kept in the metadata, by name.
 const KEPT: &[NodeEntry] = &[
     kept_entry("background.threads", KafkaKind::Int, AT_LEAST_ONE, Some("10"), THREADS),
     kept_entry(
@@ -80,6 +81,13 @@ const KEPT: &[NodeEntry] = &[
         Values::Numbers(&[(0, i32::MAX as i64)]),
         Some("524288"),
         CLEANER,
+    ),
+    kept_entry(
+        compaction::RATE_CONFIG,
+        KafkaKind::Long,
+        Values::Numbers(&[(1 << 20, i64::MAX)]),
+        None,
+        "Bytes per second that compaction reads and writes, in place of compaction.mib-per-second. It also applies to a run in progress",
     ),
     kept_entry("log.cleaner.threads", KafkaKind::Int, AT_LEAST_ONE, Some("1"), CLEANER),
     kept_entry("num.io.threads", KafkaKind::Int, AT_LEAST_ONE, Some("8"), THREADS),
@@ -175,7 +183,7 @@ pub(super) fn all(defaults: &TopicConfig) -> Vec<OtherNodeConfig> {
     of_nodes.chain(of_topics).collect()
 }
 
-/// Name, default and description of the configs without an effect, for the docs.
+/// Name, default and description of these configs, for the docs.
 #[cfg(test)]
 pub(super) fn kept() -> Vec<(&'static str, &'static str, &'static str)> {
     KEPT.iter().map(|entry| (entry.name, entry.default.unwrap_or_default(), entry.doc)).collect()
