@@ -17,6 +17,7 @@ func transactions() report {
 			// With its defaults, the client's pauses after a retriable error would be measured.
 			kgo.MetadataMinAge(10*time.Millisecond),
 			kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
+			kgo.RequestRetries(10_000),
 			kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
 		)
 		_, _, err := producer.ProducerID(ctx)
