@@ -14,6 +14,7 @@
 //! Read next: [`server`] for start and stop, [`operator`] for what operators use.
 
 pub mod admin;
+mod ask;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;

@@ -10,7 +10,7 @@ mod cache;
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::{FutureExt as _, future::join_all};
+use futures::future::join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::sync::oneshot;
 use walrus_admin::{
@@ -20,11 +20,7 @@ use walrus_admin::{
         WalView,
     },
 };
-use walrus_broker::{
-    disk, gc,
-    process::ProcessFacts,
-    rpc::{self, Answer, NodeRequest},
-};
+use walrus_broker::{disk, gc, process::ProcessFacts, rpc::NodeRequest};
 use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,
@@ -32,12 +28,15 @@ use walrus_storage::{
 use walrus_types::{Epoch, NodeId, Offset, TimestampMs, TopicPartition, UptimeMs};
 
 pub use self::cache::{Cached, StatsCache};
-use crate::{operator::Operator, transactions, unavailable::Unavailable};
+use crate::{
+    ask::{self, ANSWER_MAX},
+    operator::Operator,
+    transactions,
+    unavailable::Unavailable,
+};
 
 /// How long a snapshot waits for the stats of other nodes.
 const PATIENCE: Duration = Duration::from_millis(300);
-/// The time limit of a request to another node.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// How long a list of segments waits for the end of the open one.
 const END_MAX: Duration = Duration::from_millis(500);
 
@@ -56,8 +55,6 @@ enum Question {
         /// Connections in the page, at most.
         limit: usize,
     },
-    /// About its transactions.
-    Transactions(transactions::Request),
 }
 
 /// A page of the client connections of one node, oldest first.
@@ -148,30 +145,13 @@ fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> Client
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
 }
 
-/// Sends a request about transactions to another node.
-pub(crate) async fn transactions_of<T: DeserializeOwned>(
-    operator: &Operator,
-    node: NodeId,
-    request: transactions::Request,
-) -> Result<T, Unavailable> {
-    ask(operator, node, Question::Transactions(request), ANSWER_MAX).await
-}
-
 async fn ask<T: DeserializeOwned>(
     operator: &Operator,
     node: NodeId,
     question: Question,
     patience: Duration,
 ) -> Result<T, Unavailable> {
-    let question = serde_json::to_vec(&question).expect("plain data");
-    let answer = rpc::ask(operator, node, &NodeRequest::Vitals, &question, patience).boxed().await;
-    match answer.map_err(Unavailable::because)? {
-        (Answer::Done, said) if said.is_empty() => {
-            Err(Unavailable::because("the node is too old for this request"))
-        }
-        (Answer::Done, said) => serde_json::from_slice(&said).map_err(Unavailable::because),
-        (other, _) => Err(Unavailable::because(format_args!("unexpected response: {other:?}"))),
-    }
+    ask::node(operator, (node, NodeRequest::Vitals), question, patience).await
 }
 
 /// The stats of this node. Queries the file system: do not call it on a thread that serves clients.
@@ -310,9 +290,6 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
             serde_json::to_vec(&clients_here(operator, after, limit)).ok()
         }
         Ok(Question::Open(id)) => serde_json::to_vec(&open_here(operator, id)).ok(),
-        Ok(Question::Transactions(request)) => {
-            Some(transactions::answer(operator, request).boxed().await)
-        }
         Err(_of_a_later_version) => None,
     };
     response.unwrap_or_default().into()

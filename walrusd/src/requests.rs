@@ -18,6 +18,7 @@ use crate::{
     features, lag, node_stats,
     operations::{self, removal},
     operator::Operator,
+    transactions,
 };
 
 impl ServesOperators for Operator {
@@ -57,6 +58,7 @@ async fn carry_out(
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
         NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
+        NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Transaction => {
             return operator.transactions.answer(&operator, &operator.groups, &payload).await;
         }

@@ -45,6 +45,8 @@ pub enum NodeRequest {
     Transaction,
     /// A part of a compacted segment follows. Sent to its replicas.
     Compacted(Piece),
+    /// A request of an operator who lists or aborts transactions follows.
+    TransactionTools,
 }
 
 /// The response to a [`NodeRequest`].

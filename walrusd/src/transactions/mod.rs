@@ -16,15 +16,19 @@ use walrus_admin::{
     group::Missing,
     transaction::{HangingTransaction, TransactionList, TransactionStatus, TransactionsView},
 };
-use walrus_broker::TRANSACTIONS_TOPIC;
+use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
 use walrus_metadata::NodeState;
 use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition};
 
+use self::requests::{Request, answer};
 pub use self::{
     held::{Held, hanging},
-    requests::{Request, answer},
+    requests::answer_other_node,
 };
-use crate::{node_stats, operator::Operator};
+use crate::{
+    ask::{self, ANSWER_MAX},
+    operator::Operator,
+};
 
 /// How often a node looks at the open transactions of the partitions that it leads.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -162,7 +166,9 @@ async fn ask<T: DeserializeOwned>(
         let answer = answer(operator, request).await;
         serde_json::from_slice(&answer).map_err(requests::unavailable)?
     } else {
-        node_stats::transactions_of(operator, node, request).await.map_err(requests::unavailable)?
+        ask::node(operator, (node, NodeRequest::TransactionTools), request, ANSWER_MAX)
+            .await
+            .map_err(requests::unavailable)?
     };
     answer
 }

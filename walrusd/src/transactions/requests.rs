@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt::Display, sync::Arc};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use walrus_admin::{
@@ -24,7 +25,7 @@ use crate::operator::Operator;
 /// As JSON, so the names are part of the protocol between nodes. Each response is a `Result` with an
 /// [`ApiError`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Request {
+pub(super) enum Request {
     /// The response is a [`TransactionList`].
     List { all: bool, after: Option<String>, limit: usize },
     /// The response is a [`TransactionStatus`].
@@ -43,8 +44,16 @@ pub(super) struct Open {
     pub(super) producers: Vec<(i64, TopicPartition)>,
 }
 
+/// Handles a request of another node. The response is empty if this version does not know it.
+pub async fn answer_other_node(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
+    match serde_json::from_slice(request) {
+        Ok(request) => answer(operator, request).await.into(),
+        Err(_of_a_later_version) => Bytes::new(),
+    }
+}
+
 /// Carries out a request, and returns the response as JSON.
-pub async fn answer(operator: &Arc<Operator>, request: Request) -> Vec<u8> {
+pub(super) async fn answer(operator: &Arc<Operator>, request: Request) -> Vec<u8> {
     let encoded = match request {
         Request::List { all, after, limit } => {
             serde_json::to_vec(&list(operator, all, after.as_deref(), limit).await)

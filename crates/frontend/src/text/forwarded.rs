@@ -35,6 +35,7 @@ pub async fn carry_out(
         | NodeRequest::Vitals
         | NodeRequest::Operator
         | NodeRequest::Transaction
+        | NodeRequest::TransactionTools
         | NodeRequest::Compacted(_) => {
             return (
                 Answer::Failed("internal error: not a request of the text protocol".into()),
@@ -79,6 +80,7 @@ pub async fn carry_out(
         | NodeRequest::Vitals
         | NodeRequest::Operator
         | NodeRequest::Transaction
+        | NodeRequest::TransactionTools
         | NodeRequest::Compacted(_) => {
             unreachable!("rejected above")
         }
