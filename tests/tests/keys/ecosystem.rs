@@ -50,8 +50,11 @@ fn quota() -> AlterClientQuotasRequest {
         .with_entries(vec![EntryData::default().with_entity(vec![user]).with_ops(vec![rate])])
 }
 
-#[expect(clippy::too_many_lines, reason = "a table: a row for each key")]
 pub(super) fn rows() -> Vec<(Api, Ask)> {
+    transactions().into_iter().chain(quotas_and_groups()).collect()
+}
+
+fn transactions() -> Vec<(Api, Ask)> {
     vec![
         row(
             Api::AddPartitionsToTxn,
@@ -96,6 +99,11 @@ pub(super) fn rows() -> Vec<(Api, Ask)> {
             &[3],
             TxnOffsetCommitRequest::default(),
         ),
+    ]
+}
+
+fn quotas_and_groups() -> Vec<(Api, Ask)> {
+    vec![
         row(
             Api::AlterClientQuotas,
             |_, _| quota(),

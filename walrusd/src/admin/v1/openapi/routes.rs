@@ -36,9 +36,12 @@ const fn text(name: &'static str, what: &'static str) -> Query {
     Query { name, bounds: None, what }
 }
 
-#[rustfmt::skip]
-#[expect(clippy::too_many_lines, reason = "a table: a row for each route")]
 pub(super) fn routes() -> Vec<Route> {
+    of_the_cluster().into_iter().chain(of_security()).collect()
+}
+
+#[rustfmt::skip]
+fn of_the_cluster() -> Vec<Route> {
     vec![
         Route::get("/v1/self", "State of this node; available before it joins a cluster").returns::<SelfStatus>(),
         Route::get("/v1/self/vitals", "Stats that only this node has: disk, memory, write-ahead log, leases").returns::<NodeStats>(),
@@ -106,6 +109,12 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/v1/playbooks", "Playbook runs that were reported to this node, newest first").returns::<PlaybookList>(),
         Route::put("/v1/playbooks/{run}", "Reports the state of a playbook run, once a second; the response says whether to stop").takes::<PlaybookRun>().returns::<PlaybookRun>(),
         Route::post("/v1/playbooks/{run}/stop", "Stops a playbook run: its runner ends the faults and writes the report").takes::<StopRequest>().returns::<PlaybookRun>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_security() -> Vec<Route> {
+    vec![
         Route::get("/v1/users", "Users with a password or a role").returns::<UserList>(),
         Route::put("/v1/users/{user}", "Creates a user, or changes password or role").takes::<UserRequest>().returns::<User>(),
         Route::post("/v1/users/{user}/delete", "Deletes a user and ends its connections").takes::<DeleteRequest>().returns::<User>(),
