@@ -1,6 +1,11 @@
 //! Reads the segments of a run, from this disk or from another replica.
 
-use std::{fs, io, path::PathBuf, sync::Arc};
+use std::{
+    fs,
+    io::{self, Read, Seek, SeekFrom, Write},
+    path::PathBuf,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use walrus_compaction::{NewScratch, Scratch};
@@ -53,6 +58,9 @@ impl Input {
     }
 }
 
+/// The bytes of a scratch file that are flushed together.
+const UNFLUSHED_MAX: usize = 1 << 20;
+
 /// Scratch files in the data folder. They have no name, so a crash leaves nothing behind.
 pub(super) fn scratch_files(broker: &Broker) -> NewScratch {
     let path: PathBuf =
@@ -61,6 +69,39 @@ pub(super) fn scratch_files(broker: &Broker) -> NewScratch {
         let file =
             fs::File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
         fs::remove_file(&path)?;
-        Ok(Box::new(file))
+        Ok(Box::new(Flushed { file, unflushed: 0 }))
     })
+}
+
+/// A file that is flushed in small steps. Otherwise the next checkpoint would write gigabytes of
+/// it at once, and flushes of the write-ahead log would wait behind them.
+struct Flushed {
+    file: fs::File,
+    unflushed: usize,
+}
+
+impl Write for Flushed {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unflushed >= UNFLUSHED_MAX {
+            self.flush()?;
+        }
+        self.file.write(bytes).inspect(|written| self.unflushed += written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.unflushed = 0;
+        self.file.sync_data()
+    }
+}
+
+impl Read for Flushed {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        self.file.read(bytes)
+    }
+}
+
+impl Seek for Flushed {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.file.seek(to)
+    }
 }
