@@ -23,6 +23,9 @@ use crate::{
     planted,
 };
 
+/// Larger groups get a buffer of huge pages, which takes all its memory at once.
+const SMALL_BYTES: usize = 64 << 10;
+
 /// A group in flight, with the `done` of each entry.
 struct Flight {
     lsn: Lsn,
@@ -41,7 +44,8 @@ pub(crate) struct Driver {
     dir: PathBuf,
     /// The length of a reusable buffer. A group with a larger entry gets its own buffer.
     buffer_bytes: usize,
-    buffers: Vec<AlignedBuffer>,
+    /// Idle buffers: those for small groups, and those of `buffer_bytes`.
+    buffers: [Vec<AlignedBuffer>; 2],
     /// Entries from the queue that are not in a group yet.
     waiting: VecDeque<Waiting>,
     flights: VecDeque<Flight>,
@@ -63,7 +67,7 @@ impl Driver {
             writer,
             dir,
             buffer_bytes,
-            buffers: Vec::new(),
+            buffers: Default::default(),
             waiting: VecDeque::new(),
             flights: VecDeque::new(),
             finished: Vec::new(),
@@ -130,7 +134,8 @@ impl Driver {
     pub(crate) fn begin_mark(&mut self) -> bool {
         self.core.release(self.shared.released());
         // An idle log needs only the buffer for its mark.
-        self.buffers.truncate(1);
+        self.buffers[0].truncate(1);
+        self.buffers[1].clear();
         self.show();
         let planned = self.core.plan_mark();
         if let Some(plan) = planned {
@@ -183,8 +188,8 @@ impl Driver {
         }
         let any = !finished.is_empty();
         for GroupWritten { ticket, buffer, result } in finished.drain(..) {
-            if buffer.len() == self.buffer_bytes {
-                self.buffers.push(buffer);
+            if buffer.len() <= self.buffer_bytes {
+                self.buffers[usize::from(buffer.len() > SMALL_BYTES)].push(buffer);
             }
             match result {
                 _ if self.failed.is_some() => {}
@@ -280,7 +285,11 @@ impl Driver {
         if bytes > self.buffer_bytes {
             return AlignedBuffer::zeroed(bytes);
         }
-        self.buffers.pop().unwrap_or_else(|| AlignedBuffer::zeroed(self.buffer_bytes))
+        if bytes > SMALL_BYTES {
+            return self.buffers[1].pop().unwrap_or_else(|| AlignedBuffer::huge(self.buffer_bytes));
+        }
+        let small = SMALL_BYTES.min(self.buffer_bytes);
+        self.buffers[0].pop().unwrap_or_else(|| AlignedBuffer::zeroed(small))
     }
 
     pub(crate) fn in_flight(&self) -> usize {
