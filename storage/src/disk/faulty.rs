@@ -117,6 +117,10 @@ impl Disk for FaultyDisk {
         self.disk.open_direct(path)
     }
 
+    fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.disk.open_past_cache(path)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.disk.rename(from, to)
     }

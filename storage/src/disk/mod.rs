@@ -3,7 +3,7 @@
 //! There are two implementations. `real.rs` uses the file system, and `uring.rs` for the writes of
 //! the WAL. `sim.rs` is a seeded simulation that loses power, fails writes and flushes, runs full,
 //! is slow and flips bytes. `faulty.rs` makes the real one slow, full or failing for tests of whole
-//! nodes.
+//! nodes. `untouched.rs` keeps all changes in memory, for tools.
 //!
 //! The formats of the files are defined in `wal/` and `segment/`.
 
@@ -81,6 +81,15 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// `NotFound` when there is no such file, else the error of the file system.
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open(path, OpenMode::Read)
+    }
+
+    /// Opens a file for writes that bypass the page cache where the file system can. They must be
+    /// whole pages from an [`AlignedBuffer`], and are durable after a flush of the file.
+    ///
+    /// # Errors
+    /// `NotFound` when there is no such file, else the error of the file system.
+    fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.open(path, OpenMode::ReadWrite)
     }
 
     /// Renames `from` to `to`, and replaces `to` if it exists.

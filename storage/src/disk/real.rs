@@ -1,7 +1,7 @@
 //! [`Disk`] on the machine's file system.
 //!
-//! Ordinary files use the page cache. Only the WAL's groups bypass it: with `uring.rs`, or with
-//! `direct.rs` where io_uring is not available.
+//! Ordinary files use the page cache, unless they are opened to bypass it. The WAL's groups always
+//! do: with `uring.rs`, or with `direct.rs` where io_uring is not available.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -82,6 +82,15 @@ impl Disk for RealDisk {
 
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         Ok(Arc::new(RealFile::new(direct::open(path)?)))
+    }
+
+    fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        match open_direct(path) {
+            Err(refused) if refused.kind() == io::ErrorKind::InvalidInput => {
+                self.open(path, OpenMode::ReadWrite)
+            }
+            opened => Ok(Arc::new(RealFile::new(opened?))),
+        }
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -12,7 +12,7 @@ use twox_hash::XxHash3_64;
 use super::{Walrus, WalrusError};
 use crate::{
     disk::{Backend, Disk, RealDisk},
-    store::{Store, StoreConfig, StoreOpenError},
+    store::{DirectWrites, Store, StoreConfig, StoreOpenError},
 };
 
 /// When a read with `checkpoint` survives a restart.
@@ -139,6 +139,7 @@ impl WalrusBuilder {
         let lock = if disk.is_none() { Some(lock(&dir)?) } else { None };
         let disk = disk.unwrap_or_else(|| Arc::new(RealDisk::new(Backend::Auto)));
         let (store, opened) = Store::open(disk, &dir, config)?;
+        store.set_direct_writes(DirectWrites::WhenCheaper);
         for damage in &opened.damage {
             tracing::error!(
                 segment = %damage.segment, from = %damage.from, to = %damage.to, why = damage.why,

@@ -181,7 +181,7 @@ impl Shared {
         if records.newest.len() >= CONTROLS_MAX && !records.newest.contains_key(&key) {
             return Err(ControlError::TooMany { key });
         }
-        self.wal.append(entry::control(key, value.clone()), on_done).map_err(|refused| {
+        self.direct.log(entry::control(key, value.clone()), on_done).map_err(|refused| {
             match refused {
                 AppendRefused::Full | AppendRefused::TooLarge { .. } => ControlError::Busy,
                 AppendRefused::Failed(failed) => ControlError::Failed(failed.into()),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use super::{
-    Store, finish_writing,
+    Store,
+    direct::DirectWriter,
+    finish_writing,
     segment::StoreFailed,
     shared::Shared,
     thread::refresh_reserve,
@@ -16,6 +18,7 @@ use crate::wal::{Wal, WalDriver, WalStep};
 #[derive(Debug)]
 pub struct StoreDriver {
     writer: Writer,
+    direct: DirectWriter,
     wal: InlineWal,
     checkpoint: Option<Checkpoint>,
     _end: End,
@@ -38,6 +41,7 @@ struct End(Arc<Shared>);
 
 impl Drop for End {
     fn drop(&mut self) {
+        self.0.direct.forget_all();
         self.0.progress.forget_all();
     }
 }
@@ -45,12 +49,18 @@ impl Drop for End {
 impl StoreDriver {
     pub(super) fn new(writer: Writer, wal: WalDriver) -> Self {
         let end = End(Arc::clone(writer.shared()));
-        Self { writer, wal: InlineWal(wal), checkpoint: None, _end: end }
+        let direct = DirectWriter::new(Arc::clone(writer.shared()));
+        Self { writer, direct, wal: InlineWal(wal), checkpoint: None, _end: end }
     }
 
-    /// Lets the WAL take its next step; returns whether there was one.
+    /// Lets the WAL or a direct write take its next step; returns whether there was one.
     pub fn step_wal(&mut self) -> bool {
-        self.wal.0.step()
+        self.wal.0.step() || self.direct.step()
+    }
+
+    /// Takes the next step of a direct write; returns whether there was one.
+    pub fn step_direct(&mut self) -> bool {
+        self.direct.step()
     }
 
     /// Lets the WAL take this step; returns whether it could.
@@ -113,7 +123,12 @@ impl StoreDriver {
         let shared = Arc::clone(store.shared());
         shared.closed.store(true, std::sync::atomic::Ordering::Release);
         // A full WAL accepts queued entries only after a checkpoint.
-        while !drain(&shared.wal, &mut self.wal.0) && shared.wal.failed().is_none() {
+        while !(drain(&shared.wal, &mut self.wal.0) && shared.direct.is_empty())
+            && shared.wal.failed().is_none()
+        {
+            if self.direct.step() {
+                continue;
+            }
             self.begin_checkpoint()?;
             self.finish_checkpoint()?;
         }

@@ -4,7 +4,7 @@
 //!
 //! An append to any segment is durable with the WAL's next flush. Later the background writer
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
-//! behind it. `recovery.rs` replays the WAL at a start. `budget.rs` limits memory, `reserve.rs` the
+//! behind it. Large batches skip the WAL (`direct/`). `recovery.rs` replays the WAL at a start. `budget.rs` limits memory, `reserve.rs` the
 //! use of the disk, `files.rs` the open files. `control.rs` stores small control records.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
@@ -15,13 +15,16 @@ mod budget;
 mod buffers;
 mod config;
 mod control;
+mod direct;
 mod driver;
 pub(crate) mod entry;
 mod files;
 mod open;
+mod pages;
 mod progress;
 mod pruned;
 mod recovery;
+mod removal;
 mod remove;
 pub(crate) mod reserve;
 mod retained;
@@ -46,10 +49,13 @@ pub use self::{
     budget::Room,
     config::{StoreConfig, StoreConfigError},
     control::{CONTROL_BYTES_MAX, CONTROLS_MAX, ControlError},
+    direct::{DirectStats, DirectWrites},
     driver::StoreDriver,
+    entry::{Logged, logged},
     open::{StoreOpenError, StoreOpened},
-    pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld, Removal},
+    pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld},
     recovery::Damage,
+    removal::Removal,
     remove::RemoveError,
     retained::{RETAINED_MAX, RetainedLimit, RetainedStats},
     stats::StoreStats,
@@ -165,6 +171,12 @@ impl Store {
         self.shared().failed().or_else(wal)
     }
 
+    /// The segments in which a read or the recovery has found damage since the last call.
+    #[must_use]
+    pub fn take_damaged(&self) -> Vec<SegmentId> {
+        std::mem::take(&mut *self.shared().damaged.lock()).into_iter().collect()
+    }
+
     /// Whether appends are refused because only the disk's reserve is left.
     #[must_use]
     pub fn disk_full(&self) -> bool {
@@ -177,6 +189,11 @@ impl Store {
         self.shared().wal.make_all_files();
     }
 
+    /// Sets which batches are written straight to their files. A store begins with none.
+    pub fn set_direct_writes(&self, which: DirectWrites) {
+        self.shared().direct.set_mode(which);
+    }
+
     /// Sets the internal topics. Appends to them may use the reserve down to a quarter of it (64
     /// MiB at most).
     pub fn set_internal_topics(&self, topics: impl IntoIterator<Item = TopicId>) {
@@ -187,8 +204,15 @@ impl Store {
     #[must_use]
     pub fn stats(&self) -> StoreStats {
         let shared = self.shared();
+        let (mut wal, (queued_bytes, refused_full, age)) =
+            (shared.wal.stats(), shared.direct.backlog());
+        // Appends wait for both alike.
+        wal.queued_bytes += queued_bytes;
+        wal.refused_full += refused_full;
+        wal.oldest_flush_age = wal.oldest_flush_age.max(age);
         StoreStats {
-            wal: shared.wal.stats(),
+            wal,
+            direct: shared.direct.stats(),
             tail_bytes: shared.budget.held(),
             unwritten_bytes: shared.budget.unwritten(),
             open_files: shared.files.count(),
@@ -212,7 +236,6 @@ impl Store {
         shared.closed.store(true, Ordering::Release);
         shared.budget.wake_all();
         let drained = wait_for_wal(&shared);
-        shared.progress.stop();
         let writer = threads.join();
         drained?;
         let mut writer = writer.ok_or(StoreFailed::Closed)?;
@@ -254,7 +277,6 @@ impl Drop for Inner {
     fn drop(&mut self) {
         if let Some(threads) = self.threads.get_mut().take() {
             self.shared.closed.store(true, Ordering::Release);
-            self.shared.progress.stop();
             // Without a clean close the next start recovers from the WAL what was not written.
             drop(threads.join());
             // Queued entries hold segments, and segments hold the WAL, so it would never end by

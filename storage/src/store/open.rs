@@ -10,6 +10,7 @@ use std::{
 use super::{
     Damage, StoreConfig, StoreConfigError,
     control::{self, Controls},
+    direct::DirectQueue,
     files::OpenFiles,
     progress::Progress,
     recovery::{Finished, Recovered, Replay},
@@ -117,9 +118,19 @@ fn open_with<D>(
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
-    let dir = dir.to_path_buf();
-    let shared =
-        Arc::new(Shared::new(Parts { disk, dir, config, wal, files, progress, controls, inline }));
+    let (dir, direct) =
+        (dir.to_path_buf(), Arc::new(DirectQueue::new(wal.clone(), finished.last_removal)));
+    let shared = Arc::new(Shared::new(Parts {
+        disk,
+        dir,
+        config,
+        wal,
+        direct,
+        files,
+        progress,
+        controls,
+        inline,
+    }));
     if is_new_wal {
         shared.save_controls().map_err(|failed| StoreOpenError::Io {
             doing: "saving the control records in",
@@ -140,10 +151,13 @@ fn open_with<D>(
 
 /// Creates the handles of the recovered segments, and the writer that makes them durable.
 fn build(shared: &Arc<Shared>, finished: Finished) -> Result<(Writer, Vec<Damage>), ReadError> {
-    let Finished { recovered, controls: _, states, unsynced, last: _, written: _ } = finished;
+    let Finished { recovered, states, unsynced, .. } = finished;
     let mut handles: Vec<Arc<Segment>> = Vec::with_capacity(recovered.len());
     let mut damage = Vec::new();
     for Recovered { id, state, damage: found } in recovered {
+        if !found.is_empty() {
+            shared.note_damage(id);
+        }
         damage.extend(found);
         handles.push(shared.segment_with(id, || state));
     }

@@ -10,9 +10,12 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SegmentId, TopicId, TopicPartition};
+use walrus_types::SegmentId;
 
-use super::segment::{Holder, Purpose, Segment};
+use super::{
+    removal::Removal,
+    segment::{Holder, Purpose, Segment},
+};
 use crate::disk::DiskFile;
 
 /// The number of failed deletions that are listed to be repeated. The next start finds any others.
@@ -20,17 +23,6 @@ pub const LEFTOVERS_MAX: usize = 1_024;
 
 /// The background writer as a holder.
 const WRITER: Holder = Holder { purpose: Purpose::Write, whose: None, since: None };
-
-/// What one deletion covers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Removal {
-    /// One segment.
-    Segment(SegmentId),
-    /// All segments of a partition.
-    Partition(TopicPartition),
-    /// All segments of a topic.
-    Topic(TopicId),
-}
 
 /// A deletion that has failed, wholly or in part.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,7 +4,7 @@
 //! before is durable in the file, because the WAL is released only after the file was flushed. So
 //! only segments with entries in the WAL are read. Their batches are written again at their
 //! positions, in case an earlier write reached only the page cache, and the file is truncated after
-//! the last one.
+//! the last one. Batches that were written directly are checked in the file instead.
 //!
 //! Missing entries in the WAL, or a file that is too short, are damage: the store reports the
 //! offsets, and reads of them fail. The store starts all the same.
@@ -39,6 +39,8 @@ use crate::{
     wal::{Lsn, Replayed, ReplayedBody},
 };
 
+const DIRECT: &str = "a batch that was flushed in the segment's file is not intact there";
+
 /// The memory for batches before they are written.
 const BUFFERED_BYTES_MAX: u64 = 8 << 20;
 
@@ -66,6 +68,8 @@ pub(super) struct Replay<'a> {
     states: BTreeMap<SegmentId, Bytes>,
     unsynced: Unsynced,
     last: Lsn,
+    /// The last group that has truncated or deleted something.
+    last_removal: Lsn,
     buffered: u64,
     /// The bytes written to segment files.
     written: u64,
@@ -82,13 +86,15 @@ struct Recovering {
     index: Index,
     sealed: bool,
     was_cut: bool,
+    /// Direct writes may have left bytes after the end.
+    was_announced: bool,
     /// Consecutive batches to be written at `batches_at`.
     batches: Vec<Bytes>,
     batches_at: u64,
     gaps: Vec<Gap>,
 }
 
-/// A part of the log whose entries are missing.
+/// A part of the log that the WAL does not have. It is checked in the file.
 #[derive(Debug, Clone, Copy)]
 struct Gap {
     /// `None` when the file ends before `to`.
@@ -122,6 +128,7 @@ impl<'a> Replay<'a> {
             states: BTreeMap::new(),
             unsynced: Unsynced::default(),
             last: Lsn::ZERO,
+            last_removal: Lsn::ZERO,
             buffered: 0,
             written: 0,
         }
@@ -135,8 +142,20 @@ impl<'a> Replay<'a> {
                 format!("an entry of kind {} that this version does not know", replayed.kind);
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         };
+        if let Head::Truncate { .. }
+        | Head::Prune { .. }
+        | Head::RemovePartition(_)
+        | Head::RemoveTopic(_) = head
+        {
+            self.last_removal = replayed.lsn;
+        }
         match head {
             Head::Append { segment, spot, end } => self.append(segment, spot, end, &replayed.body),
+            Head::Announce { segment, spot } => {
+                self.segment(segment, spot).was_announced = true;
+                self.arrive(segment, spot)
+            }
+            Head::Direct { segment, spot, end } => self.direct(segment, spot, end, &replayed.body),
             Head::Truncate { segment, spot } => self.cut(segment, spot, false),
             Head::Seal { segment, spot } => self.cut(segment, spot, true),
             Head::State { segment } => {
@@ -173,6 +192,7 @@ impl<'a> Replay<'a> {
             index: Index::new(spot.position, interval),
             sealed: false,
             was_cut: false,
+            was_announced: false,
             batches: Vec::new(),
             batches_at: spot.position,
             gaps: Vec::new(),
@@ -221,6 +241,32 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
+    /// Replays a batch that is in the file, but for the bytes in `body`.
+    fn direct(
+        &mut self,
+        id: SegmentId,
+        spot: Spot,
+        end: Spot,
+        body: &ReplayedBody<'_>,
+    ) -> io::Result<()> {
+        self.arrive(id, spot)?;
+        self.write_out(id)?;
+        let segment = self.segment(id, spot);
+        segment.index.note(spot);
+        (segment.end, segment.batches_at) = (end, end.position);
+        if let ReplayedBody::Intact(rest) = body
+            && (1..=end.position - spot.position).contains(&in_file(rest.len()))
+        {
+            segment.batches_at -= in_file(rest.len());
+            segment.batches.push(Bytes::copy_from_slice(rest));
+        }
+        match segment.gaps.last_mut() {
+            Some(last) if last.why == DIRECT && last.to == spot => last.to = end,
+            _ => segment.gaps.push(Gap { from: Some(spot), to: end, why: DIRECT }),
+        }
+        Ok(())
+    }
+
     /// Checks that an entry at `spot` continues the segment. If not, records the gap.
     fn arrive(&mut self, id: SegmentId, spot: Spot) -> io::Result<()> {
         let end = self.segment(id, spot).end;
@@ -228,6 +274,9 @@ impl<'a> Replay<'a> {
             return Ok(());
         }
         self.write_out(id)?;
+        if spot.position < end.position {
+            self.last_removal = self.last;
+        }
         let segment = self.segment(id, spot);
         if spot.position < end.position {
             // The entry of a truncation was lost.
@@ -257,7 +306,10 @@ impl<'a> Replay<'a> {
             segment.first = spot;
         }
         // Entries that are missing after the cut do not matter.
-        segment.gaps.retain(|gap| gap.to.position <= spot.position);
+        segment.gaps.retain(|gap| gap.from.is_none_or(|from| from.position < spot.position));
+        for gap in segment.gaps.iter_mut().filter(|gap| gap.to.position > spot.position) {
+            gap.to = spot;
+        }
         segment.was_cut = true;
         segment.sealed |= sealed;
         Ok(())
@@ -339,25 +391,27 @@ impl<'a> Replay<'a> {
         for (id, segment) in std::mem::take(&mut self.segments) {
             recovered.push(self.finish_segment(id, segment)?);
         }
-        let Self { controls, unsynced, last, written, states, .. } = self;
-        Ok(Finished { recovered, controls, states, unsynced, last, written })
+        let Self { controls, unsynced, last, last_removal, written, states, .. } = self;
+        Ok(Finished { recovered, controls, states, unsynced, last, last_removal, written })
     }
 
     fn finish_segment(&mut self, id: SegmentId, segment: Recovering) -> io::Result<Recovered> {
-        let Recovering { file_bytes, first, end, index, sealed, was_cut, .. } = segment;
+        let Recovering { file_bytes, first, end, index, sealed, was_cut, was_announced, .. } =
+            segment;
         let mut gaps = segment.gaps;
         let mut damage = Vec::new();
         // Most files need no further check.
         let as_it_should = file_bytes
             .is_some_and(|bytes| first.position <= bytes && bytes <= end.position)
             && !was_cut
+            && !was_announced
             && gaps.is_empty();
         if first.position == 0 {
             // No checkpoint has flushed the file's first byte, so its name may not be durable
             // either.
             self.unsynced.add_dirs(self.dir, &path::partition_dir(self.dir, id.partition));
         }
-        if !as_it_should && (end.position > 0 || was_cut) {
+        if !as_it_should && (end.position > 0 || was_cut || was_announced) {
             let file = self.log(id)?;
             let bytes = file.len_bytes()?;
             if file_bytes.unwrap_or(bytes) < first.position {
@@ -399,6 +453,7 @@ pub(super) struct Finished {
     pub(super) states: BTreeMap<SegmentId, Bytes>,
     pub(super) unsynced: Unsynced,
     pub(super) last: Lsn,
+    pub(super) last_removal: Lsn,
     pub(super) written: u64,
 }
 

@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    fmt, io,
+    io,
     path::Path,
     sync::{Arc, Weak},
     time::Instant,
@@ -12,7 +12,8 @@ use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
 
 use super::{
     Store, entry,
-    pruned::{Pruned, Removal},
+    pruned::Pruned,
+    removal::Removal,
     retained::{self, RetainedLimit, RetainedStats},
     segment::{
         Segment, StoreFailed,
@@ -23,7 +24,7 @@ use super::{
 };
 use crate::{
     disk::{DiskFile, OpenMode},
-    wal::{AppendRefused, Done, Entry},
+    wal::{AppendRefused, Done},
 };
 
 /// Why files were not deleted, or not all of them.
@@ -85,7 +86,7 @@ impl Store {
     fn remove(&self, what: Removal, keep_at: Option<TimestampMs>) -> Result<(), RemoveError> {
         let shared = self.shared();
         shared.mark_pruned_where(|there| what.covers(*there));
-        let recorded = shared.record(what.entry());
+        let recorded = shared.record(what);
         let kept = match (what, keep_at) {
             (Removal::Segment(id), Some(at)) => shared.keep_log(id, at),
             _ => Ok(()),
@@ -168,21 +169,22 @@ impl Shared {
             self.forget_pruned(segment);
         }
         let mut logs = self.files.forget_where(&which);
-        // Waits until the writer has finished a file that it may be writing.
+        // Waits until the writers have finished a file that they may be writing.
         drop(self.writing.lock());
+        drop(self.writing_directly.lock());
         logs.extend(self.files.forget_where(&which));
         self.deletions.pruned(pruned(&segments, logs));
     }
 
     /// Records the deletion in the WAL, so that a replay does not create the files again.
-    fn record(self: &Arc<Self>, entry: Entry) -> Result<(), RemoveError> {
+    fn record(self: &Arc<Self>, what: Removal) -> Result<(), RemoveError> {
         let shared = Arc::clone(self);
         let done: Done = Box::new(move |result| {
             if let Ok(lsn) = result {
                 shared.progress.durable_up_to(lsn);
             }
         });
-        self.wal.append(entry, done).map_err(|refused| match refused {
+        self.direct.log_removal(what.entry(), done, what).map_err(|refused| match refused {
             AppendRefused::Full | AppendRefused::TooLarge { .. } => RemoveError::Busy,
             AppendRefused::Failed(failed) => RemoveError::Failed(failed.into()),
         })
@@ -191,7 +193,7 @@ impl Shared {
     /// Appends a mark; its `done` is called when all entries before it are durable.
     pub(super) fn append_mark(&self, done: impl Fn() -> Done) -> Result<(), StoreFailed> {
         loop {
-            match self.wal.append(entry::mark(), done()) {
+            match self.direct.log(entry::mark(), done()) {
                 Ok(()) => return Ok(()),
                 Err(AppendRefused::Failed(failed)) => return Err(failed.into()),
                 // The store is closing: the queue empties and gets no other entries.
@@ -297,32 +299,4 @@ fn pruned(segments: &[Arc<Segment>], logs: Vec<(SegmentId, Weak<dyn DiskFile>)>)
     let open = |(id, log)| Pruned { id, bytes: None, at, handle: None, log: Some(log) };
     all.extend(logs.into_iter().map(open));
     all
-}
-
-impl Removal {
-    fn covers(self, id: SegmentId) -> bool {
-        match self {
-            Self::Segment(own) => own == id,
-            Self::Partition(own) => own == id.partition,
-            Self::Topic(own) => own == id.partition.topic,
-        }
-    }
-
-    fn entry(self) -> Entry {
-        match self {
-            Self::Segment(id) => entry::prune(id),
-            Self::Partition(partition) => entry::remove_partition(partition),
-            Self::Topic(topic) => entry::remove_topic(topic),
-        }
-    }
-}
-
-impl fmt::Display for Removal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Segment(id) => id.fmt(f),
-            Self::Partition(partition) => partition.fmt(f),
-            Self::Topic(topic) => topic.fmt(f),
-        }
-    }
 }

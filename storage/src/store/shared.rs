@@ -1,7 +1,7 @@
 //! The state that the store, its segments and its threads share.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     fmt, io,
     path::{Path, PathBuf},
     sync::{
@@ -19,6 +19,7 @@ use super::{
     budget::Budget,
     buffers::ReadBuffers,
     control::Controls,
+    direct::DirectQueue,
     files::OpenFiles,
     progress::Progress,
     pruned::Deletions,
@@ -31,12 +32,17 @@ use crate::{
     wal::Wal,
 };
 
+/// Damage in further segments is noted when it is found again.
+const DAMAGED_MAX: usize = 1024;
+
 /// The shared state of a store.
 pub(crate) struct Shared {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) dir: PathBuf,
     pub(crate) config: StoreConfig,
     pub(crate) wal: Wal,
+    /// Entries go to the WAL through this queue.
+    pub(crate) direct: Arc<DirectQueue<Arc<Segment>>>,
     pub(crate) files: OpenFiles,
     pub(crate) buffers: ReadBuffers,
     pub(crate) budget: Budget,
@@ -47,13 +53,17 @@ pub(crate) struct Shared {
     pub(super) controls: Controls,
     /// Held by the writer while it writes a segment's files. A deletion takes it once after it has
     /// marked the segments, to wait for the writer.
-    pub(super) writing: Mutex<()>,
+    pub(crate) writing: Mutex<()>,
+    /// The same for direct writes.
+    pub(super) writing_directly: Mutex<()>,
     pub(super) closed: AtomicBool,
     /// The store has no threads: `driver.rs` takes every step.
     pub(super) inline: bool,
     failed: OnceLock<StoreFailed>,
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
+    /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
+    pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
     /// The segments in use. A segment removes itself when its last handle is dropped.
     segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }
@@ -64,6 +74,7 @@ pub(super) struct Parts {
     pub(super) dir: PathBuf,
     pub(super) config: StoreConfig,
     pub(super) wal: Wal,
+    pub(super) direct: Arc<DirectQueue<Arc<Segment>>>,
     pub(super) files: OpenFiles,
     pub(super) progress: Progress,
     pub(super) controls: Controls,
@@ -72,12 +83,13 @@ pub(super) struct Parts {
 
 impl Shared {
     pub(super) fn new(parts: Parts) -> Self {
-        let Parts { disk, dir, config, wal, files, progress, controls, inline } = parts;
+        let Parts { disk, dir, config, wal, direct, files, progress, controls, inline } = parts;
         Self {
             disk,
             dir,
             config,
             wal,
+            direct,
             files,
             buffers: ReadBuffers::default(),
             budget: Budget::new(config.tail_bytes_max),
@@ -86,11 +98,13 @@ impl Shared {
             progress,
             controls,
             writing: Mutex::new(()),
+            writing_directly: Mutex::new(()),
             closed: AtomicBool::new(false),
             inline,
             failed: OnceLock::new(),
             deletions: Deletions::default(),
             retained: Retained::default(),
+            damaged: Mutex::default(),
             segments: Mutex::default(),
         }
     }
@@ -143,6 +157,13 @@ impl Shared {
         let same = |there: &Weak<Segment>| std::ptr::eq(there.as_ptr(), Arc::as_ptr(segment));
         if segments.get(&segment.id()).is_some_and(same) {
             segments.remove(&segment.id());
+        }
+    }
+
+    pub(crate) fn note_damage(&self, id: SegmentId) {
+        let mut damaged = self.damaged.lock();
+        if damaged.len() < DAMAGED_MAX {
+            damaged.insert(id);
         }
     }
 

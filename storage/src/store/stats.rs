@@ -1,6 +1,6 @@
 //! The store's figures for metrics and status.
 
-use super::pruned::DeletionStats;
+use super::{DirectStats, pruned::DeletionStats};
 use crate::wal::WalStats;
 
 /// The store's current figures.
@@ -8,6 +8,8 @@ use crate::wal::WalStats;
 pub struct StoreStats {
     /// The write-ahead log.
     pub wal: WalStats,
+    /// Batches that were written straight to their files.
+    pub direct: DirectStats,
     /// The bytes of all batches in memory.
     pub tail_bytes: u64,
     /// The bytes of batches in memory that are not in a segment file yet. Too many of them delay

@@ -1,5 +1,5 @@
-//! The store's threads: the background writer with its schedule, and the one that waits for
-//! flushes.
+//! The store's threads: the background writer with its schedule, the one that waits for its
+//! flushes, and the one for direct writes.
 
 use std::{
     sync::{
@@ -12,6 +12,7 @@ use std::{
 };
 
 use super::{
+    direct::DirectWriter,
     reserve::{DiskSpace, RoomChange},
     segment::StoreFailed,
     shared::Shared,
@@ -26,17 +27,24 @@ const FULL_EVERY: Duration = Duration::from_millis(250);
 /// the disk.
 const FREE_EVERY: Duration = Duration::from_secs(1);
 
-/// The two threads of a store.
+/// The threads of a store.
 #[derive(Debug)]
 pub(super) struct Threads {
     writer: JoinHandle<Writer>,
     flusher: JoinHandle<()>,
+    direct: JoinHandle<()>,
+    shared: Arc<Shared>,
 }
 
 impl Threads {
-    /// Starts both.
+    /// Starts all.
     pub(super) fn start(writer: Writer) -> std::io::Result<Self> {
         let shared = Arc::clone(writer.shared());
+        let of_direct = Arc::clone(&shared);
+        let direct = thread::Builder::new().name("walrus-direct".into()).spawn(move || {
+            let _stop = StopOnPanic(Arc::clone(&of_direct));
+            DirectWriter::new(of_direct).run();
+        })?;
         let flushing = Arc::new(AtomicBool::new(false));
         // At most one checkpoint is in the channel: the writer checks `flushing` first.
         let (to_flusher, checkpoints) = sync_channel(1);
@@ -52,19 +60,25 @@ impl Threads {
             unsynced_since: None,
             swept: Instant::now(),
         };
+        let shared = Arc::clone(writer.shared());
         let writer = thread::Builder::new().name("walrus-write".into()).spawn(move || {
             let _stop = StopOnPanic(Arc::clone(writer.shared()));
             schedule.run(writer)
         })?;
-        Ok(Self { writer, flusher })
+        Ok(Self { writer, flusher, direct, shared })
     }
 
-    /// Waits for both threads, which the store has stopped. Returns the writer, which a clean close
+    /// Stops the threads and waits for them. Returns the writer, which a clean close
     /// still needs, unless a thread panicked.
     pub(super) fn join(self) -> Option<Writer> {
+        self.shared.direct.stop();
+        self.shared.progress.stop();
+        let direct = self.direct.join();
+        // Only a panic has left entries.
+        self.shared.direct.forget_all();
         let writer = self.writer.join();
         let flusher = self.flusher.join();
-        flusher.ok().and(writer.ok())
+        direct.and(flusher).ok().and(writer.ok())
     }
 }
 
@@ -75,6 +89,7 @@ impl Drop for StopOnPanic {
     fn drop(&mut self) {
         if thread::panicking() {
             self.0.fail(StoreFailed::Panicked);
+            self.0.direct.stop();
         }
     }
 }

@@ -83,12 +83,12 @@ impl Unsynced {
         let file = match disk.open(path, OpenMode::Create) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 disk.create_dir_all(parent).map_err(|source| failed(parent, "made", source))?;
-                self.add_dirs(dir, parent);
                 disk.open(path, OpenMode::Create)
             }
             opened => opened,
         };
-        self.dirs.insert(parent.to_path_buf());
+        // Also those that exist: a direct write may have created them a moment ago.
+        self.add_dirs(dir, parent);
         file.map_err(|source| failed(path, "opened", source))
     }
 

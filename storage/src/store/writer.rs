@@ -37,6 +37,8 @@ const PIECE_BYTES: u64 = 1 << 20;
 const PIECE_BYTES_MIN: u64 = 128 << 10;
 /// Batches up to this size are copied into one buffer; larger ones are written directly.
 const COPIED_BYTES_MAX: usize = 64 << 10;
+/// From this size on, a piece starts its way to the disk at once.
+const FLUSHED_EARLY_MIN: u64 = 32 << 10;
 /// The size of the buffer, and of one write.
 const STEP_BYTES: usize = 256 << 10;
 
@@ -146,8 +148,9 @@ impl Writer {
         let list = mem::take(&mut self.list);
         for segment in list {
             let large = segment.durable_unwritten() >= PIECE_BYTES_MIN;
-            if which == Flush::All || large || segment.has_marks_to_write() {
-                self.write_segment(&segment)?;
+            let is_due = which == Flush::All || segment.has_marks_to_write();
+            if is_due || large {
+                self.write_segment(&segment, !is_due)?;
             }
             if !segment.leave_list() {
                 self.list.push(segment);
@@ -156,13 +159,13 @@ impl Writer {
         Ok(())
     }
 
-    fn write_segment(&mut self, segment: &Arc<Segment>) -> Result<(), StoreFailed> {
+    fn write_segment(&mut self, segment: &Arc<Segment>, may_wait: bool) -> Result<(), StoreFailed> {
         // The lock prevents that files are deleted while they are written, which would create them
         // again.
         let shared = Arc::clone(&self.shared);
         while {
             let _writing = shared.writing.lock();
-            self.write_piece(segment)?
+            self.write_piece(segment, may_wait)?
         } {}
         let _writing = shared.writing.lock();
         self.write_state(segment)?;
@@ -170,8 +173,9 @@ impl Writer {
     }
 
     /// Writes the next piece; returns false when there is none.
-    fn write_piece(&mut self, segment: &Arc<Segment>) -> Result<bool, StoreFailed> {
-        let Some(mut piece) = segment.take_piece(PIECE_BYTES) else {
+    fn write_piece(&mut self, segment: &Arc<Segment>, may_wait: bool) -> Result<bool, StoreFailed> {
+        let alone = segment.file_lock();
+        let Some(mut piece) = segment.take_piece(PIECE_BYTES, may_wait) else {
             return Ok(false);
         };
         let id = segment.id();
@@ -186,14 +190,19 @@ impl Writer {
         }
         self.write_batches(&*file, &mut piece)
             .map_err(|source| failed(&path(), "written", source))?;
-        let before = piece.at;
+        let (at, bytes) = (piece.unwritten.start, piece.unwritten_bytes());
         let written = segment.piece_written(piece);
-        let bytes = written.saturating_sub(before);
-        if bytes > 0 {
-            file.begin_flush(before, bytes);
+        drop(alone);
+        // Small pieces of many files are cheaper together, in the checkpoint.
+        if bytes >= FLUSHED_EARLY_MIN {
+            file.begin_flush(at, bytes);
         }
-        self.written += bytes;
-        self.evictable.push_back((Arc::clone(segment), written));
+        if written.start == 0 {
+            // A direct write may have created the file, and not flushed its name yet.
+            self.unsynced.add_dirs(&shared.dir, &path::partition_dir(&shared.dir, id.partition));
+        }
+        self.written += written.end - written.start;
+        self.evictable.push_back((Arc::clone(segment), written.end));
         self.evict();
         Ok(true)
     }
@@ -206,15 +215,13 @@ impl Writer {
         piece: &mut Piece,
     ) -> std::io::Result<()> {
         let mut at = piece.at;
-        let bytes: u64 = piece.batches.iter().map(|batch| in_file(batch.len())).sum();
-        let past_cache = self.write_rate.write(bytes, self.began.elapsed());
+        let past_cache = self.write_rate.write(piece.unwritten_bytes(), self.began.elapsed());
         let mut write = |piece: &mut Piece, bytes: &[u8]| {
             for step in bytes.chunks(STEP_BYTES) {
-                piece.hash(step);
-                if past_cache {
-                    file.write_past_cache_at(step, at)?;
-                } else {
-                    file.write_at(step, at)?;
+                match piece.pass(at, step) {
+                    (_, []) => {}
+                    (at, bytes) if past_cache => file.write_past_cache_at(bytes, at)?,
+                    (at, bytes) => file.write_at(bytes, at)?,
                 }
                 at += in_file(step.len());
             }
@@ -235,7 +242,7 @@ impl Writer {
             }
         }
         write(piece, scratch)?;
-        assert_eq!(at, piece.at + bytes, "all batches of a piece are written");
+        assert_eq!(at, piece.unwritten.end, "all batches of a piece are written");
         Ok(())
     }
 
@@ -301,7 +308,8 @@ impl Writer {
     /// Writes everything that is durable in the WAL now, and returns the files to be flushed for
     /// it.
     pub(super) fn begin_checkpoint(&mut self) -> Result<Checkpoint, StoreFailed> {
-        let below = self.shared.progress.durable();
+        // In this order: an announcement holds its group before a later one is durable.
+        let below = self.shared.direct.begin_checkpoint(self.shared.progress.durable());
         self.flush_all()?;
         self.written = 0;
         if planted::is("released-before-flush") {
@@ -359,7 +367,10 @@ impl Checkpoint {
         let Self { below, unsynced } = self;
         unsynced.sync(&*shared.disk)?;
         shared.save_controls()?;
+        // A failed flush of a direct write may have lost bytes of this checkpoint.
+        shared.check_files()?;
         shared.wal.release(below);
+        shared.direct.released(below);
         Ok(())
     }
 

@@ -17,7 +17,7 @@ use super::{
     fill,
     open::{self, Opened},
     ring::{Shape, path_of},
-    shared::Shared,
+    shared::{Entries, Shared},
 };
 use crate::disk::Disk;
 
@@ -102,6 +102,21 @@ impl Wal {
     /// When the entry's kind is below [`KIND_FIRST`](super::KIND_FIRST).
     pub fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
         self.inner.shared.append(entry, done)
+    }
+
+    /// Checks that [`Wal::append`] would take the entry if `elsewhere` more bytes were queued.
+    pub(crate) fn admit(&self, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
+        self.inner.shared.admit(entry, elsewhere)
+    }
+
+    /// Queues entries whose size [`Wal::admit`] has checked. Returns them if the log has stopped.
+    pub(crate) fn append_admitted(&self, entries: Entries) -> Result<(), (WalFailed, Entries)> {
+        self.inner.shared.append_admitted(entries)
+    }
+
+    /// The size of the largest entry, which is nearly that of a file.
+    pub(crate) fn entry_bytes_max(&self) -> usize {
+        self.inner.shared.entry_bytes_max
     }
 
     /// Releases all groups below `below`: they are not replayed again, and their files may be

@@ -12,7 +12,7 @@ use std::{
     time::Instant,
 };
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
@@ -28,6 +28,9 @@ pub(crate) struct Waiting {
     pub(crate) done: Done,
 }
 
+/// Entries that are appended together.
+pub(crate) type Entries = Vec<(Entry, Done)>;
+
 /// Entries in the order of their appends.
 #[derive(Default)]
 struct Queue {
@@ -41,7 +44,7 @@ struct Queue {
 /// The shared state.
 pub(crate) struct Shared {
     dir: Arc<PathBuf>,
-    entry_bytes_max: usize,
+    pub(crate) entry_bytes_max: usize,
     queue_bytes_max: usize,
     shape: Shape,
     queue: Mutex<Queue>,
@@ -97,29 +100,55 @@ impl Shared {
     }
 
     pub(crate) fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
+        let mut queue = self.queue.lock();
+        self.check(&queue, &entry, 0).inspect_err(|refused| {
+            let is_full = matches!(refused, AppendRefused::Full);
+            self.refused_full.fetch_add(u64::from(is_full), Ordering::Relaxed);
+        })?;
+        self.queued_bytes.fetch_add(entry_bytes(&entry), Ordering::Relaxed);
+        queue.waiting.push_back(Waiting { entry, done });
+        self.wake_if_requested(queue);
+        Ok(())
+    }
+
+    pub(crate) fn admit(&self, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
+        self.check(&self.queue.lock(), entry, elsewhere)
+    }
+
+    pub(crate) fn append_admitted(&self, entries: Entries) -> Result<(), (WalFailed, Entries)> {
+        let mut queue = self.queue.lock();
+        if let Some(failed) = &queue.failed {
+            return Err((failed.clone(), entries));
+        }
+        let bytes = entries.iter().map(|(entry, _)| entry_bytes(entry)).sum();
+        self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        queue.waiting.extend(entries.into_iter().map(|(entry, done)| Waiting { entry, done }));
+        self.wake_if_requested(queue);
+        Ok(())
+    }
+
+    fn check(&self, queue: &Queue, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
         assert!(entry.kind >= KIND_FIRST, "kind {} is the log's own", entry.kind);
-        let bytes = entry_bytes(&entry);
+        let bytes = entry_bytes(entry);
         if bytes > self.entry_bytes_max {
             return Err(AppendRefused::TooLarge { bytes, bytes_max: self.entry_bytes_max });
         }
-        let wake = {
-            let mut queue = self.queue.lock();
-            if let Some(failed) = &queue.failed {
-                return Err(AppendRefused::Failed(failed.clone()));
-            }
-            let queued = self.queued_bytes.load(Ordering::Relaxed);
-            if queued > 0 && queued + bytes > self.queue_bytes_max {
-                self.refused_full.fetch_add(1, Ordering::Relaxed);
-                return Err(AppendRefused::Full);
-            }
-            self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-            queue.waiting.push_back(Waiting { entry, done });
-            std::mem::take(&mut queue.wake_requested)
-        };
+        if let Some(failed) = &queue.failed {
+            return Err(AppendRefused::Failed(failed.clone()));
+        }
+        let queued = self.queued_bytes.load(Ordering::Relaxed) + elsewhere;
+        if queued > 0 && queued + bytes > self.queue_bytes_max {
+            return Err(AppendRefused::Full);
+        }
+        Ok(())
+    }
+
+    fn wake_if_requested(&self, mut queue: MutexGuard<'_, Queue>) {
+        let wake = std::mem::take(&mut queue.wake_requested);
+        drop(queue);
         if wake {
             self.waker.wake();
         }
-        Ok(())
     }
 
     pub(crate) fn release(&self, below: Lsn) {

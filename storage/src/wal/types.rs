@@ -85,6 +85,13 @@ pub struct Entry {
     pub body: Bytes,
 }
 
+impl Entry {
+    /// The bytes that the entry adds to its group.
+    pub(crate) fn bytes(&self) -> usize {
+        super::format::entry_bytes(self)
+    }
+}
+
 /// Called once for each entry: with its group when it is durable, or with the reason why it may not
 /// be.
 ///

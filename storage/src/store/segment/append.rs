@@ -15,7 +15,7 @@ use super::{
     state::{State, TailBatch},
 };
 use crate::{
-    store::{entry, reserve::Use, shared::Shared},
+    store::{direct::QueuedBatch, entry, reserve::Use, shared::Shared},
     wal::{AppendRefused, Done},
 };
 
@@ -107,7 +107,10 @@ impl Segment {
         };
         debug_assert!(end.offset > spot.offset, "a batch has at least one offset");
         let entry = entry::append(segment, spot, end.offset, batch.clone());
-        let appended = self.shared.wal.append(entry, self.on_durable(end.position, done));
+        let durable = state.work.as_ref().map_or(spot.position, |work| work.durable);
+        let queued = QueuedBatch { segment, spot, end, waiting_bytes: end.position - durable };
+        let done = self.on_durable(end.position, done);
+        let appended = self.shared.direct.log_batch(entry, done, (self, queued));
         appended.map_err(|refused| match refused {
             AppendRefused::Full => AppendError::Busy,
             AppendRefused::Failed(failed) => AppendError::Failed(failed.into()),

@@ -10,7 +10,7 @@ use walrus_types::{Offset, batch};
 
 use super::{CutError, Extent, ReadError, Segment, index::Spot, sizes::in_file, state::Known};
 use crate::{
-    store::entry,
+    store::{Removal, entry},
     wal::{AppendRefused, Done},
 };
 
@@ -122,7 +122,13 @@ impl Segment {
                 user(result);
             }
         });
-        self.shared.wal.append(entry, on_done).map_err(|refused| match refused {
+        let logged = match kind {
+            CutKind::Seal => self.shared.direct.log(entry, on_done),
+            CutKind::Truncate => {
+                self.shared.direct.log_removal(entry, on_done, Removal::Segment(self.id))
+            }
+        };
+        logged.map_err(|refused| match refused {
             AppendRefused::Full | AppendRefused::TooLarge { .. } => CutError::Busy,
             AppendRefused::Failed(failed) => CutError::Failed(failed.into()),
         })?;

@@ -1,7 +1,7 @@
 //! The background writer's side of a segment: what is to be written, and what has been.
 //!
-//! Only the writer's thread calls this. It never holds the segment's lock while it writes a file:
-//! it takes a piece, writes it, and reports it as written.
+//! Only the writer's thread calls this. It never holds the segment's lock while it writes a file.
+//! `piece.rs` has the batches of the log, this file the rest.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::{
     ReadError, Segment,
     index_file::{self, Footer},
     sizes::in_file,
-    state::{Digest, IndexFile, State, Work},
+    state::{IndexFile, State, Work},
 };
 
 /// New index entries of an open segment from which its index file is written.
@@ -20,26 +20,6 @@ const INDEX_ENTRIES_MIN: usize = 1024;
 /// New index entries from which they are stored before their memory is freed. Fewer are quickly
 /// rebuilt from the log.
 const INDEX_ENTRIES_WORTH: usize = 64;
-
-/// A part of the log that is durable in the WAL and is to be written to the file.
-pub(crate) struct Piece {
-    /// The file is truncated here first.
-    pub(crate) file_cut: Option<u64>,
-    /// The position of the first batch in the file.
-    pub(crate) at: u64,
-    pub(crate) batches: Vec<Bytes>,
-    digest: Option<Digest>,
-}
-
-impl Piece {
-    /// Adds the next bytes of the piece to the digest, if it covers everything before them.
-    pub(crate) fn hash(&mut self, bytes: &[u8]) {
-        if let Some(digest) = &mut self.digest {
-            digest.hasher.write(bytes);
-            digest.position += in_file(bytes.len());
-        }
-    }
-}
 
 /// Bytes to be written to the index file.
 pub(crate) struct IndexWrite {
@@ -74,60 +54,6 @@ impl Segment {
                 || work.state_durable.is_some()
                 || (work.seal_durable && !work.footer_written)
         })
-    }
-
-    /// Takes the next piece, of about `bytes_max` at most.
-    pub(crate) fn take_piece(&self, bytes_max: u64) -> Option<Piece> {
-        let mut state = self.state.lock();
-        if state.pruned {
-            return None;
-        }
-        let work = state.work.as_mut()?;
-        let (at, durable) = (work.written, work.durable);
-        let file_cut = work.file_cut.take();
-        if at == durable && file_cut.is_none() {
-            return None;
-        }
-        let first = work.tail.partition_point(|batch| batch.spot.position < at);
-        let next = work.tail.get(first).map_or(at, |batch| batch.spot.position);
-        assert_eq!(next, at, "{}: the next batch goes where the file ends", self.id);
-        let mut batches = Vec::new();
-        let mut end = at;
-        for batch in work.tail.range(first..) {
-            if batch.end_position() > durable || (end > at && end - at >= bytes_max) {
-                break;
-            }
-            end = batch.end_position();
-            batches.push(batch.bytes.clone());
-        }
-        work.writing = Some(end);
-        let digest = work.digest.take_if(|digest| digest.position == at);
-        Some(Piece { file_cut, at, batches, digest })
-    }
-
-    /// Reports that a piece is in the file; returns up to where the file has the log now.
-    pub(crate) fn piece_written(&self, piece: Piece) -> u64 {
-        let mut state = self.state.lock();
-        if state.pruned {
-            return 0;
-        }
-        let Some(work) = state.work.as_mut() else {
-            return 0;
-        };
-        let end = work.writing.take().unwrap_or(work.written);
-        let bytes = end.saturating_sub(work.written);
-        work.written = work.written.max(end);
-        if let Some(digest) = piece.digest
-            && digest.position == work.written
-        {
-            work.digest = Some(digest);
-        }
-        let written = work.written;
-        debug_assert!(state.check());
-        drop(state);
-        self.shared.budget.written(bytes);
-        self.shared.progress.sub_durable(bytes);
-        written
     }
 
     /// Drops written batches up to `to` from the hot tail; returns their bytes.

@@ -29,6 +29,8 @@ pub struct Segment {
     pub(super) state: Mutex<State>,
     /// Held while the segment is loaded from disk, so that one thread does it.
     pub(super) loading: Mutex<()>,
+    /// Held while the log file is written: by the background writer, or for a direct write.
+    pub(super) file: Mutex<()>,
     pub(super) holders: Mutex<Holders>,
 }
 
@@ -84,7 +86,7 @@ impl From<ReadError> for StateError {
 impl Segment {
     pub(crate) fn new(id: SegmentId, shared: Arc<Shared>, state: State) -> Self {
         let (state, loading, holders) = (Mutex::new(state), Mutex::new(()), Mutex::default());
-        Self { id, shared, state, loading, holders }
+        Self { id, shared, state, loading, file: Mutex::new(()), holders }
     }
 
     /// The segment's partition, base offset and epoch.
@@ -141,7 +143,7 @@ impl Segment {
             }
             done(result);
         });
-        let refused = self.shared.wal.append(entry::state(self.id, bytes.clone()), on_done);
+        let refused = self.shared.direct.log(entry::state(self.id, bytes.clone()), on_done);
         refused.map_err(|refused| match refused {
             AppendRefused::Full => StateError::Busy,
             AppendRefused::Failed(failed) => StateError::Failed(failed.into()),

@@ -67,6 +67,7 @@ impl Segment {
 
     /// The error for a segment whose last bytes are damaged.
     pub(super) fn damaged_end(&self, known: &Known) -> ReadError {
+        self.shared.note_damage(self.id);
         let from = known.end.offset;
         ReadError::Damaged { segment: self.id, from, to: from }
     }
@@ -81,28 +82,33 @@ impl Segment {
         };
         let bytes = file.len_bytes()?;
         let stored = self.read_index_file()?;
-        let sealed = stored
-            .footer
-            .filter(|footer| footer.bytes == bytes && footer.end >= self.id.base && bytes > 0);
+        let footer = stored.footer.filter(|footer| footer.end >= self.id.base && bytes > 0);
+        let mut sealed = footer.filter(|footer| footer.bytes == bytes);
         let interval = self.shared.config.index_interval_bytes;
         let mut work = Box::new(Work::at_rest(bytes, interval));
-        let known = if let Some(footer) = sealed {
-            work.index = index_of(&stored, bytes, interval);
+        let mut known = None;
+        if sealed.is_none() {
+            let log = Log { file: &*file, epoch: self.id.epoch, limit: bytes, end: None };
+            let Scanned { end, end_unknown, .. } = self.index_log(&log, &stored, &mut work)?;
+            // The bytes after the damage stay in the file but do not belong to the segment.
+            (work.durable, work.written) = (end.position, end.position);
+            known = Some(Known { end, sealed: false, end_damaged: end_unknown, digest: None });
+            // A sealed file that ends inside a batch has lost its end, which can be healed.
+            sealed = footer.filter(|footer| end_unknown && footer.bytes > bytes);
+        }
+        if let Some(footer) = sealed {
+            *work = Work::at_rest(footer.bytes, interval);
+            work.index = index_of(&stored, footer.bytes, interval);
             work.index_file = IndexFile::Whole(stored.whole_bytes);
             (work.seal_durable, work.footer_written) = (true, true);
-            let end =
-                Spot { offset: footer.end, position: bytes, max_before: footer.max_timestamp };
-            Known { end, sealed: true, end_damaged: false, digest: footer.digest }
-        } else {
-            let log = Log { file: &*file, epoch: self.id.epoch, limit: bytes, end: None };
-            let scanned = self.index_log(&log, &stored, &mut work)?;
-            let end_damaged = scanned.end_unknown;
-            // The bytes after the damage stay in the file but do not belong to the segment.
-            let end = scanned.end;
-            work.durable = end.position;
-            work.written = end.position;
-            Known { end, sealed: false, end_damaged, digest: None }
-        };
+            let end = Spot {
+                offset: footer.end,
+                position: footer.bytes,
+                max_before: footer.max_timestamp,
+            };
+            known = Some(Known { end, sealed: true, end_damaged: false, digest: footer.digest });
+        }
+        let known = known.expect("it is sealed or was scanned");
         if known.end.position > 0 {
             work.digest = None;
         }

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
-//!  load.rs    flush.rs   hold.rs             state on disk; the writer's side; current users
+//!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
 //! ```
@@ -24,6 +24,7 @@ pub(crate) mod index_file;
 mod load;
 mod lookup;
 pub(crate) mod path;
+mod piece;
 mod read;
 pub(crate) mod scan;
 pub(crate) mod sizes;
@@ -31,7 +32,8 @@ pub(crate) mod state;
 pub(crate) mod state_file;
 
 pub use error::{AppendError, CutError, ReadError, StoreFailed};
-pub(crate) use flush::{IndexWhen, Piece, Swept};
+pub(crate) use flush::{IndexWhen, Swept};
 pub use handle::{Extent, Segment, StateError};
 pub use hold::{HOLDERS_MAX, Held, HeldFor, Holder, Purpose};
+pub(crate) use piece::Piece;
 pub use read::{CHUNK_BYTES_MAX, Chunk};

@@ -151,6 +151,7 @@ impl Segment {
                 return Ok(None);
             }
         }
+        self.shared.note_damage(self.id);
         let damaged = |to| ReadError::Damaged { segment: self.id, from: spot.offset, to };
         let Some(file) = self.open_log()? else {
             return Err(damaged(part.end.unwrap_or(spot.offset)));

@@ -77,6 +77,9 @@ pub(crate) struct Work {
     pub(crate) durable: u64,
     /// The log is in the segment's file up to this position, perhaps only in the page cache.
     pub(crate) written: u64,
+    /// Direct writes have put the log into the file up to this position. It may lie inside a batch,
+    /// and after `durable`.
+    pub(crate) direct: u64,
     /// The writer is writing up to this position. A cut in the meantime moves it back.
     pub(crate) writing: Option<u64>,
     /// The number of cuts that are not durable in the WAL yet.
@@ -110,6 +113,7 @@ impl Work {
             tail: VecDeque::new(),
             durable: position,
             written: position,
+            direct: 0,
             writing: None,
             cuts_pending: 0,
             file_cut: None,
@@ -150,6 +154,7 @@ impl Work {
         self.cuts_pending += 1;
         self.durable = self.durable.min(at);
         self.written = self.written.min(at);
+        self.direct = self.direct.min(at);
         self.writing = self.writing.map(|writing| writing.min(at));
         if self.index.last_stored_position().is_some_and(|stored| stored >= at) {
             self.index_file = IndexFile::Stale;
@@ -228,6 +233,8 @@ pub(crate) struct State {
     pub(crate) pruned: bool,
     /// The writer's list has a handle of this segment.
     pub(crate) listed: bool,
+    /// A direct write has flushed the name of the log file.
+    pub(crate) name_is_durable: bool,
     /// The number of cuts since the handle was created.
     pub(crate) cuts: u32,
 }

@@ -1,0 +1,111 @@
+//! Decides from how many bytes on a direct write is cheaper, by what the disk has shown.
+//!
+//! A direct write saves writing the bytes a second time, and costs a flush of the file. So it pays
+//! from the number of bytes that the disk writes in the time of that flush.
+
+use std::time::Duration;
+
+/// Below this, the entries and the file system's own writes eat up the saving.
+const FROM_BYTES_MIN: u64 = 48 << 10;
+const FROM_BYTES_MAX: u64 = 4 << 20;
+/// Small appends wait for a round, so it should take no longer than this.
+const ROUND_US: u64 = 25_000;
+const ROUND_BYTES_MIN: u64 = 1 << 20;
+const ROUND_BYTES_MAX: u64 = 8 << 20;
+
+/// Fewer measurements could all be from one slow moment.
+const ROUNDS_MIN: u32 = 16;
+
+/// What the disk has shown. Without measurements, direct writes are tried from the least size on.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Cost {
+    /// The shortest recent flush. Longer ones have waited for other writes.
+    flush_us: Option<u64>,
+    bytes_per_ms: Option<u64>,
+    rounds: u32,
+}
+
+impl Cost {
+    /// Reports the time of a flush: of a file, or of a few bytes in the WAL.
+    pub(super) fn flushed(&mut self, took: Duration) {
+        let us = micros(took);
+        self.flush_us = Some(self.flush_us.map_or(us, |before| us.min(before + before / 32 + 1)));
+    }
+
+    /// Reports the time in which `bytes` were written to `files` files and flushed.
+    pub(super) fn written(&mut self, files: u64, bytes: u64, took: Duration) {
+        let us = micros(took);
+        // Where the flushes take most of the time, the rest says little.
+        let flushes = self.flush_us.unwrap_or(0).saturating_mul(files);
+        let writing = us.saturating_sub(flushes).max(us / 2).max(1);
+        let now = bytes.saturating_mul(1000) / writing;
+        self.bytes_per_ms = Some(self.bytes_per_ms.map_or(now, |old| old - old / 8 + now / 8));
+        self.rounds = self.rounds.saturating_add(1);
+    }
+
+    /// The bytes of one segment from which a direct write is cheaper.
+    pub(super) fn least_bytes(&self) -> u64 {
+        self.bytes_in(self.file_us()).clamp(FROM_BYTES_MIN, FROM_BYTES_MAX)
+    }
+
+    /// The fixed cost of one file: its bytes and its new length are two writes, then a flush.
+    fn file_us(&self) -> u64 {
+        self.flush_us.unwrap_or(0).saturating_mul(2)
+    }
+
+    /// The greatest size of a round.
+    pub(super) fn round_bytes(&self) -> u64 {
+        self.bytes_in(ROUND_US).clamp(ROUND_BYTES_MIN, ROUND_BYTES_MAX).max(2 * self.least_bytes())
+    }
+
+    pub(super) const fn is_measured(&self) -> bool {
+        self.flush_us.is_some()
+    }
+
+    fn bytes_in(&self, us: u64) -> u64 {
+        self.bytes_per_ms.filter(|_| self.rounds >= ROUNDS_MIN).unwrap_or(0).saturating_mul(us)
+            / 1000
+    }
+}
+
+pub(super) fn micros(took: Duration) -> u64 {
+    u64::try_from(took.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn measured(flush_us: u64, megabytes_per_s: u64) -> Cost {
+        let mut cost = Cost::default();
+        for _ in 0..100 {
+            cost.flushed(Duration::from_micros(flush_us));
+            let took = 2 * flush_us + 8_000_000 / megabytes_per_s;
+            cost.written(2, 8_000_000, Duration::from_micros(took));
+        }
+        cost
+    }
+
+    #[test]
+    fn a_direct_write_pays_from_the_bytes_that_the_disk_writes_during_one_flush() {
+        for (disk, flush_us, megabytes_per_s, least, round) in [
+            ("flushes cost nothing", 10, 1000, FROM_BYTES_MIN, ROUND_BYTES_MAX),
+            ("fast", 100, 2000, 400_000, ROUND_BYTES_MAX),
+            ("on the network", 1000, 200, 400_000, 5_000_000),
+            ("spinning", 10_000, 160, 3_200_000, 6_400_000),
+            ("throttled", 1000, 10, FROM_BYTES_MIN, ROUND_BYTES_MIN),
+        ] {
+            let cost = measured(flush_us, megabytes_per_s);
+            assert_eq!((cost.least_bytes(), cost.round_bytes()), (least, round), "{disk}");
+        }
+    }
+
+    #[test]
+    fn one_slow_flush_changes_little_and_many_do() {
+        let mut cost = measured(100, 2000);
+        cost.flushed(Duration::from_secs(1));
+        assert!(cost.least_bytes() < 420_000, "{cost:?}");
+        (0..200).for_each(|_| cost.flushed(Duration::from_millis(1)));
+        assert_eq!(cost.least_bytes(), 4_000_000);
+    }
+}

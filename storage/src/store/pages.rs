@@ -1,0 +1,76 @@
+//! Writes the whole pages of a piece, past the page cache where that is wanted.
+//!
+//! No page is written both ways: the page in which the file ends is filled through the cache.
+
+use std::io;
+
+use super::segment::{
+    Piece,
+    sizes::{in_file, in_memory},
+};
+use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile};
+
+/// The size of one write.
+const WRITE_BYTES: usize = 2 << 20;
+/// Bytes are hashed and copied in steps that stay in the processor's cache.
+const STEP_BYTES: usize = 64 << 10;
+
+/// The aligned buffer, created at its first use.
+#[derive(Debug, Default)]
+pub(super) struct PageWriter(Option<AlignedBuffer>);
+
+impl PageWriter {
+    /// Writes the unwritten part of `piece`, which ends with a page. `past_cache` is `file` once more.
+    pub(super) fn write(
+        &mut self,
+        file: &dyn DiskFile,
+        past_cache: Option<&dyn DiskFile>,
+        piece: &mut Piece,
+    ) -> io::Result<()> {
+        let buffer = self.0.get_or_insert_with(|| AlignedBuffer::huge(WRITE_BYTES));
+        let from = piece.unwritten.start;
+        // The buffer mirrors the file from a page's start on.
+        let mut buffer_at = from - from % in_file(ALIGN_BYTES);
+        let (mut start, mut filled) = (in_memory(from - buffer_at), in_memory(from - buffer_at));
+        let mut at = piece.at;
+        for batch in std::mem::take(&mut piece.batches) {
+            for step in batch.chunks(STEP_BYTES) {
+                let (_, mut rest) = piece.pass(at, step);
+                at += in_file(step.len());
+                while !rest.is_empty() {
+                    let (now, later) = rest.split_at(rest.len().min(WRITE_BYTES - filled));
+                    buffer[filled..filled + now.len()].copy_from_slice(now);
+                    (filled, rest) = (filled + now.len(), later);
+                    if filled == WRITE_BYTES {
+                        write_out((file, past_cache), buffer, start, buffer_at)?;
+                        (start, filled, buffer_at) = (0, 0, buffer_at + in_file(WRITE_BYTES));
+                    }
+                }
+            }
+        }
+        assert_eq!(buffer_at + in_file(filled), piece.unwritten.end, "all pages are written");
+        write_out((file, past_cache), &buffer[..filled], start, buffer_at)
+    }
+}
+
+/// Writes `pages` from `start` on. Their first byte belongs at `at`.
+fn write_out(
+    (file, past_cache): (&dyn DiskFile, Option<&dyn DiskFile>),
+    pages: &[u8],
+    start: usize,
+    at: u64,
+) -> io::Result<()> {
+    let whole =
+        if past_cache.is_some() { start.next_multiple_of(ALIGN_BYTES) } else { pages.len() };
+    if start < whole {
+        file.write_at(&pages[start..whole], at + in_file(start))?;
+    }
+    let (pages, at) = (&pages[whole..], at + in_file(whole));
+    match past_cache.filter(|_| !pages.is_empty()).map(|past| past.write_at(pages, at)) {
+        // Some file systems accept the flag and refuse the write.
+        Some(Err(refused)) if refused.kind() == io::ErrorKind::InvalidInput => {
+            file.write_at(pages, at)
+        }
+        written => written.unwrap_or(Ok(())),
+    }
+}
