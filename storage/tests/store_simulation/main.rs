@@ -46,7 +46,7 @@ fn the_first_seeds_pass() {
 }
 
 /// Seeds that have found a bug.
-const ONCE_FAILED: [u64; 1] = [25_209_127_624];
+const ONCE_FAILED: [u64; 2] = [25_209_127_624, 11_092_001_971];
 
 #[test]
 fn seeds_that_have_found_a_bug_pass() {
@@ -57,7 +57,15 @@ fn seeds_that_have_found_a_bug_pass() {
 
 /// Planted bugs, and the number of seeds within which each must be caught.
 #[cfg(feature = "planted")]
-const PLANTED: &[(&str, u64)] = &[("control-record-lost", 100), ("released-before-flush", 300)];
+const PLANTED: &[(&str, u64)] = &[
+    ("control-record-lost", 100),
+    ("released-before-flush", 300),
+    ("direct-unannounced", 1000),
+    ("direct-unflushed", 1000),
+    ("direct-name-unflushed", 1000),
+    ("announcement-released", 5000),
+    ("direct-after-truncation", 1000),
+];
 
 /// Each bug runs in its own process, with the test below.
 #[cfg(feature = "planted")]

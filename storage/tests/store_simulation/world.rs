@@ -3,7 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "what fails here fails the test")]
 #![expect(clippy::print_stdout, reason = "the trace of a failing seed")]
 
+mod config;
 mod damage;
+mod direct;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -17,8 +19,8 @@ use uuid::Uuid;
 use walrus_storage::{
     disk::{Disk as _, SimDisk, SimFaults},
     segment::{AppendError, ReadError, Segment},
-    store::{Store, StoreConfig, StoreDriver, StoreOpened},
-    wal::{Done, WalConfig, WalStep},
+    store::{DirectWrites, Store, StoreConfig, StoreDriver, StoreOpened},
+    wal::{Done, WalStep},
 };
 use walrus_types::{
     Epoch, Offset, PartitionIndex, SegmentId, TimestampMs, TopicId, TopicPartition, batch,
@@ -62,7 +64,7 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
-        let config = random_config(&mut random);
+        let config = config::random(&mut random);
         let mut world = Self {
             disk: SimDisk::new(seed),
             random,
@@ -93,8 +95,10 @@ impl World {
             println!("step {drawn}, {} asked, {} pending", self.asked, self.pending.len());
         }
         match drawn {
-            0..330 => self.append(),
-            330..600 => self.wal_step(),
+            0..280 => self.append(),
+            280..330 => self.hurry(),
+            330..520 => self.wal_step(),
+            520..600 => drop(self.driver().step_direct()),
             600..680 => self.driven(|driver| driver.flush().is_ok()),
             680..720 => self.driven(|driver| driver.begin_checkpoint().is_ok()),
             720..780 => self.driven(|driver| driver.finish_checkpoint().is_ok()),
@@ -134,6 +138,8 @@ impl World {
         let disk = Arc::new(self.disk.clone());
         let opened = Store::open_inline(disk, Path::new(DIR), self.config);
         let (store, driver, opened) = opened.expect("an undisturbed disk lets the store open");
+        let least = [1, 1, 2000, 6000, u64::MAX][self.random.random_range(0..5)];
+        store.set_direct_writes(DirectWrites::From(least));
         self.running = Some((store, driver));
         if self.trace {
             println!("  opened {opened:?}");
@@ -283,11 +289,15 @@ impl World {
 
     fn append(&mut self) {
         let id = self.open[self.random.random_range(0..self.open.len())];
-        let count = self.random.random_range(1..5);
         let bytes = match self.random.random_range(0..10) {
-            0 => self.random.random_range(0..6000),
+            0 | 1 => self.random.random_range(0..10_000),
             _ => self.random.random_range(0..600),
         };
+        self.append_to(id, bytes);
+    }
+
+    fn append_to(&mut self, id: SegmentId, bytes: usize) {
+        let count = self.random.random_range(1..5);
         let end = self.live.segments.get(&id).map_or(id.base, |segment| segment.end(id));
         let batch = self.batch(id, end, count, bytes);
         let segment = self.store().segment(id);
@@ -537,27 +547,6 @@ impl World {
         let mut noise = vec![0; bytes];
         self.random.fill(&mut noise[..]);
         noise.into()
-    }
-}
-
-fn random_config(random: &mut StdRng) -> StoreConfig {
-    let wal = WalConfig {
-        file_bytes: [32 << 10, 64 << 10][random.random_range(0..2)],
-        files: random.random_range(4..6),
-        group_bytes_max: [4096, 16 << 10][random.random_range(0..2)],
-        groups_in_flight: random.random_range(1..4),
-        queue_bytes_max: 48 << 10,
-        ..WalConfig::small()
-    };
-    StoreConfig {
-        wal,
-        tail_bytes_max: 64 << 10,
-        flush_bytes: 4096,
-        checkpoint_bytes: 16 << 10,
-        open_files_max: random.random_range(4..9),
-        index_interval_bytes: 1 << 10,
-        reserve_bytes: 60_000,
-        ..StoreConfig::default()
     }
 }
 
