@@ -6,6 +6,7 @@
 //!
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
+//!  check.rs                                  finds and heals damage
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
@@ -14,6 +15,7 @@
 //! The store's files beside this folder have the threads and decide when something is written.
 
 mod append;
+mod check;
 mod cut;
 mod error;
 mod flush;
@@ -31,6 +33,7 @@ pub(crate) mod sizes;
 pub(crate) mod state;
 pub(crate) mod state_file;
 
+pub use check::{Boundary, Check, Checked, DamagedPart, SideFile};
 pub use error::{AppendError, CutError, ReadError, StoreFailed};
 pub(crate) use flush::{IndexWhen, Swept};
 pub use handle::{Extent, Segment, StateError};

@@ -1,0 +1,280 @@
+//! Reads a segment's file again to find damage, and replaces damaged batches by intact copies.
+//!
+//! A check reads past the page cache: it has to see what the disk has, and must not displace what
+//! consumers read. Healing overwrites in place, so a crash leaves the part as damaged as it was.
+
+use std::{fmt, io, sync::Arc};
+
+use twox_hash::XxHash3_128;
+use walrus_types::Offset;
+
+use super::{
+    ReadError, Segment, index_file,
+    path::{self, FileKind},
+    scan::{Judged, Log, judge},
+    sizes::{in_file, in_memory},
+    state_file,
+};
+use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile, OpenMode};
+
+/// The size of one read, unless a batch is larger.
+const STEP_BYTES: usize = 1 << 20;
+/// Beyond this number of damaged parts, all the rest of the segment counts as one.
+const DAMAGED_MAX: usize = 64;
+
+/// A place between two batches of a segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Boundary {
+    pub offset: Offset,
+    /// The position in the log file.
+    pub position: u64,
+}
+
+/// A part of a log whose batches are damaged or cannot be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DamagedPart {
+    pub from: Boundary,
+    /// Has the offset of `from` when the log's end is damaged and its offset is not known.
+    pub to: Boundary,
+}
+
+/// The result of a [`Check`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Checked {
+    /// The number of intact batches.
+    pub batches: u64,
+    pub damaged: Vec<DamagedPart>,
+    /// XXH3-128 of the log, if no batch is damaged.
+    pub digest: Option<u128>,
+}
+
+/// The condition of a file that can be rebuilt from the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SideFile {
+    Intact,
+    Missing,
+    Damaged,
+}
+
+/// A check in progress. The caller sets the pace.
+pub struct Check {
+    segment: Arc<Segment>,
+    /// `None` when the file does not exist.
+    file: Option<Aligned>,
+    next: Boundary,
+    end: Boundary,
+    /// Whether `end` has the right offset.
+    is_end_known: bool,
+    window: Vec<u8>,
+    hasher: Box<XxHash3_128>,
+    found: Checked,
+}
+
+impl Segment {
+    /// Begins a check of all batches; `None` while some of them are not in the file yet.
+    ///
+    /// # Errors
+    /// [`ReadError::Io`] or [`ReadError::Pruned`].
+    pub fn check(self: &Arc<Self>) -> Result<Option<Check>, ReadError> {
+        let known = self.known()?;
+        let written = self.state.lock().work.as_ref().map(|work| work.written);
+        if written.is_some_and(|written| written < known.end.position) {
+            return Ok(None);
+        }
+        let path = path::file(&self.shared.dir, self.id, FileKind::Log);
+        let file = match self.shared.disk.open_direct(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            opened => Some(Aligned(opened.map_err(|source| self.io_error(source))?)),
+        };
+        let mut end = Boundary { offset: known.end.offset, position: known.end.position };
+        if let Some(file) = file.as_ref().filter(|_| known.end_damaged) {
+            end.position = file.len_bytes().map_err(|source| self.io_error(source))?;
+        }
+        Ok(Some(Check {
+            segment: Arc::clone(self),
+            file,
+            next: Boundary { offset: self.id.base, position: 0 },
+            end,
+            is_end_known: !known.end_damaged,
+            window: Vec::new(),
+            hasher: Box::default(),
+            found: Checked::default(),
+        }))
+    }
+
+    /// Overwrites a sealed log from `at` on with `batches` from another replica, and flushes it.
+    /// Returns where they end. Blocks on the disk.
+    ///
+    /// # Errors
+    /// [`ReadError::Damaged`] when `batches` are not the intact batches between `at` and `limit`;
+    /// nothing is written then. [`ReadError::Io`] or [`ReadError::Pruned`].
+    pub fn heal(
+        &self,
+        at: Boundary,
+        limit: Boundary,
+        batches: &[u8],
+    ) -> Result<Boundary, ReadError> {
+        let known = self.known()?;
+        let refused = || ReadError::Damaged { segment: self.id, from: at.offset, to: limit.offset };
+        if !known.sealed || at.position > limit.position || limit.position > known.end.position {
+            return Err(refused());
+        }
+        let mut end = at;
+        while let rest @ [_, ..] = &batches[in_memory(end.position - at.position)..] {
+            let room = limit.position - end.position;
+            let Judged::Good(header) = judge(rest, end.offset, self.id.epoch, room) else {
+                return Err(refused());
+            };
+            end = Boundary {
+                offset: header.end(),
+                position: end.position + in_file(header.batch_bytes),
+            };
+        }
+        if (end.offset >= limit.offset) != (end == limit) {
+            return Err(refused());
+        }
+        let (disk, dir) = (&self.shared.disk, &self.shared.dir);
+        // A deletion waits for this lock, so that the file is not created again after it.
+        let not_deleted = self.shared.writing.lock();
+        if self.is_pruned() {
+            return Err(ReadError::Pruned(self.id));
+        }
+        let file = disk.open(&path::file(dir, self.id, FileKind::Log), OpenMode::Create);
+        drop(not_deleted);
+        let written = file.and_then(|file| {
+            file.write_at(batches, at.position)?;
+            file.sync()?;
+            disk.sync_dir(&path::partition_dir(dir, self.id.partition))
+        });
+        // The open file may be one that was deleted by hand.
+        self.shared.files.forget(self.id);
+        written.map(|()| end).map_err(|source| self.io_error(source))
+    }
+
+    /// The condition of the index file and of the state file. Blocks on the disk.
+    ///
+    /// # Errors
+    /// [`ReadError::Io`].
+    pub fn side_files(&self) -> Result<(SideFile, SideFile), ReadError> {
+        let judged = |kind, bytes_max, is_intact: &dyn Fn(Vec<u8>) -> bool| {
+            let path = path::file(&self.shared.dir, self.id, kind);
+            let read = self.shared.read_whole(&path, bytes_max);
+            Ok(match read.map_err(|source| self.io_error(source))?.map(is_intact) {
+                None => SideFile::Missing,
+                Some(true) => SideFile::Intact,
+                Some(false) => SideFile::Damaged,
+            })
+        };
+        let index = |bytes: Vec<u8>| {
+            index_file::decode(self.id, &bytes).whole_bytes == in_file(bytes.len())
+        };
+        let state = |bytes| state_file::decode(bytes).is_some();
+        Ok((
+            judged(FileKind::Index, index_file::FILE_BYTES_MAX, &index)?,
+            judged(FileKind::State, state_file::FILE_BYTES_MAX, &state)?,
+        ))
+    }
+}
+
+impl Check {
+    /// Checks about a megabyte, and returns its size; `None` at the end. Blocks on the disk. What
+    /// cannot be read counts as damaged, with all that follows.
+    pub fn step(&mut self) -> Option<u64> {
+        let from = self.next.position;
+        if from >= self.end.position {
+            return None;
+        }
+        if let Err(error) = self.check_window() {
+            tracing::warn!(segment = %self.segment.id, from, %error, "cannot read a segment's file");
+            self.skip_to(self.end);
+        }
+        Some(self.next.position - from)
+    }
+
+    /// The result, after [`Check::step`] has returned `None`.
+    #[must_use]
+    pub fn finish(mut self) -> Checked {
+        assert!(self.next.position >= self.end.position, "the check is not complete");
+        self.found.digest = self.found.damaged.is_empty().then(|| self.hasher.finish_128());
+        self.found
+    }
+
+    fn check_window(&mut self) -> io::Result<()> {
+        let Some(file) = &self.file else { return Err(io::ErrorKind::NotFound.into()) };
+        let (epoch, limit, start) = (self.segment.id.epoch, self.end.position, self.next.position);
+        let mut wanted = STEP_BYTES;
+        loop {
+            self.window.resize(wanted.min(in_memory(limit - start)), 0);
+            let read = file.read_at(&mut self.window, start)?;
+            let stopped = loop {
+                let rest = &self.window[in_memory(self.next.position - start)..read];
+                match judge(rest, self.next.offset, epoch, limit - self.next.position) {
+                    Judged::Good(header) => {
+                        self.hasher.write(&rest[..header.batch_bytes]);
+                        self.found.batches += 1;
+                        self.next.offset = header.end();
+                        self.next.position += in_file(header.batch_bytes);
+                    }
+                    other => break other,
+                }
+            };
+            match stopped {
+                _ if self.next.position > start => return Ok(()),
+                Judged::More(needed) if read == wanted => wanted = needed,
+                _ => break,
+            }
+        }
+        let end = self.is_end_known.then_some(self.end.offset);
+        let next = Log { file, epoch, limit, end }.next_good(self.next.offset, start)?;
+        let next = next.filter(|_| self.found.damaged.len() + 1 < DAMAGED_MAX);
+        self.skip_to(next.map_or(self.end, |(offset, position)| Boundary { offset, position }));
+        Ok(())
+    }
+
+    fn skip_to(&mut self, to: Boundary) {
+        self.found.damaged.push(DamagedPart { from: self.next, to });
+        self.next = to;
+    }
+}
+
+impl fmt::Debug for Check {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Check").field("next", &self.next).finish_non_exhaustive()
+    }
+}
+
+/// Reads any range of a file that only allows whole pages.
+#[derive(Debug)]
+struct Aligned(Arc<dyn DiskFile>);
+
+impl DiskFile for Aligned {
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        let skipped = in_memory(at % in_file(ALIGN_BYTES));
+        let (start, bytes) = (at - in_file(skipped), self.0.len_bytes()?);
+        let there = in_memory(bytes.saturating_sub(start)).min(skipped + buf.len());
+        let mut pages = AlignedBuffer::zeroed(there);
+        let read = self.0.read_at(&mut pages, start)?.min(there).saturating_sub(skipped);
+        buf[..read].copy_from_slice(pages.get(skipped..skipped + read).unwrap_or_default());
+        Ok(read)
+    }
+
+    fn read_at_cached(&self, _buf: &mut [u8], _at: u64) -> io::Result<Option<usize>> {
+        Ok(None)
+    }
+
+    fn write_at(&self, _buf: &[u8], _at: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.0.sync()
+    }
+
+    fn len_bytes(&self) -> io::Result<u64> {
+        self.0.len_bytes()
+    }
+
+    fn set_len_bytes(&self, _bytes: u64) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
