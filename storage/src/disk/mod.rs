@@ -14,6 +14,7 @@ mod flush;
 mod real;
 mod sim;
 mod sim_file;
+mod untouched;
 mod uring;
 mod writeback;
 
@@ -30,6 +31,7 @@ pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
 pub use flush::sync_dir;
 pub use real::{Backend, RealDisk};
 pub use sim::{SimDisk, SimFaults};
+pub use untouched::UntouchedDisk;
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
