@@ -11,6 +11,7 @@
 
 pub mod disk;
 pub mod embedded;
+pub mod selftest;
 pub mod store;
 pub mod wal;
 
