@@ -27,6 +27,7 @@ mod quorum;
 mod restart_guard;
 mod snapshots;
 mod status;
+mod stored;
 #[cfg(test)]
 mod suite;
 mod transport;
@@ -42,6 +43,7 @@ pub use node::{MetadataNode, OpenError, Opened, Start};
 pub use propose::ProposeError;
 pub use quorum::Quorum;
 pub use restart_guard::VOTE_LEASE;
+pub use stored::Stored;
 pub use transport::{CallError, Destination, Lane, NoPeers, Transport};
 pub use types::{QuorumReplica, QuorumStatus, RaftId, RaftPeer};
 pub use watch::LeaderAndTerm;

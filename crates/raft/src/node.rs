@@ -309,14 +309,14 @@ impl Drop for MetadataNode {
     }
 }
 
-struct Files {
-    log: LogStore,
-    snapshots: Snapshots,
+pub(crate) struct Files {
+    pub(crate) log: LogStore,
+    pub(crate) snapshots: Snapshots,
     entries: u64,
     wal_bytes: u64,
 }
 
-fn open_files(
+pub(crate) fn open_files(
     disk: Arc<dyn Disk>,
     dir: &Path,
     identity: Identity,

@@ -120,6 +120,10 @@ impl LogStore {
         self.shared.memory.lock().log_state()
     }
 
+    pub(crate) fn entries_after(&self, index: u64) -> Vec<Entry> {
+        self.shared.memory.lock().range(&(index + 1..))
+    }
+
     /// The last vote, durable or not.
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.shared.memory.lock().vote()
