@@ -10,10 +10,11 @@ use walrus_admin::{
     features::{ClusterFeatures, NodeFeatures},
 };
 use walrus_metadata::{
-    Command, ConfigResource, FeatureLevel, Metadata, Node, NodeState, Reply, SetConfigs,
+    Command, ConfigResource, Feature, FeatureLevel, Metadata, Node, NodeState, Reply, SetConfigs,
     features::CONFIG,
 };
 use walrus_raft::MetadataNode;
+use walrus_storage::store::DirectWrites;
 use walrus_types::{NodeId, StorageId};
 
 use crate::{
@@ -46,6 +47,9 @@ pub async fn follow(operator: &Operator, data_dir: &mut DataDir) -> String {
         // Blocks only once per upgrade.
         if let Err(why) = block_in_place(|| data_dir.require(level)) {
             return format!("cannot save feature level {level} in the data directory: {why}");
+        }
+        if level.knows(Feature::DirectWrites) && operator.config.storage.direct_writes {
+            operator.store.set_direct_writes(DirectWrites::WhenCheaper);
         }
         if views.wait_for(|view| view.features().level() > level).await.is_err() {
             // The metadata log has failed. Another task reports this.

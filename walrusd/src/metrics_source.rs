@@ -58,6 +58,8 @@ fn read(operator: &Operator) -> NodeFacts {
         lags: None,
         transactions: Some(transactions::view(operator)),
         compaction: Some(operator.compactions.view()),
+        direct: Some(stats.direct),
+        scrub: Some(operator.scrubs.view()),
         throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
     }
 }

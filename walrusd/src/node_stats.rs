@@ -7,7 +7,10 @@
 
 mod cache;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -17,7 +20,7 @@ use walrus_admin::{
     connection::{CLIENTS_PAGE_MAX, Client},
     snapshot::{
         BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView,
-        WalView,
+        WalView, WritesView,
     },
 };
 use walrus_broker::{disk, gc, process::ProcessFacts, rpc::NodeRequest};
@@ -194,6 +197,8 @@ pub fn of_self(operator: &Operator) -> NodeStats {
             disk_full: stats.disk_full,
             pruned_held: count(stats.deletions.held.len()),
             pruned_holders: count(stats.deletions.held.iter().map(holders).sum()),
+            writes: Some(writes(operator, &stats)),
+            scrub: Some(operator.scrubs.view()),
         },
         gc: Some(gc::vitals(operator, &stats.deletions, &metadata)),
         disk: disk::space(operator).map(of_disk),
@@ -254,6 +259,23 @@ fn wal(stats: &StoreStats, hot_tail_max_bytes: u64) -> WalView {
         entries: *entries,
         bytes: *bytes,
         flush_counts: flush.buckets[..used].to_vec(),
+    }
+}
+
+fn writes(operator: &Operator, stats: &StoreStats) -> WritesView {
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+    let led = operator.partitions().all();
+    let waiting = led.iter().map(|led| {
+        led.with_leader(|leader| leader.cursors().uncommitted_at(operator.identity.node))
+    });
+    // A full hot tail waits for the disk too.
+    let is_full = stats.unwritten_bytes >= operator.config.storage.hot_tail_bytes;
+    WritesView {
+        direct_bytes: stats.direct.bytes,
+        queued_bytes: if is_full { stats.unwritten_bytes } else { stats.wal.queued_bytes },
+        unreplicated_records: waiting.sum(),
+        cores: count(*CORES),
     }
 }
 

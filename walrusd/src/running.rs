@@ -209,6 +209,7 @@ fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
     tasks.spawn("rollovers", operations::rolling::run(Arc::clone(operator)));
     tasks.spawn("monitor", controller::monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", walrus_broker::compaction::run(Arc::clone(broker)));
+    tasks.spawn("scrubber", walrus_broker::scrub::run(Arc::clone(broker)));
     tasks.spawn("groups", Arc::clone(frontend).run_groups());
     tasks.spawn("transactions", Arc::clone(frontend).run_transactions());
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));

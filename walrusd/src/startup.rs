@@ -300,7 +300,7 @@ async fn open_store(
     Ok((store, opened.wal.backend))
 }
 
-fn store_settings(config: &StorageConfig) -> StoreConfig {
+pub(crate) fn store_settings(config: &StorageConfig) -> StoreConfig {
     let ring = config.wal_ring();
     let wal = WalConfig { file_bytes: ring.file_bytes, files: ring.files, ..WalConfig::default() };
     let others = StoreConfig::default();
@@ -345,7 +345,9 @@ mod tests {
                 hot_tail_bytes: (ring / 2).min(64 << 20),
                 ..StorageConfig::default()
             };
-            store_settings(&config).check().unwrap_or_else(|why| panic!("{ring}: {why}"));
+            let settings = store_settings(&config);
+            settings.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
+            settings.wal.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
         }
     }
 }

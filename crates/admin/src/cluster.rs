@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
 use crate::{
-    document::Kind, features::first_level, gc::RetentionPause, node::Node,
+    document::Kind, features::first_level, gc::RetentionPause, node::Node, scrub::DamagedSegment,
     transaction::HangingTransaction,
 };
 
@@ -41,6 +41,9 @@ pub struct SelfStatus {
     /// Transactions that hang in partitions which the node leads; 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hanging: Vec<HangingTransaction>,
+    /// Sealed segments that are damaged on the node's disk and not healed yet; 100 at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<DamagedSegment>,
 }
 
 impl Kind for SelfStatus {

@@ -25,6 +25,7 @@ pub mod partition;
 pub mod plan;
 pub mod playbook;
 pub mod raft;
+pub mod scrub;
 pub mod security;
 pub mod settings;
 pub mod snapshot;

@@ -11,7 +11,7 @@ use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{
     cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node, operation::Operation,
-    transaction::TransactionsView,
+    scrub::ScrubView, transaction::TransactionsView,
 };
 
 /// Finished operations in a snapshot, at most.
@@ -431,6 +431,26 @@ pub struct StoreView {
     pub pruned_held: u64,
     /// The number of these readers.
     pub pruned_holders: u64,
+    /// Missing if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writes: Option<WritesView>,
+    /// Missing if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scrub: Option<ScrubView>,
+}
+
+/// How a node writes, and what its appends wait for at this moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct WritesView {
+    /// Bytes that were written straight to segment files since the node started.
+    pub direct_bytes: u64,
+    /// Bytes that wait for the disk.
+    pub queued_bytes: u64,
+    /// Records that are durable on this node, their leader, and wait for followers.
+    pub unreplicated_records: u64,
+    /// The processors that the node may use.
+    pub cores: u64,
 }
 
 /// Space of a disk.

@@ -35,6 +35,7 @@ use crate::{
     peer::{Links, replication_stream::ReplicationStreams},
     replica::Replicas,
     retention_stats::RetentionStats,
+    scrub_stats::Scrubs,
     waiting_events::NodeEvents,
 };
 
@@ -102,6 +103,8 @@ pub struct Broker {
     pub gc: RetentionStats,
     /// The state of compaction.
     pub compactions: Compactions,
+    /// What the scrubber has found.
+    pub scrubs: Scrubs,
     /// Events of this broker that are not derived from the metadata.
     pub node_events: NodeEvents,
     /// Replicas of partitions that other brokers lead.
@@ -173,6 +176,7 @@ impl Broker {
             metrics,
             gc: RetentionStats::default(),
             compactions: Compactions::default(),
+            scrubs: Scrubs::default(),
             node_events: NodeEvents::default(),
             clients: OnceLock::new(),
             replicas,

@@ -30,6 +30,8 @@ pub mod process;
 pub mod replica;
 mod retention_stats;
 pub mod rpc;
+pub mod scrub;
+mod scrub_stats;
 pub mod tasks;
 mod waiting_events;
 mod watchers;

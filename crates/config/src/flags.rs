@@ -102,6 +102,9 @@ pub struct Flags {
     /// YAML file with settings
     #[arg(long, global = true, value_name = "FILE", help_heading = "Node")]
     pub config: Option<PathBuf>,
+    /// Check all sealed segments after the start, and heal damaged ones from other nodes
+    #[arg(long, global = true, help_heading = "Node")]
+    pub scrub: bool,
     /// Rack or availability zone of this node; replicas are placed in different ones
     #[arg(long, global = true, value_name = "NAME", help_heading = "Node")]
     pub rack: Option<String>,
@@ -197,6 +200,7 @@ impl Flags {
             node_id,
             data_dir,
             config: _,
+            scrub,
             rack,
             client_host,
             client_port,
@@ -224,6 +228,7 @@ impl Flags {
         let all = [
             ("--node-id", node_id),
             ("--data-dir", data_dir),
+            ("--scrub", set(scrub)),
             ("--rack", rack),
             ("--client-host", client_host),
             ("--client-port", client_port),

@@ -14,7 +14,7 @@ use super::{
     AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
     CompactionConfig, ConfigError, Flags, GroupsConfig, KafkaKind, ListenersConfig, Live,
     LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig,
-    Rules, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
+    Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
     TransactionsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
@@ -53,6 +53,8 @@ pub struct Config {
     pub segments: SegmentsConfig,
     /// The compaction of topics.
     pub compaction: CompactionConfig,
+    /// The checks of sealed segments.
+    pub scrub: ScrubConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Transactions.
@@ -228,7 +230,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 18] {
+    fn sections(&mut self) -> [&mut dyn Section; 19] {
         let Self {
             node,
             cluster,
@@ -245,6 +247,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            scrub,
             producers,
             transactions,
             groups,
@@ -270,6 +273,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            scrub,
             producers,
             transactions,
             groups,

@@ -12,6 +12,8 @@ const GIB: u64 = 1 << 30;
 const WAL_FILE_BYTES: u64 = 64 * MIB;
 /// With eight files or more, most of the WAL stays usable while one file is recycled.
 const WAL_FILES_MIN: u64 = 8;
+/// A WAL cannot have more.
+const WAL_FILES_MAX: u64 = 1000;
 /// The size of a WAL file is a multiple of this.
 const WAL_ALIGN: u64 = MIB;
 
@@ -30,6 +32,8 @@ pub struct StorageConfig {
     pub open_files_max: u32,
     /// Whether the WAL is written with pwrite and fdatasync instead of io_uring.
     pub disable_io_uring: bool,
+    /// Whether large batches are written straight to their segment files.
+    pub direct_writes: bool,
 }
 
 impl Default for StorageConfig {
@@ -41,6 +45,7 @@ impl Default for StorageConfig {
             past_cache_bytes_per_s: 64 * MIB,
             open_files_max: 512,
             disable_io_uring: false,
+            direct_writes: true,
         }
     }
 }
@@ -59,7 +64,7 @@ impl StorageConfig {
     pub fn wal_ring(&self) -> WalRing {
         let cut = (self.wal_ring_bytes / WAL_FILES_MIN).min(WAL_FILE_BYTES);
         let file_bytes = (cut / WAL_ALIGN).max(1) * WAL_ALIGN;
-        let files = (self.wal_ring_bytes / file_bytes).max(WAL_FILES_MIN);
+        let files = (self.wal_ring_bytes / file_bytes).clamp(WAL_FILES_MIN, WAL_FILES_MAX);
         WalRing { file_bytes, files: u32::try_from(files).expect("the ring is bounded") }
     }
 }
@@ -73,6 +78,7 @@ impl Section for StorageConfig {
             past_cache_bytes_per_s,
             open_files_max,
             disable_io_uring,
+            direct_writes,
         } = self;
         vec![
             Setting::new(
@@ -121,6 +127,13 @@ impl Section for StorageConfig {
                 Switch(disable_io_uring),
             )
             .env("WALRUS_DISABLE_IO_URING"),
+            Setting::new(
+                "storage.direct-writes",
+                "Write large batches once, straight to their segment files, where that is cheaper",
+                "On, because the disk then writes half as much. Turn it off to compare, or if \
+                 small appends must not wait for the flushes of large ones.",
+                Switch(direct_writes),
+            ),
         ]
     }
 
@@ -190,7 +203,7 @@ mod tests {
             (100 * MIB, 12 * MIB, 8),
             (512 * MIB, 64 * MIB, 8),
             (513 * MIB, 64 * MIB, 8),
-            (64 * GIB, 64 * MIB, 1024),
+            (64 * GIB, 64 * MIB, 1000),
         ] {
             let config = StorageConfig { wal_ring_bytes: ring, ..StorageConfig::default() };
             assert_eq!(config.wal_ring(), WalRing { file_bytes, files }, "{ring}");

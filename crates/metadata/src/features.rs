@@ -115,6 +115,8 @@ pub enum Feature {
     Quotas,
     /// `__consumer_offsets` has the records of groups with the consumer protocol (KIP-848).
     ConsumerGroups,
+    /// The write-ahead log has entries for batches that were written straight to their files.
+    DirectWrites,
 }
 
 impl Feature {
@@ -130,7 +132,8 @@ impl Feature {
             | Self::Transactions
             | Self::Compaction
             | Self::Quotas
-            | Self::ConsumerGroups => FeatureLevel(2),
+            | Self::ConsumerGroups
+            | Self::DirectWrites => FeatureLevel(2),
         }
     }
 }

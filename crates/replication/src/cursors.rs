@@ -12,7 +12,7 @@
 //! appended.
 
 pub use walrus_types::ReplicaId;
-use walrus_types::{Epoch, Offset};
+use walrus_types::{Epoch, NodeId, Offset};
 
 /// The number of replicas that must have a batch on disk before it is committed.
 ///
@@ -116,6 +116,15 @@ impl Cursors {
         }
         known.durable = end;
         self.advance_high_watermark()
+    }
+
+    /// The number of offsets that `node` has on disk and that are not committed.
+    #[must_use]
+    pub fn uncommitted_at(&self, node: NodeId) -> u64 {
+        let known = self.replicas.iter().find(|known| known.replica.node == node);
+        known
+            .and_then(|known| u64::try_from(known.durable.0 - self.high_watermark.0).ok())
+            .unwrap_or(0)
     }
 
     /// The high watermark is the `w`-th greatest durable end.
@@ -242,7 +251,7 @@ impl Cursors {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::{NodeId, StorageId};
+    use walrus_types::StorageId;
 
     use super::*;
 

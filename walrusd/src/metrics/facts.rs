@@ -1,7 +1,7 @@
 //! The state of the node's parts, for a scrape.
 
-use walrus_admin::{compaction::CompactionView, transaction::TransactionsView};
-use walrus_storage::wal::WalStats;
+use walrus_admin::{compaction::CompactionView, scrub::ScrubView, transaction::TransactionsView};
+use walrus_storage::{store::DirectStats, wal::WalStats};
 use walrus_types::{NodeId, PartitionIndex};
 
 /// Reads the state of the node. Called once for each scrape. It may block for a query of the file
@@ -56,6 +56,8 @@ pub struct NodeFacts {
     pub lags: Option<LagFacts>,
     pub transactions: Option<TransactionsView>,
     pub compaction: Option<CompactionView>,
+    pub direct: Option<DirectStats>,
+    pub scrub: Option<ScrubView>,
     /// How often each quota was exceeded, by its name.
     pub throttled: Vec<(&'static str, u64)>,
 }

@@ -15,6 +15,7 @@ use crate::{
     cluster::{AffectedTopics, ClusterStatus, SelfStatus},
     gc::RetentionPause,
     node::{Node, NodeState},
+    scrub::DamagedSegment,
     transaction::HangingTransaction,
 };
 
@@ -115,6 +116,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
     found.extend(hanging(id, &answer.hanging));
+    found.extend(damaged(id, &answer.damaged));
     found
 }
 
@@ -195,6 +197,23 @@ fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
          from offset {first_offset} on"
     );
     Some(critical("transaction_hangs", id, what).next("see its producer: walrusctl txn list"))
+}
+
+/// Damage that the scrubber could not heal.
+fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
+    let DamagedSegment { topic, partition, from, to, why } = all.first()?;
+    let more = if all.len() > 1 {
+        format!(" (and {} more segments)", all.len() - 1)
+    } else {
+        String::new()
+    };
+    let what = format!(
+        "offsets {from} to {} of {topic}/{partition}{more} are damaged on the disk of {id} and \
+         cannot be healed: {why}",
+        to.plus(-1)
+    );
+    let next = "start the other replicas: the node heals the segment as soon as one answers";
+    Some(critical("segment_damaged", id, what).next(next))
 }
 
 /// A certificate that expires soon: nobody can connect to the node after that.

@@ -55,6 +55,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         certificate_days: None,
         certificate_problem: None,
         hanging: Vec::new(),
+        damaged: Vec::new(),
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }

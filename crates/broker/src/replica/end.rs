@@ -318,7 +318,7 @@ impl Replicas {
     }
 
     /// Completes a sealed segment that is not open, if necessary.
-    async fn finish_later(self: Arc<Self>, id: SegmentId, own: bool) {
+    pub(super) async fn finish_later(self: Arc<Self>, id: SegmentId, own: bool) {
         if own {
             tokio::time::sleep(OWN_PATIENCE).await;
         }

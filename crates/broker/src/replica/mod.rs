@@ -8,6 +8,7 @@
 //!                 copy.rs   ──> missing records from other replicas
 //!  controller  ── repair.rs ──> copies of sealed segments, to become a replica
 //!  leader      ─ revision.rs ─> compacted segments
+//!  scrubber    ── scrub.rs  ──> damaged batches from other replicas
 //! ```
 //!
 //! [`walrus_replication::ReplicaSegment`] decides; this module has the locks, the bytes and the
@@ -31,6 +32,7 @@ mod open;
 mod read;
 mod repair;
 mod revision;
+mod scrub;
 mod segment;
 pub mod table;
 
@@ -57,6 +59,7 @@ pub(crate) use copy::Pace;
 pub use copy::{Linked, Sources};
 pub use open::OpenError;
 pub use revision::Piece;
+pub(crate) use scrub::Scrubbed;
 
 /// How long a request waits for the metadata that it needs.
 const METADATA_PATIENCE: Duration = Duration::from_secs(5);

@@ -2,9 +2,10 @@
 
 use walrus_admin::{
     node::{Addresses, Holding, Node, RaftPart},
+    scrub::ScrubView,
     snapshot::{
         BUSIEST_MAX, Busy, DiskView, LeaseView, NodeEntry, NodeStats, RaftView, SecurityView,
-        StoreView, WalView,
+        StoreView, WalView, WritesView,
     },
     transaction::TransactionsView,
 };
@@ -69,6 +70,8 @@ impl Simulated {
                 disk_full: false,
                 pruned_held: u64::from(at == 1) * 2,
                 pruned_holders: u64::from(at == 1) * 3,
+                writes: Some(WritesView { cores: 8, ..WritesView::default() }),
+                scrub: Some(ScrubView { checked_bytes: stored / 4, ..ScrubView::default() }),
             },
             gc: Some(self.gc(at)),
             transactions: Some(transactions(leads)),

@@ -143,6 +143,36 @@ pub(super) const STORAGE: &[Family] = &[
     Family::gauge("walrus_open_segment_files", "Open segment files", |node, out| {
         out.known(node.facts.open_segment_files);
     }),
+    Family::counter(
+        "walrus_direct_bytes_total",
+        "Bytes of batches that were written once, straight to their segment files",
+        |node, out| out.known(node.facts.direct.map(|direct| direct.bytes)),
+    ),
+    Family::counter(
+        "walrus_direct_flushes_total",
+        "Flushes of segment files for these batches",
+        |node, out| out.known(node.facts.direct.map(|direct| direct.flushes)),
+    ),
+    Family::counter(
+        "walrus_scrub_read_bytes_total",
+        "Bytes of sealed segments that the scrubber has checked",
+        |node, out| out.known(node.facts.scrub.map(|scrub| scrub.checked_bytes)),
+    ),
+    Family::gauge(
+        "walrus_scrub_due_bytes",
+        "Bytes of sealed segments whose check is due",
+        |node, out| out.known(node.facts.scrub.map(|scrub| scrub.due_bytes)),
+    ),
+    Family::counter(
+        "walrus_scrub_healed_total",
+        "Damaged segments that were healed from other replicas",
+        |node, out| out.known(node.facts.scrub.map(|scrub| scrub.healed)),
+    ),
+    Family::gauge(
+        "walrus_segments_damaged",
+        "Sealed segments that are damaged on this node and not healed yet",
+        |node, out| out.known(node.facts.scrub.map(|scrub| scrub.damaged)),
+    ),
 ];
 
 pub(super) const SEGMENTS: &[Family] = &[

@@ -1,0 +1,181 @@
+//! Checks one sealed segment on this disk, and replaces its damaged batches by those of another
+//! replica. Intact batches are not copied.
+
+use std::{ops::Range, sync::Arc};
+
+use walrus_metadata::{Digest, Sealed};
+use walrus_storage::segment::{
+    Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment,
+};
+use walrus_types::{NodeId, Offset, SegmentId};
+
+use super::{
+    Pace, Replicas,
+    copy::peer_address,
+    jobs::blocking,
+    messages::{ReadRequest, Wanted},
+    open::{SegmentState, segment_state},
+};
+use crate::peer::PeerError;
+
+/// The result of a check. The offsets reach from the first damaged one to the end of the last.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Scrubbed {
+    Intact,
+    Healed {
+        offsets: Range<Offset>,
+        source: NodeId,
+    },
+    Damaged {
+        offsets: Range<Offset>,
+        why: String,
+    },
+    /// The segment is open, or is being completed on this disk.
+    NotYet,
+    /// This broker has no replica of it any more.
+    Gone,
+}
+
+/// Gets the size of each piece that was read.
+type Read<'a> = &'a (dyn Fn(u64) + Sync);
+
+impl Replicas {
+    pub(crate) async fn scrub(
+        self: &Arc<Self>,
+        id: SegmentId,
+        pace: &mut Pace,
+        read: Read<'_>,
+    ) -> Scrubbed {
+        let sealed = match self.own_sealed(id) {
+            Ok(sealed) => sealed,
+            Err(other) => return other,
+        };
+        let scrubbed = self.check_and_heal(id, &sealed, pace, read).await.unwrap_or_else(|why| {
+            Scrubbed::Damaged { offsets: id.base..sealed.end, why: why.to_string() }
+        });
+        // What was deleted during the check looks damaged.
+        self.own_sealed(id).err().unwrap_or(scrubbed)
+    }
+
+    fn own_sealed(&self, id: SegmentId) -> Result<Sealed, Scrubbed> {
+        match segment_state(self.chain(id.partition).as_deref(), id) {
+            SegmentState::Sealed(sealed) if self.holds(sealed) => Ok(sealed.clone()),
+            SegmentState::Open(_) => Err(Scrubbed::NotYet),
+            SegmentState::Sealed(_) | SegmentState::Dropped | SegmentState::Unknown => {
+                Err(Scrubbed::Gone)
+            }
+        }
+    }
+
+    async fn check_and_heal(
+        self: &Arc<Self>,
+        id: SegmentId,
+        sealed: &Sealed,
+        pace: &mut Pace,
+        read: Read<'_>,
+    ) -> Result<Scrubbed, PeerError> {
+        if self.opened(id).is_some() {
+            return Ok(Scrubbed::NotYet);
+        }
+        let segment = self.store.segment(id);
+        let _held = segment.held_for(Purpose::Repair, None);
+        let extent = on_disk(&segment, |segment| segment.end().and(segment.load())).await?;
+        if !extent.sealed {
+            // The file is missing or short: it is completed as after a start.
+            self.jobs.spawn(Arc::clone(self).finish_later(id, false));
+            return Ok(Scrubbed::NotYet);
+        }
+        let digest = sealed.digest.or(extent.digest.map(Digest::from));
+        let Some(parts) = check(&segment, (extent, digest), pace, read).await? else {
+            return Ok(Scrubbed::NotYet);
+        };
+        let (Some(first), Some(last)) = (parts.first(), parts.last()) else {
+            return Ok(Scrubbed::Intact);
+        };
+        let offsets = first.from.offset..last.to.offset;
+        let mut refusals = Vec::new();
+        let mut left = parts;
+        for source in sealed.replicas.iter().filter(|one| **one != self.me) {
+            let mut copied = Ok(());
+            for part in &left {
+                // Each part may be intact on another replica.
+                copied = copied.and(self.heal(&segment, *part, *source).await);
+            }
+            left = check(&segment, (extent, digest), pace, read).await?.unwrap_or(left);
+            if left.is_empty() {
+                return Ok(Scrubbed::Healed { offsets, source: source.node });
+            }
+            let why =
+                copied.err().map_or("its copy has another digest".into(), |why| why.to_string());
+            refusals.push(format!("{}: {why}", source.node));
+        }
+        let why = if refusals.is_empty() {
+            "no other node has a replica".into()
+        } else {
+            refusals.join("; ")
+        };
+        Ok(Scrubbed::Damaged { offsets, why })
+    }
+
+    /// Overwrites a damaged part with the batches of `source`.
+    async fn heal(
+        &self,
+        segment: &Arc<Segment>,
+        DamagedPart { mut from, to }: DamagedPart,
+        source: walrus_replication::ReplicaId,
+    ) -> Result<(), PeerError> {
+        let address = peer_address(&self.state(), source);
+        let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
+        while from != to {
+            let wanted = Wanted::Batches(ReadRequest {
+                segment: segment.id(),
+                storage: source.storage,
+                from: from.offset,
+                to: to.offset,
+                bytes_max: u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX),
+            });
+            let batches = self.sources.read(address.clone(), wanted).await?;
+            if batches.is_empty() {
+                return Err(PeerError::failed(format!(
+                    "it has no records from {} on",
+                    from.offset
+                )));
+            }
+            from = on_disk(segment, move |segment| segment.heal(from, to, &batches)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The damaged parts; `None` when the file is not completely written yet. If only the digest is
+/// wrong, nothing tells where, so all of the segment is one part.
+async fn check(
+    segment: &Arc<Segment>,
+    (extent, digest): (Extent, Option<Digest>),
+    pace: &mut Pace,
+    read: Read<'_>,
+) -> Result<Option<Vec<DamagedPart>>, PeerError> {
+    let Some(mut check) = on_disk(segment, Segment::check).await? else { return Ok(None) };
+    loop {
+        let bytes;
+        (bytes, check) = blocking(move || (check.step(), check)).await?;
+        let Some(bytes) = bytes else { break };
+        read(bytes);
+        pace.passed(usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
+    }
+    let checked = check.finish();
+    if checked.digest.zip(digest).is_some_and(|(found, known)| Digest::from(found) != known) {
+        let from = Boundary { offset: segment.id().base, position: 0 };
+        let to = Boundary { offset: extent.end, position: extent.bytes };
+        return Ok(Some(vec![DamagedPart { from, to }]));
+    }
+    Ok(Some(checked.damaged))
+}
+
+async fn on_disk<T: Send + 'static>(
+    segment: &Arc<Segment>,
+    work: impl FnOnce(&Arc<Segment>) -> Result<T, ReadError> + Send + 'static,
+) -> Result<T, PeerError> {
+    let segment = Arc::clone(segment);
+    blocking(move || work(&segment)).await?.map_err(PeerError::failed)
+}

@@ -1,0 +1,41 @@
+//! What the scrubber of this broker has checked, and the damage that it could not heal.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use walrus_admin::scrub::{DAMAGED_LISTED_MAX, DamagedSegment, ScrubView};
+use walrus_types::SegmentId;
+
+/// Further damaged segments are logged, and found again in the next period.
+const DAMAGED_MAX: usize = 1024;
+
+#[derive(Debug, Default)]
+pub struct Scrubs(Mutex<(ScrubView, BTreeMap<SegmentId, DamagedSegment>)>);
+
+impl Scrubs {
+    pub(crate) fn count(&self, change: impl FnOnce(&mut ScrubView)) {
+        change(&mut self.0.lock().0);
+    }
+
+    /// Sets or ends the damage of a segment. Returns whether it was known as damaged.
+    pub(crate) fn set(&self, id: SegmentId, damage: Option<DamagedSegment>) -> bool {
+        let damaged = &mut self.0.lock().1;
+        let was_known = damaged.remove(&id).is_some();
+        damaged.extend(damage.filter(|_| damaged.len() < DAMAGED_MAX).map(|damage| (id, damage)));
+        was_known
+    }
+
+    pub(crate) fn damaged_ids(&self) -> Vec<SegmentId> {
+        self.0.lock().1.keys().copied().collect()
+    }
+
+    pub fn view(&self) -> ScrubView {
+        let (view, damaged) = &*self.0.lock();
+        ScrubView { damaged: u64::try_from(damaged.len()).unwrap_or(u64::MAX), ..*view }
+    }
+
+    /// The first segments that are damaged now.
+    pub fn damaged(&self) -> Vec<DamagedSegment> {
+        self.0.lock().1.values().take(DAMAGED_LISTED_MAX).cloned().collect()
+    }
+}
