@@ -286,6 +286,17 @@ pub fn is_in_use(dir: &Path) -> bool {
     matches!(locked, Ok(Err(rustix::io::Errno::WOULDBLOCK)))
 }
 
+/// Keeps a node from starting in a data directory until the file is dropped. `None` for a copy
+/// without a lock file.
+///
+/// # Errors
+/// A process uses the data directory.
+pub fn lock_for_reading(dir: &Path) -> io::Result<Option<File>> {
+    let Ok(lock) = File::open(dir.join(LOCK)) else { return Ok(None) };
+    rustix::fs::flock(&lock, FlockOperation::NonBlockingLockShared)?;
+    Ok(Some(lock))
+}
+
 /// Removes permissions for other users, which a copied data directory may have.
 fn restrict(dir: &Path) -> Result<(), DataDirError> {
     let mode = fs::metadata(dir).map_err(failed("look at", dir))?.permissions().mode();

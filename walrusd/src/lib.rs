@@ -5,6 +5,7 @@
 //!  startup ───── finds the cluster, opens metadata and log
 //!  operator ──── lag of groups, node stats, operations, events
 //!  admin ─────── the admin port: health, metrics, /v1
+//!  tools ─────── walrusd storage: selftest, inspect, verify, dump
 //!  ───────────────────────────────────────────────
 //!  walrus-frontend    serves clients
 //!  walrus-broker      partitions, replicas, the controller
@@ -42,6 +43,7 @@ mod running;
 pub mod server;
 pub mod shutdown;
 pub mod startup;
+pub mod tools;
 pub mod transactions;
 pub mod unavailable;
 

@@ -1,4 +1,4 @@
-//! `walrusd`: loads the settings, then runs the node or prints them.
+//! `walrusd`: loads the settings, then runs the node or a command.
 //!
 //! Read next: `crates/config` for the settings, `lib.rs` for what runs.
 
@@ -11,6 +11,10 @@ use std::{
 use clap::Parser as _;
 use walrus_admin::printable_lines;
 use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
+use walrusd::tools::{self, Verdict};
+
+/// The exit status of `walrusd storage` when it has found damage.
+const DAMAGED: u8 = 3;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -30,6 +34,18 @@ fn main() -> ExitCode {
                 shown(print(&config, output, &mut io::stdout().lock()))
             })
         }
+        Some(Command::Storage { command, output }) => with_config(&args.flags, |config| {
+            let out = &mut io::BufWriter::new(io::stdout().lock());
+            match tools::run(&command, &config, (output, out)) {
+                Ok(Verdict::Intact) => ExitCode::SUCCESS,
+                Ok(Verdict::Damaged) => ExitCode::from(DAMAGED),
+                Err(error) if error.downcast_ref().is_some_and(is_closed) => ExitCode::SUCCESS,
+                Err(error) => {
+                    complain(&format!("{error:#}"));
+                    ExitCode::FAILURE
+                }
+            }
+        }),
         None => with_config(&args.flags, |config| match walrusd::run(config) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
@@ -55,12 +71,16 @@ fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCo
 fn shown(result: io::Result<()>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
+        Err(error) if is_closed(&error) => ExitCode::SUCCESS,
         Err(error) => {
             complain(&format!("cannot write to standard output: {error}"));
             ExitCode::FAILURE
         }
     }
+}
+
+fn is_closed(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::BrokenPipe
 }
 
 fn complain(what: &str) {

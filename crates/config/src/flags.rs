@@ -8,6 +8,7 @@ use clap::{Parser, Subcommand};
 use super::{
     Output,
     node::{JOIN, PEERS},
+    storage_commands::{self, StorageCommand, StorageOutput},
 };
 
 const EXAMPLES: &str = "\
@@ -32,6 +33,8 @@ Examples:
       Show the value of every setting and where it comes from
   walrusd config keys
       Describe every setting: range, default, flag, variable, when to change it
+  walrusd storage selftest --data-dir /var/lib/walrus
+      Measure what this disk gives a node
   echo hello | kcat -P -b 127.0.0.1:9091 -t greetings
       Write the first record of a new topic
 
@@ -72,6 +75,23 @@ pub enum Command {
         /// `print` or `keys`.
         #[command(subcommand)]
         command: ConfigCommand,
+    },
+    /// Measure the disk, or read and check the data of a stopped node
+    #[command(after_help = storage_commands::EXAMPLES)]
+    Storage {
+        /// What to do.
+        #[command(subcommand)]
+        command: StorageCommand,
+        /// Output format
+        #[arg(
+            short,
+            long,
+            global = true,
+            value_name = "FORM",
+            default_value = "text",
+            ignore_case = true
+        )]
+        output: StorageOutput,
     },
     /// Write the man page to standard output
     Man,

@@ -1,0 +1,58 @@
+//! The command line of `walrusd storage`.
+
+use clap::{Subcommand, ValueEnum};
+
+pub(super) const EXAMPLES: &str = "\
+Examples:
+  walrusd storage selftest --data-dir /var/lib/walrus
+      Measure this disk for about 15 seconds
+  walrusd storage inspect --data-dir /var/lib/walrus
+      Show what the folder of a stopped node has
+  walrusd storage verify --data-dir /var/lib/walrus
+      Read all of it, and name what is damaged
+  walrusd storage dump orders/0 --from 1000 --records
+      Print batches and records from an offset on
+
+inspect, verify and dump never write. They show what the next start will see.
+
+Exit status:
+  0  done, and no damage was found
+  1  the folder or the disk could not be used
+  2  invalid flags or configuration
+  3  something is damaged";
+
+/// The subcommands of `walrusd storage`.
+#[derive(Debug, Subcommand)]
+pub enum StorageCommand {
+    /// Measure the disk of --data-dir with the storage engine, in a temporary folder
+    Selftest {
+        /// The time of each of the five measurements
+        #[arg(long, default_value = "2", value_parser = clap::value_parser!(u32).range(1..=600))]
+        seconds: u32,
+    },
+    /// Show the write-ahead log, the metadata and the partitions of a stopped node
+    Inspect,
+    /// Check every batch, index and digest of a stopped node
+    Verify,
+    /// Print the batches of a partition, the write-ahead log or the metadata log of a stopped node
+    Dump {
+        /// TOPIC/PARTITION, wal or metadata
+        what: String,
+        /// The first offset, group or index
+        #[arg(long, default_value = "0", value_name = "NUMBER")]
+        from: u64,
+        /// Print the key and value of each record too
+        #[arg(long)]
+        records: bool,
+    },
+}
+
+/// The output format of `walrusd storage`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum StorageOutput {
+    /// For people
+    #[value(alias = "table")]
+    Text,
+    /// For scripts; dump prints one document per line
+    Json,
+}

@@ -1,0 +1,75 @@
+//! The data directory of a stopped node, opened so that nothing in it can change.
+
+use std::{
+    fs::{self, File},
+    path::PathBuf,
+    sync::Arc,
+};
+
+use anyhow::{Context as _, Result, bail};
+use walrus_config::Config;
+use walrus_raft::{OpenError, Stored};
+use walrus_storage::{
+    disk::{Backend, RealDisk, UntouchedDisk},
+    store::{Store, StoreConfig, StoreDriver, StoreOpenError, StoreOpened},
+};
+
+use crate::{
+    data_dir::{self, Identity},
+    startup::store_settings,
+};
+
+pub(super) struct Folder {
+    pub(super) dir: PathBuf,
+    pub(super) identity: Identity,
+    pub(super) disk: UntouchedDisk,
+    pub(super) settings: StoreConfig,
+    /// Keeps the node from starting.
+    _lock: Option<File>,
+}
+
+impl Folder {
+    /// Finds the node's folder: `--data-dir` itself, its subfolder for `--node-id`, or its only one.
+    pub(super) fn lock(config: &Config) -> Result<Self> {
+        let root = &config.node.data_dir;
+        let mut dirs = vec![root.clone(), data_dir::folder_of(root, config.node.id)];
+        let entries = fs::read_dir(root).into_iter().flatten().flatten();
+        let nodes =
+            entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("node_"));
+        let nodes: Vec<_> = nodes.map(|entry| entry.path()).collect();
+        if nodes.len() == 1 && config.node.id == Config::default().node.id {
+            dirs.extend(nodes);
+        }
+        for dir in dirs {
+            let Some(identity) = data_dir::identity_in(&dir)? else { continue };
+            let lock = data_dir::lock_for_reading(&dir).ok().with_context(|| {
+                format!(
+                    "cannot read {} while its node runs\n  next: stop that walrusd; the scrubber \
+                     checks the segments of a running node",
+                    dir.display()
+                )
+            })?;
+            let disk = UntouchedDisk::new(Arc::new(RealDisk::new(Backend::Blocking)));
+            let settings = store_settings(&config.storage);
+            return Ok(Self { dir, identity, disk, settings, _lock: lock });
+        }
+        bail!(
+            "{} has no data of {}\n  next: name the folder with --data-dir, and the node with --node-id",
+            root.display(),
+            config.node.id
+        )
+    }
+
+    pub(super) fn user_data(&self) -> PathBuf {
+        self.dir.join("user_data")
+    }
+
+    pub(super) fn metadata(&self) -> Result<Option<Stored>, OpenError> {
+        Stored::read(&self.disk, &self.dir.join("raft_meta"))
+    }
+
+    /// Opens the store, with the recovery of its write-ahead log in memory.
+    pub(super) fn store(&self) -> Result<(Store, StoreDriver, StoreOpened), StoreOpenError> {
+        Store::open_inline(Arc::new(self.disk.clone()), &self.user_data(), self.settings)
+    }
+}

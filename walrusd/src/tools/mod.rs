@@ -1,0 +1,111 @@
+//! `walrusd storage`: measures a disk, and reads the data directory of a node that is stopped.
+
+mod dump;
+mod folder;
+mod report;
+mod selftest;
+
+use std::{
+    fmt::Display,
+    io::{self, IsTerminal as _, Write as _},
+    time::{Duration, Instant},
+};
+
+use anyhow::Result;
+use serde::Serialize;
+use walrus_config::{Config, StorageCommand, StorageOutput};
+
+use self::folder::Folder;
+
+/// Whether a command has found damage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Intact,
+    Damaged,
+}
+
+/// Runs a command and prints its result to `out`.
+///
+/// # Errors
+/// The folder or the disk cannot be used, or `out` is closed.
+pub fn run(
+    command: &StorageCommand,
+    config: &Config,
+    (output, out): (StorageOutput, &mut dyn io::Write),
+) -> Result<Verdict> {
+    let mut out = Out { output, out };
+    let verdict = match command {
+        StorageCommand::Selftest { seconds } => {
+            let time = Duration::from_secs(u64::from(*seconds));
+            out.show(&selftest::run(config, time)?).map(|()| Verdict::Intact)?
+        }
+        StorageCommand::Inspect | StorageCommand::Verify => {
+            let reads_all = matches!(command, StorageCommand::Verify);
+            let report = report::of(&Folder::lock(config)?, reads_all)?;
+            out.show(&report)?;
+            report.verdict()
+        }
+        StorageCommand::Dump { what, from, records } => {
+            dump::run(&Folder::lock(config)?, (what, *from, *records), &mut out)?
+        }
+    };
+    out.out.flush()?;
+    Ok(verdict)
+}
+
+struct Out<'a> {
+    output: StorageOutput,
+    out: &'a mut dyn io::Write,
+}
+
+impl Out<'_> {
+    fn show(&mut self, document: &(impl Serialize + Display)) -> io::Result<()> {
+        match self.output {
+            StorageOutput::Text => writeln!(self.out, "{document}"),
+            StorageOutput::Json => writeln!(self.out, "{}", serde_json::to_string(document)?),
+        }
+    }
+}
+
+/// Progress on standard error: one line on a terminal, otherwise a line every ten seconds.
+struct Progress {
+    is_terminal: bool,
+    shown: Instant,
+}
+
+impl Progress {
+    fn new() -> Self {
+        Self { is_terminal: io::stderr().is_terminal(), shown: Instant::now() }
+    }
+
+    fn now(&mut self, what: impl Display) {
+        let (before, after) = if self.is_terminal { ("\r\x1b[K", "") } else { ("", "\n") };
+        drop(write!(io::stderr(), "{before}{what}{after}"));
+        self.shown = Instant::now();
+    }
+
+    fn sometimes(&mut self, what: impl Display) {
+        if self.shown.elapsed()
+            >= Duration::from_millis(if self.is_terminal { 200 } else { 10_000 })
+        {
+            self.now(what);
+        }
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        if self.is_terminal {
+            self.now("");
+        }
+    }
+}
+
+/// Bytes in the unit that fits.
+fn size(bytes: u64) -> String {
+    let units = [(1_u64 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(unit, _)| bytes >= *unit) {
+        Some((unit, name)) => format!("{:.1} {name}", bytes as f64 / unit as f64),
+        None => format!("{bytes} B"),
+    }
+}

@@ -1,0 +1,334 @@
+//! `walrusd storage inspect` and `verify`: what a data directory has, and what is damaged in it.
+
+use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf};
+
+use anyhow::Result;
+use serde::Serialize;
+use walrus_admin::printable;
+use walrus_metadata::{Digest, Metadata, Sealed, SegmentKey};
+use walrus_storage::{
+    segment::{ReadError, SideFile},
+    store::{Store, StoreOpened},
+};
+use walrus_types::{NodeId, Offset, SegmentId, StorageId};
+
+use super::{Progress, Verdict, folder::Folder, size};
+
+const REPLACE: &str = "replace this node as after a lost disk: docs/operate.md";
+const SCRUB: &str = "start the node with walrusd --scrub: it heals this from another replica";
+const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup, or skip \
+                          these offsets with walrusctl group reset";
+
+#[derive(Debug, Serialize)]
+#[serde(tag = "kind", rename = "StorageReport")]
+pub(super) struct Report {
+    folder: PathBuf,
+    node: NodeId,
+    storage: StorageId,
+    /// Whether every batch was read.
+    verified: bool,
+    wal: Option<Log>,
+    metadata: Option<Meta>,
+    partitions: Vec<Partition>,
+    findings: Vec<Finding>,
+}
+
+/// The part of the write-ahead log that the next start replays.
+#[derive(Debug, Serialize)]
+struct Log {
+    entries: u64,
+    bytes: u64,
+    /// The last write was torn by a crash. Nothing of it was acknowledged.
+    torn_end: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Meta {
+    version: u64,
+    snapshot: Option<u64>,
+    feature_level: u16,
+    nodes: usize,
+    topics: usize,
+}
+
+#[derive(Debug, Serialize)]
+struct Partition {
+    /// The name, or the id if the metadata does not have it.
+    topic: String,
+    partition: i32,
+    segments: Vec<Segment>,
+}
+
+#[derive(Debug, Serialize)]
+struct Segment {
+    base: Offset,
+    end: Offset,
+    epoch: i32,
+    revision: u32,
+    bytes: u64,
+    sealed: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Finding {
+    /// False for what the node mends by itself without another node.
+    damage: bool,
+    what: String,
+    next: &'static str,
+}
+
+pub(super) fn of(folder: &Folder, verified: bool) -> Result<Report> {
+    let mut report = Report {
+        folder: folder.dir.clone(),
+        node: folder.identity.node_id,
+        storage: folder.identity.storage_id,
+        verified,
+        wal: None,
+        metadata: None,
+        partitions: Vec::new(),
+        findings: Vec::new(),
+    };
+    let stored = folder.metadata().unwrap_or_else(|why| {
+        report.damage(first_line(&why), REPLACE);
+        None
+    });
+    report.metadata = stored.as_ref().map(|stored| Meta {
+        version: stored.metadata.applied(),
+        snapshot: stored.snapshot,
+        feature_level: stored.metadata.features().level().0,
+        nodes: stored.metadata.nodes().iter().count(),
+        topics: stored.metadata.topics_total(),
+    });
+    if stored.is_none() && folder.identity.registered && report.findings.is_empty() {
+        report.damage("the metadata log is missing".into(), REPLACE);
+    }
+    let metadata = stored.map(|stored| stored.metadata).unwrap_or_default();
+    match folder.store() {
+        Ok((store, _driver, opened)) => {
+            report.add_log(&opened);
+            report.add_segments(&store, &metadata, &opened)?;
+        }
+        Err(why) => report.damage(first_line(&why), REPLACE),
+    }
+    Ok(report)
+}
+
+impl Report {
+    pub(super) fn verdict(&self) -> Verdict {
+        if self.findings.iter().any(|one| one.damage) { Verdict::Damaged } else { Verdict::Intact }
+    }
+
+    fn damage(&mut self, what: String, next: &'static str) {
+        self.findings.push(Finding { damage: true, what, next });
+    }
+
+    fn add_log(&mut self, StoreOpened { wal, .. }: &StoreOpened) {
+        self.wal =
+            Some(Log { entries: wal.entries, bytes: wal.bytes, torn_end: wal.cut.is_some() });
+        for damage in &wal.damage {
+            let next = if damage.entries_lost == Some(0) { SCRUB } else { REPLACE };
+            self.damage(format!("write-ahead log: {damage}"), next);
+        }
+    }
+
+    fn add_segments(
+        &mut self,
+        store: &Store,
+        metadata: &Metadata,
+        opened: &StoreOpened,
+    ) -> Result<()> {
+        let mut ids = BTreeSet::new();
+        for topic in store.topics_on_disk()? {
+            for partition in store.partitions_on_disk(topic)? {
+                ids.extend(store.segments_on_disk(partition)?);
+            }
+        }
+        // Those that should be here count too.
+        for (partition, chain) in metadata.partitions() {
+            let own =
+                chain.sealed().iter().filter(|(_, sealed)| self.has(sealed) && sealed.bytes > 0);
+            ids.extend(own.map(|(key, _)| key.of(partition)));
+        }
+        let (mut progress, mut read, mut last) = (Progress::new(), 0, None);
+        for (done, id) in ids.iter().enumerate() {
+            let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());
+            let topic = topic.unwrap_or_else(|| id.partition.topic.0.to_string());
+            let sealed = metadata.partition(id.partition);
+            let sealed = sealed.and_then(|chain| chain.sealed().get(&SegmentKey::from(*id)));
+            let (partition, name) = (id.partition.partition.0, Name(&topic, *id).to_string());
+            let has_others = metadata.partition(id.partition).is_some_and(|chain| {
+                let replicas = sealed.map_or(&chain.open().replicas, |sealed| &sealed.replicas);
+                replicas.iter().any(|one| one.storage != self.storage)
+            });
+            let mut step = |bytes| {
+                read += bytes;
+                progress.sometimes(format_args!(
+                    "segment {} of {}, {} read",
+                    done + 1,
+                    ids.len(),
+                    size(read)
+                ));
+            };
+            let (segment, mut problems) = self.examine(store, (*id, &name), sealed, &mut step);
+            if !self.verified {
+                let recovered = opened.damage.iter().filter(|damage| damage.segment == *id);
+                problems.extend(recovered.map(|damage| damaged(damage.from..damage.to)));
+            }
+            for what in problems {
+                self.damage(format!("{name}: {what}"), if has_others { SCRUB } else { NO_REPLICA });
+            }
+            if last.replace(id.partition) != Some(id.partition) {
+                self.partitions.push(Partition { topic, partition, segments: Vec::new() });
+            }
+            if let Some(partition) = self.partitions.last_mut() {
+                partition.segments.extend(segment);
+            }
+        }
+        self.partitions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        Ok(())
+    }
+
+    fn has(&self, sealed: &Sealed) -> bool {
+        sealed.replicas.iter().any(|one| one.storage == self.storage)
+    }
+
+    /// The extent of a segment, and its damage in words.
+    fn examine(
+        &mut self,
+        store: &Store,
+        (id, name): (SegmentId, &str),
+        sealed: Option<&Sealed>,
+        step: &mut dyn FnMut(u64),
+    ) -> (Option<Segment>, Vec<String>) {
+        let (segment, mut problems) = (store.segment(id), Vec::new());
+        let mut looked = || -> Result<Segment, ReadError> {
+            let extent = segment.load()?;
+            let (end, bytes) = (extent.end, extent.bytes);
+            if let Some(sealed) = sealed.filter(|sealed| self.has(sealed) && end < sealed.end) {
+                let what = format!("{name}: offsets {end} to {} are missing", sealed.end.plus(-1));
+                // A follower that was behind at the seal looks the same.
+                let damage = sealed.replicas.len() == 1;
+                let next = if damage {
+                    NO_REPLICA
+                } else {
+                    "start the node: it copies them from another replica"
+                };
+                self.findings.push(Finding { damage, what, next });
+            }
+            if let Some(mut check) = segment.check()?.filter(|_| self.verified) {
+                std::iter::from_fn(|| check.step()).for_each(&mut *step);
+                let checked = check.finish();
+                problems.extend(
+                    checked.damaged.iter().map(|part| damaged(part.from.offset..part.to.offset)),
+                );
+                let known =
+                    sealed.filter(|sealed| sealed.end == end).and_then(|sealed| sealed.digest);
+                let known = known.or(extent.digest.map(Digest::from));
+                if let Some((found, known)) = checked.digest.map(Digest::from).zip(known)
+                    && found != known
+                {
+                    problems.push(format!("its digest is {found} instead of {known}"));
+                }
+                let (index, state) = segment.side_files()?;
+                for (file, _) in [("index", index), ("state", state)]
+                    .iter()
+                    .filter(|(_, is)| *is == SideFile::Damaged)
+                {
+                    let what = format!("{name}: its {file} file is damaged");
+                    let next = "nothing: the node reads the log instead";
+                    self.findings.push(Finding { damage: false, what, next });
+                }
+            } else if segment.end().is_err() {
+                problems.push(damaged(end..end));
+            }
+            let SegmentId { base, epoch, revision, .. } = id;
+            Ok(Segment { base, end, epoch: epoch.0, revision, bytes, sealed: extent.sealed })
+        };
+        let found = looked().map_err(|why| problems.push(why.to_string())).ok();
+        (found, problems)
+    }
+}
+
+struct Name<'a>(&'a str, SegmentId);
+
+impl fmt::Display for Name<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(topic, SegmentId { partition, base, epoch, .. }) = self;
+        write!(
+            f,
+            "{}/{}, segment at {base} of epoch {}",
+            printable(topic),
+            partition.partition.0,
+            epoch.0
+        )
+    }
+}
+
+fn damaged(offsets: Range<Offset>) -> String {
+    if offsets.is_empty() {
+        return format!("the batches from offset {} on are damaged", offsets.start);
+    }
+    format!("offsets {} to {} are damaged", offsets.start, offsets.end.plus(-1))
+}
+
+/// An error without its own next step.
+fn first_line(why: &dyn fmt::Display) -> String {
+    why.to_string().lines().next().unwrap_or_default().to_owned()
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}: {}, storage {}", self.folder.display(), self.node, self.storage)?;
+        if let Some(Log { entries, bytes, torn_end }) = &self.wal {
+            let torn = if *torn_end {
+                "; a crash tore its last write, which was not acknowledged"
+            } else {
+                ""
+            };
+            writeln!(f, "write-ahead log  {entries} entries to replay, {}{torn}", size(*bytes))?;
+        }
+        if let Some(Meta { version, snapshot, feature_level, nodes, topics }) = &self.metadata {
+            let snapshot = snapshot.map_or("no snapshot".into(), |at| format!("snapshot at {at}"));
+            writeln!(
+                f,
+                "metadata         version {version}, {snapshot}, feature level {feature_level}, \
+                 nodes {nodes}, topics {topics}"
+            )?;
+        }
+        let all = || self.partitions.iter().flat_map(|partition| &partition.segments);
+        let (count, bytes) = (all().count(), size(all().map(|segment| segment.bytes).sum()));
+        writeln!(f, "segments         {count} in {} partitions, {bytes}", self.partitions.len())?;
+        if !self.verified && count > 0 {
+            let name = |one: &Partition| format!("{}/{}", printable(&one.topic), one.partition);
+            let width = self.partitions.iter().map(|one| name(one).len()).fold(9, usize::max);
+            writeln!(
+                f,
+                "\n{:width$}  SEGMENTS  {:>12}  {:>12}  {:>10}",
+                "PARTITION", "FROM", "END", "SIZE"
+            )?;
+            for one in &self.partitions {
+                let (Some(first), Some(last)) = (one.segments.first(), one.segments.last()) else {
+                    continue;
+                };
+                let (count, bytes) =
+                    (one.segments.len(), size(one.segments.iter().map(|s| s.bytes).sum()));
+                writeln!(
+                    f,
+                    "{:width$}  {count:>8}  {:>12}  {:>12}  {bytes:>10}",
+                    name(one),
+                    first.base.0,
+                    last.end.0
+                )?;
+            }
+        }
+        writeln!(f)?;
+        for Finding { damage, what, next } in &self.findings {
+            writeln!(f, "{}: {what}\n  next: {next}", if *damage { "DAMAGED" } else { "note" })?;
+        }
+        f.write_str(match (self.verdict(), self.verified) {
+            (Verdict::Damaged, _) => "The folder is damaged.",
+            (Verdict::Intact, true) => "Every batch is intact.",
+            (Verdict::Intact, false) => "To check every batch: walrusd storage verify",
+        })
+    }
+}
