@@ -3,6 +3,7 @@
 //! No I/O. Times are milliseconds since the start of the console, so a jump of the system clock has
 //! no effect.
 
+pub mod bound;
 pub mod change;
 pub mod disks;
 pub mod figures;

@@ -19,6 +19,8 @@ pub struct Rate {
     pub flushes: f64,
     /// Bytes written to the write-ahead log.
     pub logged_bytes: f64,
+    /// Bytes written straight to segment files.
+    pub direct_bytes: f64,
     /// CPU usage in cores: 1 is one full core. `None` if the node does not report it.
     pub cores: Option<f64>,
 }
@@ -72,6 +74,7 @@ impl Rates {
             requests: sum.requests + rate.requests,
             flushes: sum.flushes + rate.flushes,
             logged_bytes: sum.logged_bytes + rate.logged_bytes,
+            direct_bytes: sum.direct_bytes + rate.direct_bytes,
             cores: sum.cores.zip(rate.cores).map(|(sum, cores)| sum + cores),
         })
     }
@@ -84,6 +87,7 @@ fn between(before: &NodeStats, now: &NodeStats) -> Option<Rate> {
         now.checked_sub(before).map(|grown| grown as f64 * 1000.0 / ms as f64)
     };
     let (from, to) = (&before.traffic, &now.traffic);
+    let direct = |stats: &NodeStats| stats.store.writes.map_or(0, |writes| writes.direct_bytes);
     Some(Rate {
         records_in: per_second(from.records_in, to.records_in)?,
         bytes_in: per_second(from.bytes_in, to.bytes_in)?,
@@ -91,6 +95,7 @@ fn between(before: &NodeStats, now: &NodeStats) -> Option<Rate> {
         requests: per_second(from.requests, to.requests)?,
         flushes: per_second(before.wal.flushes, now.wal.flushes)?,
         logged_bytes: per_second(before.wal.bytes, now.wal.bytes)?,
+        direct_bytes: per_second(direct(before), direct(now))?,
         cores: before
             .cpu_ms
             .zip(now.cpu_ms)

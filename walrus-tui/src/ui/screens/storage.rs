@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     app::App,
-    model::change::Level,
+    model::{bound, change::Level, rates::Rate},
     ui::{
         paint::Canvas,
         table::{Cell, Column, numbers, words},
@@ -23,7 +23,9 @@ const COLUMNS: &[Column] = &[
     numbers("USED", 9, 0),
     numbers("FLUSHES/s", 9, 1),
     numbers("WRITTEN/s", 9, 2),
-    numbers("PER FLUSH", 9, 3),
+    numbers("DIRECT", 6, 3),
+    words("BOUND BY", 9, 0),
+    numbers("PER FLUSH", 9, 4),
     numbers("p50", 8, 2),
     numbers("p99", 8, 0),
     words("HOT TAIL", 12, 4),
@@ -31,6 +33,7 @@ const COLUMNS: &[Column] = &[
     words("DISK", 12, 4),
     numbers("FREE", 9, 0),
     numbers("FILES", 6, 5),
+    numbers("SCRUBBED", 9, 4),
     words("STATE", 14, 1),
     numbers("AGE", 6, 0),
 ];
@@ -51,11 +54,17 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         Cell::new(bar.unwrap_or_else(|| "-".to_owned()), theme.node(row.at))
     };
     let wal = row.entry.vitals.as_ref().map(|vitals| &vitals.wal);
+    let store = row.entry.vitals.as_ref().map(|vitals| vitals.store).unwrap_or_default();
+    let (scrub, written) = (store.scrub, |rate: Rate| rate.logged_bytes + rate.direct_bytes);
+    let writing = row.rate().filter(|rate| written(*rate) > 0.0);
+    let bound = store.writes.zip(row.rate()).and_then(|(writes, rate)| bound::of(writes, rate));
     let flushed = row.rate().filter(|rate| rate.flushes > 0.0);
     let state = match &row.entry.vitals {
         _ if row.entry.silent.is_some() => (Level::Warn, "no response"),
         None => (Level::Warn, "unknown"),
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
+        Some(_) if scrub.is_some_and(|scrub| scrub.damaged > 0) => (Level::Error, "DAMAGED"),
+        Some(_) if scrub.is_some_and(|scrub| scrub.due_bytes > 0) => (Level::Info, "scrubbing"),
         Some(_) => (Level::Info, "ok"),
     };
     vec![
@@ -63,7 +72,9 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         bars(16, wal.map(|wal| (wal.used_bytes, wal.ring_bytes))),
         row.own(|vitals| text::bytes(vitals.wal.used_bytes as f64)),
         row.per_second(|rate| rate.flushes, text::count),
-        row.per_second(|rate| rate.logged_bytes, text::bytes),
+        row.per_second(written, text::bytes),
+        row.cell(writing.map(|rate| format!("{:.0}%", 100.0 * rate.direct_bytes / written(rate)))),
+        row.cell(bound.map(str::to_owned)),
         row.cell(flushed.map(|rate| text::bytes(rate.logged_bytes / rate.flushes))),
         row.own(|vitals| text::micros(vitals.wal.flush_p50_us, row.app.theme.ascii)),
         row.own(|vitals| text::micros(vitals.wal.flush_p99_us, row.app.theme.ascii)),
@@ -72,6 +83,7 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         bars(12, disk.map(|disk| (disk.used_bytes(), disk.total_bytes))),
         row.cell(disk.map(|disk| text::bytes(disk.free_bytes as f64))),
         row.own(|vitals| vitals.store.open_files.to_string()),
+        row.cell(scrub.map(|scrub| text::bytes(scrub.checked_bytes as f64))),
         row.state(state),
         row.age(),
     ]
