@@ -64,9 +64,12 @@ fn user_data(cluster: &Cluster, id: i32) -> PathBuf {
 /// # Errors
 /// When it has none.
 pub fn content(cluster: &Cluster, id: i32, segment: &Segment) -> Result<Vec<u8>> {
-    let (partition, base, epoch) = segment;
-    let name = partition.join(format!("{base:020}.{epoch}.log"));
-    Ok(fs::read(user_data(cluster, id).join(name))?)
+    Ok(fs::read(path(cluster, id, segment))?)
+}
+
+/// The file of a node's copy of a segment.
+pub fn path(cluster: &Cluster, id: i32, (partition, base, epoch): &Segment) -> PathBuf {
+    user_data(cluster, id).join(partition).join(format!("{base:020}.{epoch}.log"))
 }
 
 /// The segments of a node that are sealed for sure: all but the last of each partition.

@@ -62,12 +62,25 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
         linger_ms: 1.0,
         message_timeout_ms: 120_000,
     };
+    // Batches that are written straight to their files, between the small ones.
+    let large = VerifySettings {
+        topic: "large".into(),
+        partitions: 1,
+        value_bytes: 70_000,
+        rate: 40,
+        ..producing
+    };
+    let large_topics = Topics::one("large", 1);
+    topic::create(&node.cluster(), &large_topics, 1, &[])?;
+    let large = VerifyProducer::start(&node.cluster(), large, History::default())?;
+    let mut direct_bytes = 0;
     let producer = VerifyProducer::start(&node.cluster(), producing, History::default())?;
     let (mut counted, mut in_flight_least, mut killed) = (0, u64::MAX, 0_u32);
     while counted < rounds {
         let before = producer.acked();
         until("an ack after the restart", || producer.acked() > before)?;
         thread::sleep(Duration::from_millis(random.random_range(20..400)));
+        direct_bytes += node.metric("walrus_direct_bytes_total")?;
         until("a request in flight", || producer.in_flight() > 0)?;
         let in_flight = producer.in_flight();
         node.kill()?;
@@ -81,7 +94,9 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     }
     let before = producer.acked();
     until("an ack after the last restart", || producer.acked() > before)?;
-    let history = producer.stop()?;
+    let (history, large) = (producer.stop()?, large.stop()?);
+    let large = read_back(&node.cluster(), &large_topics, &large, Duration::from_secs(60))?;
+    assert!(large.is_clean() && direct_bytes > 0, "seed {seed}: {direct_bytes} direct, {large:#?}");
     let verdict = read_back(&node.cluster(), &topics, &history, Duration::from_secs(60))?;
     println!(
         "{killed} kills, {counted} counted, at least {in_flight_least} requests in flight; {} acked, \

@@ -29,6 +29,7 @@ mod released_data;
 mod repair;
 mod restarts;
 mod rolls;
+mod scrub;
 mod segments;
 mod signals;
 mod slow_disks;

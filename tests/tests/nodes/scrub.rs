@@ -1,0 +1,142 @@
+//! Damage in sealed segments: the scrubber of a running node, and the tools for a stopped one.
+
+use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use walrus_tests::{
+    Cluster, configured,
+    files::{self, Segment},
+    folder,
+    load::{self, Load, until},
+    program,
+};
+
+const SMALL_SEGMENTS: &str = "segments: { bytes-max: 65536, check-ms: 50 }";
+
+/// Flips a bit in the middle of a node's copy.
+fn flip(cluster: &Cluster, id: i32, segment: &Segment) -> Result<()> {
+    let (path, content) =
+        (files::path(cluster, id, segment), files::content(cluster, id, segment)?);
+    let at = content.len() / 2;
+    let file = fs::File::options().write(true).open(path)?;
+    file.write_all_at(&[content[at] ^ 1], u64::try_from(at)?)?;
+    Ok(())
+}
+
+/// The exit code and the output of `walrusd storage`.
+fn storage(data_dir: &Path, arguments: &[&str]) -> Result<(i32, String)> {
+    let mut command = Command::new(program("walrusd")?);
+    let output = command.arg("storage").args(arguments).arg("--data-dir").arg(data_dir).output()?;
+    let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+    Ok((output.status.code().context("a signal ended it")?, text))
+}
+
+fn expect(found: (i32, String), code: i32, texts: &[&str]) -> Result<String> {
+    let has_all = texts.iter().all(|text| found.1.contains(text));
+    ensure!(found.0 == code && has_all, "expected {code} and {texts:?}: {found:?}");
+    Ok(found.1)
+}
+
+#[test]
+fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Result<()> {
+    let folder = folder()?;
+    let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
+    let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), &scrubs)?)?;
+    let writing = Load::start(&cluster, "orders", 3)?;
+    until("sealed segments", || files::sealed(&cluster, 2).len() >= 2)?;
+    let (history, topics) = writing.stop()?;
+    files::the_same_on_all(&cluster)?;
+    let sealed: Vec<_> = files::sealed(&cluster, 2).into_keys().collect();
+    let says = |cluster: &Cluster, path: &str, text: &str| {
+        cluster.node(2).admin_get(path).is_ok_and(|(_, body)| body.contains(text))
+    };
+
+    // Nobody reads the segment.
+    let intact = files::content(&cluster, 2, &sealed[0])?;
+    flip(&cluster, 2, &sealed[0])?;
+    until("the healing", || {
+        cluster.node(2).metric("walrus_scrub_healed_total").is_ok_and(|n| n == 1)
+    })?;
+    ensure!(files::content(&cluster, 2, &sealed[0])? == intact);
+    until("an event", || says(&cluster, "/v1/events", "were healed from n"))?;
+
+    // The other replicas are down.
+    let intact = files::content(&cluster, 2, &sealed[1])?;
+    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    flip(&cluster, 2, &sealed[1])?;
+    until("a finding", || says(&cluster, "/v1/cluster/health", "segment_damaged"))?;
+    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
+    until("the healing", || {
+        files::content(&cluster, 2, &sealed[1]).is_ok_and(|now| now == intact)
+    })?;
+    [1, 3].into_iter().try_for_each(|id| cluster.node_mut(id).wait_ready())?;
+    until("the end of the finding", || !says(&cluster, "/v1/self", "damaged"))?;
+
+    // A stopped node names the command that heals it.
+    cluster.node_mut(2).terminate()?;
+    flip(&cluster, 2, &sealed[0])?;
+    let data_dir = cluster.node(2).data_dir().to_owned();
+    let verify = || storage(&data_dir, &["verify", "--node-id", "2"]);
+    expect(verify()?, 3, &["DAMAGED: orders/", "walrusd --scrub"])?;
+    let at_start = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 0, at-start: true }}");
+    cluster.node_mut(2).configure(configured(folder.path(), &at_start)?);
+    cluster.node_mut(2).restart()?;
+    until("the healing", || {
+        cluster.node(2).metric("walrus_scrub_healed_total").is_ok_and(|n| n == 1)
+    })?;
+    load::read(&cluster.client(), &topics, &history)?;
+    cluster.node_mut(2).terminate()?;
+    expect(verify()?, 0, &["Every batch is intact."]).map(drop)
+}
+
+#[test]
+fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster =
+        Cluster::start(folder.path(), 1, &configured(folder.path(), SMALL_SEGMENTS)?)?;
+    let data_dir = cluster.node(1).data_dir().to_owned();
+    let storage = |arguments: &[&str]| storage(&data_dir, arguments);
+    let writing = Load::start(&cluster, "orders", 1)?;
+    until("sealed segments", || !files::sealed(&cluster, 1).is_empty())?;
+    expect(storage(&["inspect"])?, 1, &["while its node runs"])?;
+    let (history, topics) = writing.stop()?;
+    cluster.node_mut(1).kill()?;
+
+    let report: Value =
+        serde_json::from_str(&expect(storage(&["verify", "-o", "JSON"])?, 0, &[])?)?;
+    let ends = report["partitions"].as_array().context("partitions")?.iter();
+    let ends = ends.filter(|one| one["topic"] == "orders");
+    let records: u64 =
+        ends.filter_map(|one| one["segments"].as_array()?.last()?["end"].as_u64()).sum();
+    expect(storage(&["inspect"])?, 0, &["orders/0", "feature level 2"])?;
+    expect(storage(&["dump", "orders/0", "--records"])?, 0, &["offsets 0 to ", "\n  0\t"])?;
+    expect(storage(&["dump", "metadata"])?, 0, &["CreateTopics"])?;
+    expect(storage(&["dump", "wal"])?, 0, &[])?;
+    expect(storage(&["dump", "nothing/0"])?, 1, &["there is no topic"])?;
+    cluster.node_mut(1).restart()?;
+    ensure!(load::read(&cluster.client(), &topics, &history)?.records_read == records);
+
+    cluster.node_mut(1).terminate()?;
+    let (segment, _) = files::sealed(&cluster, 1).pop_first().context("it had one")?;
+    flip(&cluster, 1, &segment)?;
+    expect(storage(&["verify"])?, 3, &["are damaged", "no other node has a replica"])?;
+    let name = format!("orders/{}", segment.0.file_name().context("a partition")?.display());
+    expect(storage(&["dump", &name])?, 3, &["DAMAGED"]).map(drop)
+}
+
+#[test]
+fn the_selftest_reports_each_measurement_and_leaves_no_file() -> Result<()> {
+    let folder = folder()?;
+    let (code, text) = storage(folder.path(), &["selftest", "--seconds", "1", "-o", "json"])?;
+    ensure!(code == 0 && text.contains("6 of 6"), "{text}");
+    let report: Value = serde_json::from_str(text.lines().next().unwrap_or_default())?;
+    for row in ["/appends/0", "/appends/1", "/appends/2", "/cold_read", "/bare_loop"] {
+        ensure!(
+            report.pointer(&format!("{row}/megabytes_per_second")).is_some_and(Value::is_f64),
+            "{text}"
+        );
+    }
+    ensure!(fs::read_dir(folder.path())?.next().is_none());
+    Ok(())
+}
