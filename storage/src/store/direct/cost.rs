@@ -13,6 +13,8 @@ const ROUND_US: u64 = 25_000;
 const ROUND_BYTES_MIN: u64 = 1 << 20;
 const ROUND_BYTES_MAX: u64 = 8 << 20;
 
+/// The rate is that of about this many recent bytes.
+const WINDOW_BYTES: u64 = 48 << 20;
 /// Fewer measurements could all be from one slow moment.
 const ROUNDS_MIN: u32 = 16;
 
@@ -21,7 +23,10 @@ const ROUNDS_MIN: u32 = 16;
 pub(super) struct Cost {
     /// The shortest recent flush. Longer ones have waited for other writes.
     flush_us: Option<u64>,
-    bytes_per_ms: Option<u64>,
+    /// Sums over the recent rounds. An average of their rates would overlook the pauses of a disk
+    /// that is throttled.
+    bytes: u64,
+    writing_us: u64,
     rounds: u32,
 }
 
@@ -34,12 +39,12 @@ impl Cost {
 
     /// Reports the time in which `bytes` were written to `files` files and flushed.
     pub(super) fn written(&mut self, files: u64, bytes: u64, took: Duration) {
-        let us = micros(took);
+        let (us, flushes) = (micros(took), self.flush_us.unwrap_or(0).saturating_mul(files));
         // Where the flushes take most of the time, the rest says little.
-        let flushes = self.flush_us.unwrap_or(0).saturating_mul(files);
         let writing = us.saturating_sub(flushes).max(us / 2).max(1);
-        let now = bytes.saturating_mul(1000) / writing;
-        self.bytes_per_ms = Some(self.bytes_per_ms.map_or(now, |old| old - old / 8 + now / 8));
+        let old = |sum: u64| sum - sum / (WINDOW_BYTES / bytes.max(1)).max(2);
+        self.bytes = old(self.bytes).saturating_add(bytes);
+        self.writing_us = old(self.writing_us).saturating_add(writing);
         self.rounds = self.rounds.saturating_add(1);
     }
 
@@ -63,8 +68,10 @@ impl Cost {
     }
 
     fn bytes_in(&self, us: u64) -> u64 {
-        self.bytes_per_ms.filter(|_| self.rounds >= ROUNDS_MIN).unwrap_or(0).saturating_mul(us)
-            / 1000
+        if self.rounds < ROUNDS_MIN {
+            return 0;
+        }
+        (self.bytes / self.writing_us.max(1)).saturating_mul(us)
     }
 }
 
@@ -96,8 +103,23 @@ mod tests {
             ("throttled", 1000, 10, FROM_BYTES_MIN, ROUND_BYTES_MIN),
         ] {
             let cost = measured(flush_us, megabytes_per_s);
-            assert_eq!((cost.least_bytes(), cost.round_bytes()), (least, round), "{disk}");
+            for (found, expected) in [(cost.least_bytes(), least), (cost.round_bytes(), round)] {
+                assert!(
+                    found.abs_diff(expected) <= expected / 50,
+                    "{disk}: {found} for {expected}"
+                );
+            }
         }
+    }
+
+    #[test]
+    fn the_pauses_of_a_throttled_disk_count() {
+        let mut cost = measured(100, 2000);
+        for round in 1..=200 {
+            let took = if round % 4 == 0 { 116_000 } else { 4000 };
+            cost.written(0, 8_000_000, Duration::from_micros(took));
+        }
+        assert!(cost.least_bytes() < 64 << 10, "{cost:?}");
     }
 
     #[test]
@@ -106,6 +128,6 @@ mod tests {
         cost.flushed(Duration::from_secs(1));
         assert!(cost.least_bytes() < 420_000, "{cost:?}");
         (0..200).for_each(|_| cost.flushed(Duration::from_millis(1)));
-        assert_eq!(cost.least_bytes(), 4_000_000);
+        assert!(cost.least_bytes() > 3_800_000, "{cost:?}");
     }
 }
