@@ -212,6 +212,13 @@ impl DiskFile for RealFile {
                 Ok(0) => break,
                 Ok(read) => filled += read,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                // A direct read that has ended inside a page has reached the file's end.
+                Err(error)
+                    if error.kind() == io::ErrorKind::InvalidInput
+                        && !filled.is_multiple_of(ALIGN_BYTES) =>
+                {
+                    break;
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -37,7 +37,7 @@ pub(crate) use self::{
 /// log. Either way a batch is durable when its `done` is called.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DirectWrites {
-    /// None. Version 0.2.0 can recover such a store after a crash.
+    /// None, so that version 0.1.0 can still recover the store after a crash.
     #[default]
     Never,
     /// Those for which a flush of the file costs less time than writing them twice.
