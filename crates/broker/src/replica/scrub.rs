@@ -82,7 +82,7 @@ impl Replicas {
         let extent = on_disk(&segment, |segment| segment.end().and(segment.load())).await?;
         if !extent.sealed {
             // The file is missing or short: it is completed as after a start.
-            self.jobs.spawn(Arc::clone(self).finish_later(id, false));
+            self.jobs.spawn(Arc::clone(self).finish_later(id, sealed.leader == self.me.node));
             return Ok(Scrubbed::NotYet);
         }
         let digest = sealed.digest.or(extent.digest.map(Digest::from));
