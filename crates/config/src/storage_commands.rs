@@ -29,6 +29,9 @@ pub enum StorageCommand {
         /// The time of each of the five measurements
         #[arg(long, default_value = "2", value_parser = clap::value_parser!(u32).range(1..=600))]
         seconds: u32,
+        /// The most that each measurement writes
+        #[arg(long, default_value = "16384", value_parser = clap::value_parser!(u32).range(1..))]
+        mib: u32,
     },
     /// Show the write-ahead log, the metadata and the partitions of a stopped node
     Inspect,

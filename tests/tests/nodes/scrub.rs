@@ -128,7 +128,8 @@ fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
 #[test]
 fn the_selftest_reports_each_measurement_and_leaves_no_file() -> Result<()> {
     let folder = folder()?;
-    let (code, text) = storage(folder.path(), &["selftest", "--seconds", "1", "-o", "json"])?;
+    let (code, text) =
+        storage(folder.path(), &["selftest", "--seconds", "1", "--mib", "16", "-o", "json"])?;
     ensure!(code == 0 && text.contains("6 of 6"), "{text}");
     let report: Value = serde_json::from_str(text.lines().next().unwrap_or_default())?;
     for row in ["/appends/0", "/appends/1", "/appends/2", "/cold_read", "/bare_loop"] {

@@ -35,9 +35,10 @@ pub fn run(
 ) -> Result<Verdict> {
     let mut out = Out { output, out };
     let verdict = match command {
-        StorageCommand::Selftest { seconds } => {
+        StorageCommand::Selftest { seconds, mib } => {
             let time = Duration::from_secs(u64::from(*seconds));
-            out.show(&selftest::run(config, time)?).map(|()| Verdict::Intact)?
+            out.show(&selftest::run(config, time, u64::from(*mib) << 20)?)
+                .map(|()| Verdict::Intact)?
         }
         StorageCommand::Inspect | StorageCommand::Verify => {
             let reads_all = matches!(command, StorageCommand::Verify);

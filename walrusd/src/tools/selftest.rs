@@ -22,8 +22,6 @@ use walrus_storage::{
 use super::{Progress, size};
 use crate::shutdown::Signals;
 
-/// The most that one measurement writes for each of its seconds.
-const BYTES_PER_SECOND_MAX: u64 = 4 << 30;
 /// With less room the figures would be those of the disk's cache.
 const BYTES_MIN: u64 = 64 << 20;
 
@@ -74,7 +72,7 @@ fn row(what: &'static str, measured: Measured) -> Row {
     }
 }
 
-pub(super) fn run(config: &Config, time: Duration) -> Result<Report> {
+pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Report> {
     // The folder may not exist before the first start.
     let folder = std::path::absolute(&config.node.data_dir)?;
     let folder = folder.ancestors().find(|dir| dir.is_dir()).unwrap_or(&folder).to_path_buf();
@@ -83,7 +81,7 @@ pub(super) fn run(config: &Config, time: Duration) -> Result<Report> {
     let free =
         disk.free_bytes(&folder).with_context(|| format!("cannot use {}", folder.display()))?;
     let needed = WAL_BYTES + config.storage.disk_reserve_bytes;
-    let bytes = (free.saturating_sub(needed) / 2).min(BYTES_PER_SECOND_MAX * time.as_secs());
+    let bytes = free.saturating_sub(needed) / 2;
     ensure!(
         bytes >= BYTES_MIN,
         "{} has {} free, and the test needs {}",
@@ -91,7 +89,8 @@ pub(super) fn run(config: &Config, time: Duration) -> Result<Report> {
         size(free),
         size(needed + 2 * BYTES_MIN)
     );
-    let (limits, mut progress, stop) = (Limits { time, bytes }, Progress::new(), stop_on_signal()?);
+    let (limits, mut progress, stop) =
+        (Limits { time, bytes: bytes.min(bytes_max) }, Progress::new(), stop_on_signal()?);
     let mut step = |number: usize, what: &str| {
         ensure!(!stop.load(Ordering::Relaxed), "interrupted; the files of the test are deleted");
         progress.now(format_args!("{number} of 6: {what}"));
