@@ -14,6 +14,7 @@ RESULTS = HERE / "results"
 BENCHMARKS = HERE.parent.parent / "BENCHMARKS.md"
 KAFKA, FLUSHED, WALRUS = "kafka", "kafka-flushed", "walrus"
 KAFKA_TLS, WALRUS_TLS = "kafka-tls", "walrus-tls"
+KRABKA, WALRUS_TWICE = "krabka", "walrus-twice"
 
 
 def at(*path):
@@ -90,9 +91,10 @@ def holds(value, operator, goal):
 
 
 SIGNS = {"<=": "≤", ">=": "≥", ">": ">"}
-NAMES = {KAFKA: "Kafka", FLUSHED: "Kafka flushed"}
+NAMES = {KAFKA: "Kafka", FLUSHED: "Kafka flushed", KRABKA: "Krabka"}
 HEADS = {WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flush.messages=1",
-         WALRUS_TLS: "Walrus, TLS", KAFKA_TLS: "Kafka, TLS"}
+         WALRUS_TLS: "Walrus, TLS", KAFKA_TLS: "Kafka, TLS", KRABKA: "Krabka",
+         WALRUS_TWICE: "Walrus, no direct writes"}
 
 
 def judge(results, row, goal):
