@@ -20,7 +20,8 @@ const STEP_BYTES: usize = 64 << 10;
 pub(super) struct PageWriter(Option<AlignedBuffer>);
 
 impl PageWriter {
-    /// Writes the unwritten part of `piece`, which ends with a page. `past_cache` is `file` once more.
+    /// Writes the unwritten part of `piece`, which ends with a page. `past_cache` is the same file,
+    /// opened to bypass the page cache.
     pub(super) fn write(
         &mut self,
         file: &dyn DiskFile,
@@ -53,7 +54,7 @@ impl PageWriter {
     }
 }
 
-/// Writes `pages` from `start` on. Their first byte belongs at `at`.
+/// Writes `pages[start..]`. `at` is the position of `pages[0]` in the file.
 fn write_out(
     (file, past_cache): (&dyn DiskFile, Option<&dyn DiskFile>),
     pages: &[u8],

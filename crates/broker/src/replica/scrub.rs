@@ -148,7 +148,7 @@ impl Replicas {
 }
 
 /// The damaged parts; `None` when the file is not completely written yet. If only the digest is
-/// wrong, nothing tells where, so all of the segment is one part.
+/// wrong, the position of the damage is unknown, so the whole segment is one part.
 async fn check(
     segment: &Arc<Segment>,
     (extent, digest): (Extent, Option<Digest>),

@@ -75,7 +75,7 @@ impl Cost {
     }
 }
 
-pub(super) fn micros(took: Duration) -> u64 {
+fn micros(took: Duration) -> u64 {
     u64::try_from(took.as_micros()).unwrap_or(u64::MAX)
 }
 

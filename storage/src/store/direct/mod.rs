@@ -53,8 +53,6 @@ pub struct DirectStats {
     pub bytes: u64,
     /// Flushes of segment files for them.
     pub flushes: u64,
-    /// The time of these writes and flushes, in microseconds.
-    pub busy_us: u64,
     /// A segment is written directly when this many of its bytes wait; `None` when none is.
     pub from_bytes: Option<u64>,
 }

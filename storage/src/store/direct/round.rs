@@ -108,7 +108,8 @@ mod tests {
     const LIMITS: Limits = Limits { bytes: 100_000, wal_bytes: 20_000, file_bytes: 70_000 };
 
     fn id(name: char) -> SegmentId {
-        let epoch = i32::try_from(u32::from(name.to_ascii_lowercase())).unwrap();
+        let epoch =
+            i32::try_from(u32::from(name.to_ascii_lowercase())).expect("a char has 21 bits");
         SegmentId::original(TopicPartition::default(), Offset(0), Epoch(epoch))
     }
 

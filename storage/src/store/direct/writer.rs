@@ -14,7 +14,7 @@ use std::{
 use walrus_types::SegmentId;
 
 use super::{
-    cost::{Cost, micros},
+    cost::Cost,
     queue::{self, Waiting},
     round::{self, Limits},
 };
@@ -277,7 +277,6 @@ impl DirectWriter {
             queued.cost.written(files, written.bytes, took);
         }
         queued.stats.flushes += files;
-        queued.stats.busy_us += micros(written.since.elapsed());
         Ok(())
     }
 
