@@ -49,6 +49,14 @@ pub enum NodeRequest {
     TransactionTools,
 }
 
+impl NodeRequest {
+    /// Whether the request may be sent again when its response is lost. An entry of a lost response
+    /// to `Get` is returned again, because nobody confirms its delivery.
+    const fn may_repeat(&self) -> bool {
+        matches!(self, Self::Get { .. } | Self::Read { .. })
+    }
+}
+
 /// The response to a [`NodeRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
@@ -72,7 +80,7 @@ pub enum Answer {
 /// Why a request to another broker failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// Nothing was done: read the metadata again and retry.
+    /// Nothing was done, or a repetition does no harm: read the metadata again and retry.
     #[error("{0}")]
     NotHere(String),
     /// It failed, or the outcome is unknown: a retry may do it twice.
@@ -100,6 +108,9 @@ pub async fn ask(
     let asked = broker.links.ask(at, Some(known.storage), how, join(request, payload), limit).await;
     let (_peer, bytes) = asked.map_err(|why| match why {
         CallError::NotSent(why) => RequestError::NotHere(format!("{node}: {why}")),
+        CallError::NoAnswer(why) if request.may_repeat() => {
+            RequestError::NotHere(format!("{node}: {why}"))
+        }
         CallError::NoAnswer(why) => RequestError::Failed(format!("{node}: {why}")),
     })?;
     if bytes.is_empty() {

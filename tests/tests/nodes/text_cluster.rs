@@ -131,6 +131,32 @@ fn nothing_comes_twice_while_nodes_are_restarted_one_after_the_other() -> Result
 }
 
 #[test]
+fn a_get_is_repeated_when_the_node_that_it_was_forwarded_to_ends_without_a_response() -> Result<()>
+{
+    let folder = tempfile::tempdir()?;
+    let mut cluster = three(&folder)?;
+    cluster.wait_until_all_vote()?;
+    let mut asked = client(&cluster, 1)?;
+    ensure!(asked.ask(b"REGISTER jobs")? == b"OK", "REGISTER is not OK");
+    ensure!(asked.ask(b"GET jobs")? == b"EMPTY", "the topic is not empty");
+    // One of the victims has the cursor, and one leads the topic.
+    for victim in [1, 2, 3] {
+        let mut asked = client(&cluster, victim % 3 + 1)?;
+        ensure!(asked.ask(b"GET jobs")? == b"EMPTY", "the topic is not empty");
+        cluster.node(victim).freeze()?;
+        asked.send(b"GET jobs")?;
+        // After this round trip the GET is on its way to the frozen node.
+        client(&cluster, victim % 3 + 1)?.ask(b"METRICS")?;
+        cluster.node_mut(victim).kill()?;
+        let answer = String::from_utf8(asked.answer()?)?;
+        ensure!(answer == "EMPTY", "while node {victim} ended, GET was answered {answer:?}");
+        cluster.node_mut(victim).restart()?;
+        cluster.wait_until_all_are_shown()?;
+    }
+    Ok(())
+}
+
+#[test]
 fn no_entry_is_skipped_when_the_node_that_has_the_cursor_is_killed() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = three(&folder)?;
