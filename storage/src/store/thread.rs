@@ -2,6 +2,7 @@
 //! flushes, and the one for direct writes.
 
 use std::{
+    panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -42,8 +43,16 @@ impl Threads {
         let shared = Arc::clone(writer.shared());
         let of_direct = Arc::clone(&shared);
         let direct = thread::Builder::new().name("walrus-direct".into()).spawn(move || {
-            let _stop = StopOnPanic(Arc::clone(&of_direct));
-            DirectWriter::new(of_direct).run();
+            let run = || {
+                let _stop = StopOnPanic(Arc::clone(&of_direct));
+                DirectWriter::new(Arc::clone(&of_direct)).run();
+            };
+            if let Err(panic) = catch_unwind(AssertUnwindSafe(run)) {
+                // The store is stopped, so this only passes the waiting entries to the WAL. `close`
+                // may wait for one of them.
+                DirectWriter::new(of_direct).run();
+                resume_unwind(panic);
+            }
         })?;
         let flushing = Arc::new(AtomicBool::new(false));
         // At most one checkpoint is in the channel: the writer checks `flushing` first.
