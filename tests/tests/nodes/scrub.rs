@@ -11,6 +11,7 @@ use walrus_tests::{
     load::{self, Load, until},
     program,
 };
+use walrus_types::batch::{self, BatchHeader};
 
 const SMALL_SEGMENTS: &str = "segments: { bytes-max: 65536, check-ms: 50 }";
 
@@ -88,6 +89,42 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
     load::read(&cluster.client(), &topics, &history)?;
     cluster.node_mut(2).terminate()?;
     expect(verify()?, 0, &["Every batch is intact."]).map(drop)
+}
+
+#[test]
+fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest() -> Result<()> {
+    let folder = folder()?;
+    let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
+    let mut cluster = Cluster::start(folder.path(), 2, &configured(folder.path(), &scrubs)?)?;
+    let writing = Load::start(&cluster, "orders", 2)?;
+    until("sealed segments", || !files::sealed(&cluster, 2).is_empty())?;
+    writing.stop()?;
+    files::the_same_on_all(&cluster)?;
+    let (segment, _) = files::sealed(&cluster, 2).pop_first().context("it had one")?;
+    let intact = files::content(&cluster, 2, &segment)?;
+    // A running node would serve the intact batches from its memory.
+    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).terminate().map(drop))?;
+    let forge = |id: i32, bit: u8| -> Result<Vec<u8>> {
+        let mut content = intact.clone();
+        let length = BatchHeader::parse(&content)?.batch_bytes;
+        content[length - 2] ^= bit;
+        let crc = batch::crc32c(&content[21..length]);
+        content[17..21].copy_from_slice(&crc.to_be_bytes());
+        let file = fs::File::options().write(true).open(files::path(&cluster, id, &segment))?;
+        file.write_all_at(&content, 0)?;
+        Ok(content)
+    };
+    let forged = [forge(1, 1)?, forge(2, 2)?];
+    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).spawn())?;
+    for id in [1, 2] {
+        let says =
+            |text| cluster.node(id).admin_get("/v1/self").is_ok_and(|it| it.1.contains(text));
+        until("a finding", || says("another digest"))?;
+    }
+    ensure!(forged == [1, 2].map(|id| files::content(&cluster, id, &segment).unwrap_or_default()));
+    fs::write(files::path(&cluster, 1, &segment), &intact)?;
+    until("the healing", || files::content(&cluster, 2, &segment).is_ok_and(|now| now == intact))?;
+    Ok(())
 }
 
 #[test]

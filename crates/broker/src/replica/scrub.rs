@@ -3,11 +3,13 @@
 
 use std::{ops::Range, sync::Arc};
 
-use walrus_metadata::{Digest, Sealed};
+use bytes::Bytes;
+use twox_hash::XxHash3_128;
+use walrus_metadata::{Digest, ReplicaId, Sealed};
 use walrus_storage::segment::{
     Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment,
 };
-use walrus_types::{NodeId, Offset, SegmentId};
+use walrus_types::{NodeId, Offset, SegmentId, batch};
 
 use super::{
     Pace, Replicas,
@@ -17,6 +19,8 @@ use super::{
     open::{SegmentState, segment_state},
 };
 use crate::peer::PeerError;
+
+const OTHER_DIGEST: &str = "its copy has another digest";
 
 /// The result of a check. The offsets reach from the first damaged one to the end of the last.
 #[derive(Debug, PartialEq, Eq)]
@@ -96,6 +100,13 @@ impl Replicas {
         let mut refusals = Vec::new();
         let mut left = parts;
         for source in sealed.replicas.iter().filter(|one| **one != self.me) {
+            // Batches with valid checksums are replaced only by those that have the digest.
+            if let Some(digest) = digest.filter(|_| left == [whole(id, extent)])
+                && let Err(why) = self.has_digest((id, extent.end), *source, digest).await
+            {
+                refusals.push(format!("{}: {why}", source.node));
+                continue;
+            }
             let mut copied = Ok(());
             for part in &left {
                 // Each part may be intact on another replica.
@@ -105,8 +116,7 @@ impl Replicas {
             if left.is_empty() {
                 return Ok(Scrubbed::Healed { offsets, source: source.node });
             }
-            let why =
-                copied.err().map_or("its copy has another digest".into(), |why| why.to_string());
+            let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
             refusals.push(format!("{}: {why}", source.node));
         }
         let why = if refusals.is_empty() {
@@ -117,34 +127,61 @@ impl Replicas {
         Ok(Scrubbed::Damaged { offsets, why })
     }
 
+    /// Reads the whole segment from `source`, and compares its digest.
+    async fn has_digest(
+        &self,
+        (id, end): (SegmentId, Offset),
+        source: ReplicaId,
+        digest: Digest,
+    ) -> Result<(), PeerError> {
+        let (mut hasher, mut from) = (Box::<XxHash3_128>::default(), id.base);
+        while from < end {
+            let batches = self.batches_of(source, id, from..end).await?;
+            hasher.write(&batches);
+            let last = batch::batches(&batches).flatten().last().map(|(header, _)| header.end());
+            from = last.filter(|last| *last > from).ok_or_else(|| lacks(from))?;
+        }
+        let is_same = Digest::from(hasher.finish_128()) == digest;
+        is_same.then_some(()).ok_or_else(|| PeerError::failed(OTHER_DIGEST))
+    }
+
     /// Overwrites a damaged part with the batches of `source`.
     async fn heal(
         &self,
         segment: &Arc<Segment>,
         DamagedPart { mut from, to }: DamagedPart,
-        source: walrus_replication::ReplicaId,
+        source: ReplicaId,
     ) -> Result<(), PeerError> {
-        let address = peer_address(&self.state(), source);
-        let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
         while from != to {
-            let wanted = Wanted::Batches(ReadRequest {
-                segment: segment.id(),
-                storage: source.storage,
-                from: from.offset,
-                to: to.offset,
-                bytes_max: u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX),
-            });
-            let batches = self.sources.read(address.clone(), wanted).await?;
-            if batches.is_empty() {
-                return Err(PeerError::failed(format!(
-                    "it has no records from {} on",
-                    from.offset
-                )));
-            }
+            let batches = self.batches_of(source, segment.id(), from.offset..to.offset).await?;
             from = on_disk(segment, move |segment| segment.heal(from, to, &batches)).await?;
         }
         Ok(())
     }
+
+    /// The first batches of `offsets`; at least one.
+    async fn batches_of(
+        &self,
+        source: ReplicaId,
+        segment: SegmentId,
+        Range { start: from, end: to }: Range<Offset>,
+    ) -> Result<Bytes, PeerError> {
+        let address = peer_address(&self.state(), source);
+        let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
+        let bytes_max = u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX);
+        let request = ReadRequest { segment, storage: source.storage, from, to, bytes_max };
+        let batches = self.sources.read(address, Wanted::Batches(request)).await?;
+        if batches.is_empty() { Err(lacks(from)) } else { Ok(batches) }
+    }
+}
+
+fn lacks(from: Offset) -> PeerError {
+    PeerError::failed(format!("it has no records from {from} on"))
+}
+
+const fn whole(id: SegmentId, extent: Extent) -> DamagedPart {
+    let from = Boundary { offset: id.base, position: 0 };
+    DamagedPart { from, to: Boundary { offset: extent.end, position: extent.bytes } }
 }
 
 /// The damaged parts; `None` when the file is not completely written yet. If only the digest is
@@ -165,9 +202,7 @@ async fn check(
     }
     let checked = check.finish();
     if checked.digest.zip(digest).is_some_and(|(found, known)| Digest::from(found) != known) {
-        let from = Boundary { offset: segment.id().base, position: 0 };
-        let to = Boundary { offset: extent.end, position: extent.bytes };
-        return Ok(Some(vec![DamagedPart { from, to }]));
+        return Ok(Some(vec![whole(segment.id(), extent)]));
     }
     Ok(Some(checked.damaged))
 }

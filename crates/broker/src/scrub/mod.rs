@@ -28,7 +28,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const SEARCH_EVERY_MAX: Duration = Duration::from_secs(60);
 /// Damage that could not be healed is tried again after this time, which doubles up to the second.
 const RETRY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
-/// Damaged segments that wait to be sealed, or for their turn.
+/// Damaged or due segments that wait to be sealed on this disk, or for their turn.
 const SUSPECTS_MAX: usize = 1024;
 
 /// Runs until the broker stops.
@@ -70,7 +70,9 @@ impl Scrubber<'_> {
         loop {
             self.heal_suspects().await;
             if let Some((id, bytes)) = self.due.pop_front() {
-                self.scrub(id).await;
+                if !self.scrub(id).await && self.suspects.len() < SUSPECTS_MAX {
+                    self.suspects.insert(id);
+                }
                 self.broker.scrubs.count(|view| view.due_bytes -= bytes);
                 continue;
             }
