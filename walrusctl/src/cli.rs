@@ -133,7 +133,7 @@ pub struct Args {
     )]
     pub context: Option<String>,
     /// File with the contexts [default: walrus/config.toml in $XDG_CONFIG_HOME or ~/.config]
-    #[arg(long, global = true, value_name = "FILE", help_heading = GLOBAL)]
+    #[arg(long, global = true, value_name = "FILE", value_parser = contexts_file, help_heading = GLOBAL)]
     pub config: Option<PathBuf>,
     /// Folder of walrusctl tls init: connect with TLS, as its administrator [env: WALRUS_TLS_DIR]
     #[arg(long, global = true, value_name = "DIR", help_heading = GLOBAL)]
@@ -164,6 +164,17 @@ pub struct Args {
     pub answer_timeout: Duration,
     #[command(subcommand)]
     pub command: Command,
+}
+
+/// Kafka's tools set the configs of a topic with `--config`.
+fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    if text.contains('=') && !path.exists() {
+        return Err(
+            "--config names the file with the contexts; set a config with --set NAME=VALUE",
+        );
+    }
+    Ok(path)
 }
 
 /// Format of standard output.

@@ -161,16 +161,7 @@ pub fn table(head: &[(&str, Flush)], rows: &[Vec<String>]) -> String {
 
 /// Formats a number of bytes, like `1.4 MiB`.
 pub fn bytes(number: u64) -> String {
-    const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
-    let (mut whole, mut rest, mut unit) = (number, 0, 0);
-    while whole >= 1024 && unit + 1 < UNITS.len() {
-        (rest, whole, unit) = (whole % 1024, whole / 1024, unit + 1);
-    }
-    if unit == 0 || whole >= 100 {
-        format!("{whole} {}", UNITS[unit])
-    } else {
-        format!("{whole}.{} {}", rest * 10 / 1024, UNITS[unit])
-    }
+    walrus_types::size::Size(number).to_string()
 }
 
 /// Formats a duration with its two largest units, like `3 h 12 m`.

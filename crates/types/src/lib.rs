@@ -13,6 +13,7 @@ pub mod limits;
 pub mod marker;
 mod offset;
 pub mod planted;
+pub mod size;
 pub mod time;
 
 pub use ids::{
