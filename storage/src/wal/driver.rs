@@ -15,6 +15,7 @@ use super::{
     Done, Lsn, WalFailed, WalFault,
     core::{Blocked, Core, Plan},
     format,
+    gather::{Gather, Wait},
     ring::path_of,
     shared::{Shared, Waiting},
 };
@@ -51,6 +52,9 @@ pub(crate) struct Driver {
     flights: VecDeque<Flight>,
     finished: Vec<GroupWritten>,
     failed: Option<WalFailed>,
+    gather: Gather,
+    /// The entries of the last durable group, the entries that waited then, and its flush time.
+    last_group: (usize, usize, Duration),
 }
 
 impl Driver {
@@ -72,6 +76,8 @@ impl Driver {
             flights: VecDeque::new(),
             finished: Vec::new(),
             failed: None,
+            gather: Gather::default(),
+            last_group: Default::default(),
         }
     }
 
@@ -104,8 +110,22 @@ impl Driver {
             }
             if self.complete(at_most) {
                 idle_since = Instant::now();
+                self.await_writers(idle_since);
             }
         }
+    }
+
+    /// Lets the writers of the last group append again before the next one begins.
+    fn await_writers(&mut self, since: Instant) {
+        let (released, waiting, flush) = self.last_group;
+        let is_idle = self.flights.is_empty();
+        let wait = is_idle.then(|| self.gather.after(released, waiting, flush)).flatten();
+        let Some(Wait { entries, at_most }) = wait else { return };
+        while self.waiting.len() < entries && since.elapsed() < at_most {
+            std::thread::yield_now();
+            self.shared.take(&mut self.waiting);
+        }
+        self.gather.ended(self.waiting.len() >= entries);
     }
 
     /// Begins groups until none can begin, and returns why.
@@ -214,6 +234,8 @@ impl Driver {
                 seen.stats.flush.record(flight.begun.elapsed());
             }
             self.show();
+            self.shared.take(&mut self.waiting);
+            self.last_group = (flight.dones.len(), self.waiting.len(), flight.begun.elapsed());
             for done in flight.dones {
                 done(Ok(flight.lsn));
             }

@@ -18,6 +18,7 @@ mod driver;
 mod fill;
 mod find;
 mod format;
+mod gather;
 mod handle;
 mod open;
 mod reader;
