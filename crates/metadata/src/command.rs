@@ -15,6 +15,7 @@ use walrus_types::{
 };
 
 use crate::{
+    bucket::BucketChange,
     compaction::Compact,
     encoding::{DecodeError, Versions},
     features::{Feature, FeatureLevel},
@@ -61,6 +62,8 @@ pub enum Command {
     Compact(Box<Compact>),
     /// Changes client quotas.
     SetQuotas(Vec<SetQuotas>),
+    /// Changes the bucket, or what it has.
+    Bucket(Box<BucketChange>),
 }
 
 /// Registers a node that starts.
@@ -237,6 +240,7 @@ impl Command {
             Self::ChangeSecurity(_) => Feature::Security.since(),
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
+            Self::Bucket(_) => Feature::Bucket.since(),
         }
     }
 
@@ -290,6 +294,7 @@ impl fmt::Display for Command {
             Self::ChangeSecurity(changes) => write!(f, "change {} users or rules", changes.len()),
             Self::Compact(compact) => write!(f, "compact {}", compact.partition),
             Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
+            Self::Bucket(_) => f.write_str("change what the bucket has"),
         }
     }
 }

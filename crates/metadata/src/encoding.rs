@@ -70,6 +70,11 @@ impl Versions {
 
     /// Decodes exactly one value in either form.
     pub(crate) fn decode<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<T, DecodeError> {
+        whole(self.take(bytes)?)
+    }
+
+    /// Decodes the first value in either form, and returns the bytes after it.
+    pub(crate) fn take<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
         let Some((&version, mut body)) = bytes.split_first() else {
             return Err(postcard::Error::DeserializeUnexpectedEnd.into());
         };
@@ -81,7 +86,11 @@ impl Versions {
             let (oldest, newest) = (self.plain, self.levelled);
             return Err(DecodeError::Version { found: version, oldest, newest });
         }
-        let (value, rest) = postcard::take_from_bytes(body)?;
-        if rest.is_empty() { Ok(value) } else { Err(DecodeError::TooLong(rest.len())) }
+        Ok(postcard::take_from_bytes(body)?)
     }
+}
+
+/// The value, if no bytes follow it.
+pub(crate) fn whole<T>((value, rest): (T, &[u8])) -> Result<T, DecodeError> {
+    if rest.is_empty() { Ok(value) } else { Err(DecodeError::TooLong(rest.len())) }
 }

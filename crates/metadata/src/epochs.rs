@@ -110,11 +110,12 @@ impl Partition {
             && !self.is_lost_between(before.key(), next.key())
     }
 
-    /// Whether a seal between these segments may have lost records. Empty segments are not in the
+    /// Whether a seal or a restore between these segments may have lost records. Empty segments are not in the
     /// chain, and neither is the reason for which the next one was opened.
     pub fn is_lost_between(&self, before: SegmentKey, next: SegmentKey) -> bool {
         let last = self.losses().last_where(|key| key.epoch < next.epoch);
         last.is_some_and(|(key, _loss)| key.epoch >= before.epoch)
+            || self.inherited().iter().any(|one| one.end == next.base)
     }
 }
 

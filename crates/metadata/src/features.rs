@@ -117,6 +117,8 @@ pub enum Feature {
     ConsumerGroups,
     /// The write-ahead log has entries for batches that were written straight to their files.
     DirectWrites,
+    /// The metadata has a bucket, and segments without replicas.
+    Bucket,
 }
 
 impl Feature {
@@ -133,7 +135,8 @@ impl Feature {
             | Self::Compaction
             | Self::Quotas
             | Self::ConsumerGroups
-            | Self::DirectWrites => FeatureLevel(2),
+            | Self::DirectWrites
+            | Self::Bucket => FeatureLevel(2),
         }
     }
 }

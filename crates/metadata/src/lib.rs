@@ -13,6 +13,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
 mod apply;
+mod bucket;
 mod command;
 mod compaction;
 mod diff;
@@ -32,6 +33,7 @@ mod segment;
 mod snapshot;
 mod topic;
 
+pub use bucket::{AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Inherited, Restore};
 pub use command::{
     AddPartitions, Assign, Command, ConfigResource, Fence, NewTopic, NodeChange, Placement, Prune,
     Register, Roll, SetConfigs, SetNodeState, SetReplicas,
@@ -50,10 +52,11 @@ pub use operation::{
 pub use partition::{Assignment, Partition};
 pub use queries::{Holding, Outstanding, Short};
 pub use reply::{
-    AddRefusal, AssignRefusal, CompactRefusal, ConfigBounds, ConfigRefusal, CoverageRefusal,
-    CreateRefusal, FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal, PartitionCountRefusal,
-    PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal, Pruned, RegisterRefusal,
-    Registered, ReplicasRefusal, Reply, RollRefusal, Rolled, TopicCreated, UnknownTopic,
+    AddRefusal, AssignRefusal, BucketRefusal, CompactRefusal, ConfigBounds, ConfigRefusal,
+    CoverageRefusal, CreateRefusal, FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal,
+    PartitionCountRefusal, PlacementRefusal, ProducerIdBlock, ProducerIdsSpent, PruneRefusal,
+    Pruned, RegisterRefusal, Registered, ReplicasRefusal, Reply, RollRefusal, Rolled, TopicCreated,
+    UnknownTopic,
 };
 pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segment, SegmentKey};
 pub use snapshot::SnapshotError;

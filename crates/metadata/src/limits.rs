@@ -56,3 +56,9 @@ pub const TOMBSTONES_MAX: usize = 10_000;
 
 /// The greatest number of ranges of a partition whose tombstones expire at different times.
 pub const TOMBSTONE_RANGES_MAX: usize = 16;
+
+/// The greatest number of restores, forks and undeletes that the records of a partition went through.
+pub const INHERITED_MAX: usize = 255;
+
+/// The greatest size of a restore or a fork: about four million segments.
+pub const STAGED_BYTES_MAX: usize = 256 << 20;

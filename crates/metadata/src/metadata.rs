@@ -10,6 +10,7 @@ use walrus_types::{
 };
 
 use crate::{
+    bucket::{Bucket, Staged},
     features::{FeatureLevel, Features},
     limits::REPLICAS_MAX,
     map::Map,
@@ -47,6 +48,8 @@ pub struct Metadata {
     /// Users, rules and tokens.
     pub(crate) security: Arc<Security>,
     pub(crate) quotas: Arc<Quotas>,
+    pub(crate) bucket: Option<Arc<Bucket>>,
+    pub(crate) staged: Staged,
     pub(crate) next_producer: ProducerId,
     /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
@@ -69,6 +72,8 @@ impl Default for Metadata {
             features: Features::default(),
             security: Arc::default(),
             quotas: Arc::default(),
+            bucket: None,
+            staged: Staged::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
         }
@@ -156,6 +161,16 @@ impl Metadata {
     /// What may be written, because every node of the cluster can read it.
     pub fn features(&self) -> Features {
         self.features
+    }
+
+    /// The bucket, after an operator has added one.
+    pub fn bucket(&self) -> Option<&Arc<Bucket>> {
+        self.bucket.as_ref()
+    }
+
+    /// A leader epoch that is greater than those of all deleted topics.
+    pub fn epoch_after_all(&self) -> Epoch {
+        self.tombstones.iter().map(|(_, epoch)| *epoch).fold(self.epoch_floor, Epoch::max)
     }
 
     /// The client quotas.
@@ -250,6 +265,10 @@ impl Metadata {
                 }
                 if partition.chain().any(|segment| segment.key().epoch < topic.first_epoch) {
                     return Err("an epoch was used again under the same name");
+                }
+                let folders = self.bucket.as_ref().map_or(0, |bucket| bucket.own_number());
+                if partition.sealed.iter().any(|(_, sealed)| sealed.folder > folders) {
+                    return Err("a segment is in an unknown folder of the bucket");
                 }
                 partition.verify()?;
             }

@@ -14,9 +14,10 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, NodeId, Offset};
+use walrus_types::{Epoch, NodeId, Offset, TopicId};
 
 use crate::{
+    bucket::Inherited,
     compaction::{Cleaned, Compaction},
     limits::LOSSES_MAX,
     map::Map,
@@ -50,6 +51,7 @@ pub struct Partition {
     pub(crate) losses: Map<SegmentKey, Loss>,
     pub(crate) assignment: Option<Arc<Assignment>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
+    pub(crate) inherited: Arc<[Inherited]>,
 }
 
 impl Partition {
@@ -57,7 +59,8 @@ impl Partition {
     pub(crate) fn new(open: Open) -> Self {
         let log_start = open.key.base;
         let (sealed, losses) = (Map::default(), Map::default());
-        Self { sealed, open, log_start, losses, assignment: None, compaction: None }
+        let inherited = Arc::default();
+        Self { sealed, open, log_start, losses, assignment: None, compaction: None, inherited }
     }
 
     /// The segment that accepts appends.
@@ -112,6 +115,29 @@ impl Partition {
         self.compaction.as_ref()?.by
     }
 
+    /// The records that came from the bucket, oldest first.
+    pub fn inherited(&self) -> &[Inherited] {
+        &self.inherited
+    }
+
+    /// The topic id in the name of a segment's object, if it is that of an earlier owner.
+    pub fn earlier_owner(&self, key: SegmentKey) -> Option<TopicId> {
+        let has = |one: &&Inherited| key.base < one.named_end && key.revision <= one.revision_max;
+        self.inherited.iter().find(has).map(|one| one.topic)
+    }
+
+    /// The offset up to which the bucket has the chain without a gap.
+    pub fn bucket_end(&self) -> Offset {
+        let missing = self.sealed.iter().find(|(_, sealed)| sealed.folder == 0);
+        missing.map_or(self.open.key.base, |(key, _)| key.base)
+    }
+
+    /// The first offset after all segments that only the bucket has.
+    pub fn local_start(&self) -> Offset {
+        let remote = self.sealed.iter().filter(|(_, sealed)| sealed.replicas.is_empty()).last();
+        remote.map_or(self.log_start, |(_, sealed)| sealed.end)
+    }
+
     pub fn contains(&self, key: SegmentKey) -> bool {
         self.open.key == key || self.sealed.get(&key).is_some()
     }
@@ -154,6 +180,7 @@ impl Partition {
                 leader: was.leader.node,
                 reason: was.reason,
                 digest: None,
+                folder: 0,
             };
             self.sealed.insert(key, sealed);
         }
@@ -243,8 +270,11 @@ impl Partition {
             if before.is_none() && self.log_start >= sealed.end {
                 return Err("a sealed segment lies below the log start");
             }
-            if sealed.replicas.is_empty() {
+            if sealed.replicas.is_empty() && sealed.folder == 0 {
                 return Err("a sealed segment has no replicas");
+            }
+            if sealed.folder > 0 && sealed.digest.is_none() {
+                return Err("a segment in the bucket has no digest");
             }
             before = Some((*key, sealed.end));
         }

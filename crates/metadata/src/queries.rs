@@ -8,9 +8,10 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{NodeId, SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition};
 
 use crate::{
+    bucket::Inherited,
     limits::REPLICAS_MAX,
     metadata::Metadata,
     node::{Leader, NodeState, ReplicaId},
@@ -80,7 +81,7 @@ impl Metadata {
         partition.assignment.as_ref()?;
         let to = self.assigned(partition);
         let (mut adding, mut removing) = (Vec::new(), Vec::new());
-        for segment in partition.chain() {
+        for segment in partition.chain().filter(|segment| segment.is_local()) {
             let replicas = segment.replicas();
             let lacking = to.iter().filter(|replica| !replicas.contains(replica));
             adding.extend(lacking.map(|replica| replica.node));
@@ -95,6 +96,21 @@ impl Metadata {
         let is_open_there = **replicas == *to;
         let to = to.iter().map(|replica| replica.node).collect();
         Some(Outstanding { to, adding, removing, is_open_there })
+    }
+
+    /// The greatest offset that a group may have committed for a partition, if the commit lies at `at`
+    /// of the groups' partition `log` and was written before a restore.
+    pub fn commit_max(
+        &self,
+        (log, at): (TopicPartition, Offset),
+        (topic, index): (&str, PartitionIndex),
+    ) -> Option<Offset> {
+        let restores = self.partition(log)?.inherited.iter().filter(|one| at < one.end);
+        let target = self.topic_named(topic)?.partition(index)?;
+        let of_target = |of_log: &Inherited| {
+            target.inherited.iter().find(|one| one.restore == of_log.restore).map(|one| one.end)
+        };
+        restores.filter_map(of_target).min()
     }
 
     /// Whether a topic with this name was deleted. The oldest names are not recorded any more.
@@ -196,7 +212,7 @@ impl Metadata {
         for (id, partition) in self.partitions() {
             let target = self.topics.get(&id.topic).map_or(0, |t| t.replicas_target);
             let assigned = self.assigned(partition);
-            for segment in partition.chain() {
+            for segment in partition.chain().filter(|segment| segment.is_local()) {
                 let replicas = segment.replicas();
                 let copies = replicas.iter().filter(|replica| count(**replica)).count();
                 let is_wanted = copies < active.min(target.into())

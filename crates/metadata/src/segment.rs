@@ -154,7 +154,7 @@ pub struct Sealed {
     /// an implausible one.
     pub max_timestamp: TimestampMs,
     /// The replicas. Each one has the whole segment or copies the rest from another one (L3).
-    /// Successive segments with the same replicas share one list.
+    /// Successive segments with the same replicas share one list. Empty if only the bucket has it.
     pub replicas: Arc<[ReplicaId]>,
     /// The node that led the segment.
     pub leader: NodeId,
@@ -162,6 +162,8 @@ pub struct Sealed {
     pub reason: Reason,
     /// The hash of all bytes. It is set once, some time after the seal.
     pub digest: Option<Digest>,
+    /// The number of the bucket's folder that has the segment; 0 if it is not in the bucket.
+    pub folder: u8,
 }
 
 const _: () = assert!(size_of::<(SegmentKey, Sealed)>() <= 80);
@@ -212,6 +214,11 @@ impl<'a> Segment<'a> {
             Self::Sealed(_, sealed) => &sealed.replicas,
             Self::Open(open) => &open.replicas,
         }
+    }
+
+    /// Whether a node stores the segment. Otherwise only the bucket has it.
+    pub fn is_local(self) -> bool {
+        !self.replicas().is_empty()
     }
 
     /// The node that leads or led the segment.

@@ -25,8 +25,9 @@ use walrus_types::{
 };
 
 use crate::{
+    bucket::{Bucket, Inherited, Staged},
     compaction::Compaction,
-    encoding::{DecodeError, Versions},
+    encoding::{DecodeError, Versions, whole},
     features::{Feature, FeatureLevel, Features},
     map::Map,
     metadata::Metadata,
@@ -42,6 +43,16 @@ const CRC_BYTES: usize = 4;
 /// The content since feature level 2: users, rules and tokens follow the image, then quotas, then
 /// the partitions that were compacted.
 type Levelled = (Image, Security, Quotas, Vec<(TopicPartition, Compaction)>);
+
+/// Follows [`Levelled`], unless it is empty.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct BucketImage {
+    bucket: Option<Bucket>,
+    staged: Staged,
+    /// The folder of each sealed segment, in the order of the image.
+    folders: Vec<u8>,
+    inherited: Vec<(TopicPartition, Vec<Inherited>)>,
+}
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -142,8 +153,24 @@ impl Metadata {
         } else {
             VERSIONS.encode(None, &image)
         };
+        let bucket = self.bucket_image();
+        if bucket != BucketImage::default() {
+            bytes = postcard::to_extend(&bucket, bytes).expect("plain data can always be encoded");
+        }
         bytes.extend(batch::crc32c(&bytes).to_le_bytes());
         bytes
+    }
+
+    fn bucket_image(&self) -> BucketImage {
+        let bucket = self.bucket.as_deref().cloned();
+        let mut image = BucketImage { bucket, staged: self.staged.clone(), ..Default::default() };
+        for (id, chain) in self.partitions().filter(|_| self.bucket.is_some()) {
+            image.folders.extend(chain.sealed.iter().map(|(_, sealed)| sealed.folder));
+            if !chain.inherited.is_empty() {
+                image.inherited.push((id, chain.inherited.to_vec()));
+            }
+        }
+        image
     }
 
     /// Decodes a snapshot that [`Metadata::encode`] wrote.
@@ -157,13 +184,25 @@ impl Metadata {
         if stored != computed {
             return Err(SnapshotError::Crc { stored, computed });
         }
-        let (image, security, quotas, compacted) = if VERSIONS.names_level(body) {
-            VERSIONS.decode::<Levelled>(body)?
+        let ((image, security, quotas, compacted), rest) = if VERSIONS.names_level(body) {
+            VERSIONS.take::<Levelled>(body)?
         } else {
-            (VERSIONS.decode(body)?, Security::default(), Quotas::default(), Vec::new())
+            ((VERSIONS.decode(body)?, Security::default(), Quotas::default(), Vec::new()), &[][..])
         };
+        let BucketImage { bucket, staged, folders, inherited } = match rest {
+            [] => BucketImage::default(),
+            rest => whole(postcard::take_from_bytes(rest).map_err(DecodeError::from)?)?,
+        };
+        let (security, quotas, bucket) =
+            (Arc::new(security), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
-            Self { security: Arc::new(security), quotas: Arc::new(quotas), ..state_of(image)? };
+            Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
+        for (id, inherited) in inherited {
+            let chain = state
+                .partition_mut(id)
+                .ok_or(SnapshotError::Broken("a restored partition does not exist"))?;
+            chain.inherited = inherited.into();
+        }
         for (id, compaction) in compacted {
             let chain = state
                 .partition_mut(id)
@@ -240,7 +279,10 @@ fn partition_image(partition: &Partition, table: &mut ReplicaTable) -> Partition
     }
 }
 
-fn state_of(image: Image) -> Result<Metadata, SnapshotError> {
+/// The folder of the next sealed segment; none without a bucket.
+type Folders = std::vec::IntoIter<u8>;
+
+fn state_of(image: Image, folders: &mut Folders) -> Result<Metadata, SnapshotError> {
     let replicas: Vec<Arc<[ReplicaId]>> = image.replicas.into_iter().map(Into::into).collect();
     let mut state = Metadata {
         applied: image.applied,
@@ -261,7 +303,7 @@ fn state_of(image: Image) -> Result<Metadata, SnapshotError> {
         state.tombstones.insert(name.into(), epoch);
     }
     for topic in image.topics {
-        let topic = topic_of(topic, &replicas)?;
+        let topic = topic_of(topic, &replicas, folders)?;
         state.partitions += topic.partitions.len();
         let named = state.names.insert(Arc::clone(&topic.name), topic.id);
         if state.topics.insert(topic.id, Arc::new(topic)).is_some() || named.is_some() {
@@ -277,10 +319,15 @@ fn state_of(image: Image) -> Result<Metadata, SnapshotError> {
     Ok(state)
 }
 
-fn topic_of(image: TopicImage, replicas: &[Arc<[ReplicaId]>]) -> Result<Topic, SnapshotError> {
+fn topic_of(
+    image: TopicImage,
+    replicas: &[Arc<[ReplicaId]>],
+    folders: &mut Folders,
+) -> Result<Topic, SnapshotError> {
     let mut partitions = Map::default();
     for (index, partition) in (0..).zip(image.partitions) {
-        partitions.insert(PartitionIndex(index), Arc::new(partition_of(partition, replicas)?));
+        let partition = partition_of(partition, replicas, folders)?;
+        partitions.insert(PartitionIndex(index), Arc::new(partition));
     }
     Ok(Topic {
         id: image.id,
@@ -295,6 +342,7 @@ fn topic_of(image: TopicImage, replicas: &[Arc<[ReplicaId]>]) -> Result<Topic, S
 fn partition_of(
     image: PartitionImage,
     replicas: &[Arc<[ReplicaId]>],
+    folders: &mut Folders,
 ) -> Result<Partition, SnapshotError> {
     let list = |number: u32| {
         let list = usize::try_from(number).ok().and_then(|number| replicas.get(number));
@@ -303,8 +351,9 @@ fn partition_of(
     let mut sealed = Map::default();
     for segment in image.sealed {
         let SealedImage { key, end, bytes, max_timestamp, leader, reason, digest, .. } = segment;
-        let replicas = list(segment.replicas)?;
-        let segment = Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest };
+        let (replicas, folder) = (list(segment.replicas)?, folders.next().unwrap_or(0));
+        let segment =
+            Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder };
         sealed.insert(key, segment);
     }
     let PartitionImage { key, leader, write_quorum, opened_at, reason, log_start, .. } = image;
@@ -312,5 +361,5 @@ fn partition_of(
     let open = Open { key, leader, replicas, write_quorum, opened_at, reason };
     let losses = image.losses.into_iter().collect();
     let assignment = image.assignment.map(Arc::new);
-    Ok(Partition { sealed, open, log_start, losses, assignment, compaction: None })
+    Ok(Partition { sealed, log_start, losses, assignment, ..Partition::new(open) })
 }

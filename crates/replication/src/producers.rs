@@ -225,6 +225,12 @@ impl ProducerTable {
         &self.transactions
     }
 
+    /// Forgets all sequence numbers, for a log that has lost its newest batches: their producers
+    /// continue with any number.
+    pub fn forget_sequences(&mut self) {
+        self.producers.clear();
+    }
+
     /// Only what is needed to find aborted transactions.
     #[must_use]
     pub fn into_aborted(mut self) -> Transactions {

@@ -74,6 +74,12 @@ impl TopicId {
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(Uuid::from_bytes(bytes))
     }
+
+    /// Parses an id as it is printed.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        from_base64_url(text).map(Self)
+    }
 }
 
 impl fmt::Display for StorageId {
@@ -94,9 +100,27 @@ impl fmt::Display for TopicId {
     }
 }
 
+impl ClusterId {
+    /// Parses an id as it is printed.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        from_base64_url(text).map(Self)
+    }
+}
+
+const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+fn from_base64_url(text: &str) -> Option<Uuid> {
+    let mut bits = 0_u128;
+    for (digit, sign) in text.bytes().enumerate() {
+        let six = ALPHABET.iter().position(|known| *known == sign)? as u128;
+        bits = if digit < 21 { bits << 6 | six } else { bits << 2 | six >> 4 };
+    }
+    Some(Uuid::from_u128(bits)).filter(|id| base64_url(*id) == text)
+}
+
 /// URL-safe base64 without padding (RFC 4648 §5) of the 16 bytes: always 22 characters.
 fn base64_url(id: Uuid) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     let bits = id.as_u128();
     // 128 bits are 21 digits of 6 bits, and 2 bits that are the upper ones of the last digit.
     (0..22)

@@ -63,6 +63,6 @@ fn joined(
     let (bytes, max_timestamp, digest) = (*bytes, *max_timestamp, Some(*digest));
     Ok((
         SegmentKey { revision: run, ..*first },
-        Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest },
+        Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder: 0 },
     ))
 }

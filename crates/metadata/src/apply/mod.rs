@@ -1,6 +1,7 @@
 //! The rules: each command is checked against the current state, and nothing else.
 
 mod assign;
+mod bucket;
 mod compaction;
 mod configs;
 mod nodes;
@@ -96,6 +97,7 @@ impl Metadata {
                 Reply::SecurityChanged(self.change_security(changes))
             }
             Command::Compact(compact) => Reply::Compacted(self.compact(compact)),
+            Command::Bucket(change) => Reply::BucketChanged(self.change_bucket(change)),
             Command::SetQuotas(sets) => {
                 let quotas = Arc::make_mut(&mut self.quotas);
                 Reply::QuotasSet(sets.iter().map(|set| quotas.apply(set)).collect())
@@ -127,6 +129,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         | Command::SetNodeState(_)
         | Command::BeginOperation(_)
         | Command::Compact(_)
+        | Command::Bucket(_)
         | Command::EndOperation(_) => (0, all),
         Command::CreateTopics(topics) => (topics.len(), all),
         Command::DeleteTopics(topics) => (topics.len(), all),

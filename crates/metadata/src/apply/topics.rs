@@ -97,8 +97,7 @@ impl Metadata {
     fn bury(&mut self, name: Arc<str>, epoch: Epoch) {
         self.tombstones.insert(name, epoch);
         if self.tombstones.len() > TOMBSTONES_MAX {
-            let greatest = self.tombstones.iter().map(|(_, epoch)| *epoch).max();
-            self.epoch_floor = self.epoch_floor.max(greatest.unwrap_or(Epoch::FIRST));
+            self.epoch_floor = self.epoch_after_all();
             self.tombstones = Map::default();
         }
     }

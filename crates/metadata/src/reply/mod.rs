@@ -4,6 +4,7 @@
 //! `operations.rs`. Nodes send replies to each other, and postcard numbers the variants of an enum in
 //! their order: add new ones at the end.
 
+mod bucket;
 mod nodes;
 mod operations;
 mod segments;
@@ -15,6 +16,7 @@ use walrus_security::Refusal;
 use walrus_types::{Epoch, Offset, OperationId, ProducerId};
 
 pub use self::{
+    bucket::BucketRefusal,
     nodes::{FenceRefusal, NodeStateRefusal, RegisterRefusal},
     operations::OperationRefusal,
     segments::{
@@ -67,6 +69,8 @@ pub enum Reply {
     Compacted(Result<(), CompactRefusal>),
     /// To `SetQuotas`.
     QuotasSet(Vec<Result<(), QuotaRefusal>>),
+    /// To `Bucket`.
+    BucketChanged(Result<(), BucketRefusal>),
 }
 
 /// The node is registered with its new broker epoch.

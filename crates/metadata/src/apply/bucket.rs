@@ -1,0 +1,182 @@
+//! The rules for the bucket: a segment loses its last replica only after the bucket has it, and
+//! chains from the bucket keep all invariants.
+
+use std::sync::Arc;
+
+use walrus_types::{Epoch, PartitionIndex, SegmentId, planted};
+
+use super::configs::change;
+use crate::{
+    bucket::{AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Restore, Staged},
+    compaction::Compaction,
+    features,
+    limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, STAGED_BYTES_MAX},
+    metadata::Metadata,
+    partition::Partition,
+    reply::{BucketRefusal, CreateRefusal},
+    segment::{Digest, Sealed, SegmentKey},
+};
+
+impl Metadata {
+    pub(super) fn change_bucket(&mut self, wanted: &BucketChange) -> Result<(), BucketRefusal> {
+        let mut changed = self.clone();
+        match wanted {
+            BucketChange::Add { url } => {
+                let folders = self.cluster.into_iter().collect();
+                changed.add_bucket(Bucket { url: url.clone(), folders, hold_until: None })?;
+            }
+            BucketChange::Uploaded { segment, digest } => changed.uploaded(*segment, *digest)?,
+            BucketChange::Lost(segment) => {
+                let sealed = changed.sealed_mut(*segment)?;
+                if sealed.replicas.is_empty() {
+                    return Err(BucketRefusal::LastCopy);
+                }
+                sealed.folder = 0;
+            }
+            BucketChange::DropReplicas(segments) => changed.drop_replicas(segments),
+            BucketChange::Adopt(topic) => changed.adopt(topic)?,
+            BucketChange::Restore(restore) => changed.restore(restore)?,
+            BucketChange::Part { change, position, bytes, is_last } => {
+                return self.stage((*change, *position), bytes, *is_last);
+            }
+        }
+        *self = changed;
+        Ok(())
+    }
+
+    fn add_bucket(&mut self, bucket: Bucket) -> Result<(), BucketRefusal> {
+        if let Some(known) = self.bucket.as_deref().filter(|known| **known != bucket) {
+            return Err(BucketRefusal::HasOne { url: known.url.clone() });
+        }
+        let is_own_last = self.cluster.is_some() && bucket.folders.last() == self.cluster.as_ref();
+        let fits = bucket.url.len() <= CONFIG_VALUE_BYTES_MAX
+            && bucket.folders.len() <= usize::from(u8::MAX);
+        if !is_own_last || !fits {
+            return Err(BucketRefusal::Invalid("the URL or the folders are invalid".into()));
+        }
+        self.bucket = Some(Arc::new(bucket));
+        Ok(())
+    }
+
+    fn sealed_mut(&mut self, id: SegmentId) -> Result<&mut Sealed, BucketRefusal> {
+        let chain = self.partition_mut(id.partition);
+        chain.and_then(|chain| chain.sealed.get_mut(&id.into())).ok_or(BucketRefusal::Gone)
+    }
+
+    fn uploaded(&mut self, id: SegmentId, digest: Digest) -> Result<(), BucketRefusal> {
+        let own = self.bucket.as_ref().ok_or(BucketRefusal::NoBucket)?.own_number();
+        let sealed = self.sealed_mut(id)?;
+        if let Some(known) = sealed.digest.filter(|known| *known != digest) {
+            return Err(BucketRefusal::OtherDigest { known });
+        }
+        if sealed.folder == 0 {
+            (sealed.digest, sealed.folder) = (Some(digest), own);
+        }
+        Ok(())
+    }
+
+    fn drop_replicas(&mut self, segments: &[SegmentId]) {
+        for id in segments {
+            if let Ok(sealed) = self.sealed_mut(*id)
+                && (sealed.folder > 0 || planted::is("replicas-dropped-early"))
+            {
+                sealed.replicas = Arc::default();
+            }
+        }
+    }
+
+    fn adopt(&mut self, adopted: &AdoptedTopic) -> Result<(), BucketRefusal> {
+        let folders = self.bucket.as_ref().ok_or(BucketRefusal::NoBucket)?.own_number();
+        let AdoptedTopic { topic: new, first_epoch, chains } = adopted;
+        let created = self.create_topic(new)?;
+        let topic = Arc::make_mut(self.topics.get_mut(&new.id).expect("it was just created"));
+        if chains.len() != topic.partitions.len() {
+            return Err(BucketRefusal::Invalid("a partition has no chain".into()));
+        }
+        topic.first_epoch = *first_epoch;
+        for (index, chain) in (0..).zip(chains) {
+            let partition = topic.partitions.get_mut(&PartitionIndex(index));
+            let partition = Arc::make_mut(partition.expect("partitions have no gaps"));
+            partition.adopt(chain, created.epoch);
+            let fits = chain.inherited.len() <= INHERITED_MAX
+                && chain.sealed.iter().all(|one| one.folder <= folders)
+                && partition.chain().all(|link| link.key().epoch >= *first_epoch);
+            if !fits {
+                return Err(BucketRefusal::Invalid("a chain exceeds a limit".into()));
+            }
+            if partition.open.key.epoch.0 == i32::MAX {
+                return Err(CreateRefusal::EpochsSpent.into());
+            }
+            partition.verify().map_err(|why| BucketRefusal::Invalid(why.into()))?;
+        }
+        Ok(())
+    }
+
+    fn restore(&mut self, restore: &Restore) -> Result<(), BucketRefusal> {
+        if let Some((name, _)) = self.names.first() {
+            return Err(BucketRefusal::HasTopics { example: name.to_string() });
+        }
+        self.add_bucket(restore.bucket.clone())?;
+        restore.topics.iter().try_for_each(|topic| self.adopt(topic))?;
+        let configs = restore.configs.iter().filter(|(key, _)| *key != features::CONFIG);
+        let configs = change(&self.cluster_configs, configs.map(|(key, value)| (key, Some(value))));
+        self.cluster_configs = Arc::new(configs.map_err(CreateRefusal::from)?);
+        self.security = Arc::new(restore.security.clone());
+        self.quotas = Arc::new(restore.quotas.clone());
+        self.next_producer = self.next_producer.max(restore.next_producer);
+        self.epoch_floor = self.epoch_after_all().max(restore.epoch_floor);
+        self.tombstones = crate::map::Map::default();
+        Ok(())
+    }
+
+    fn stage(
+        &mut self,
+        (change, position): (u64, u64),
+        bytes: &[u8],
+        is_last: bool,
+    ) -> Result<(), BucketRefusal> {
+        let mut staged =
+            if position == 0 { Staged { change, parts: Vec::new() } } else { self.staged.clone() };
+        let length: usize = staged.parts.iter().map(|part| part.len()).sum();
+        if (staged.change, length as u64) != (change, position) {
+            return Err(BucketRefusal::Interrupted);
+        }
+        if length + bytes.len() > STAGED_BYTES_MAX {
+            return Err(BucketRefusal::Invalid("the change is too large".into()));
+        }
+        staged.parts.push(Arc::new(bytes.to_vec()));
+        if !is_last {
+            self.staged = staged;
+            return Ok(());
+        }
+        self.staged = Staged::default();
+        let parts: Vec<&[u8]> = staged.parts.iter().map(|part| &part[..]).collect();
+        match postcard::from_bytes(&parts.concat()) {
+            Ok(BucketChange::Part { .. }) | Err(_) => {
+                Err(BucketRefusal::Invalid("its parts are not a change".into()))
+            }
+            Ok(whole) => self.change_bucket(&whole),
+        }
+    }
+}
+
+impl Partition {
+    /// Puts `chain` before the open segment of a new partition, whose epoch is at least `least`.
+    fn adopt(&mut self, chain: &AdoptedChain, least: Epoch) {
+        let replicas = Arc::default();
+        let sealed = |one: &Archived| {
+            let Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder } = *one;
+            let (replicas, digest) = (Arc::clone(&replicas), Some(digest));
+            (key, Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder })
+        };
+        self.sealed = chain.sealed.iter().map(sealed).collect();
+        self.open.key = SegmentKey::original(chain.open.0, chain.open.1.max(least));
+        self.log_start = chain.log_start;
+        self.inherited = chain.inherited.as_slice().into();
+        // Later runs of the compaction have revisions that no earlier owner's object has.
+        let used = chain.inherited.iter().map(|one| one.revision_max).max().filter(|max| *max > 0);
+        self.compaction = used.map(|used| {
+            Arc::new(Compaction { run: used.saturating_add(1), ..Compaction::default() })
+        });
+    }
+}
