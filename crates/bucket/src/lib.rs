@@ -1,0 +1,17 @@
+//! A bucket: S3 and compatible stores, Google Cloud Storage, Azure, or a shared folder. Only this crate
+//! knows the library `object_store`.
+//!
+//! [`Url`] names a bucket, `open.rs` finds its credentials, [`Bucket`] sends the requests, and
+//! `http.rs` has the connections. Requests run on threads of their own, so that signatures and TLS
+//! never delay a client of the broker.
+
+mod bucket;
+mod error;
+mod http;
+mod open;
+mod url;
+
+pub use bucket::{Bucket, Counts, Listed, Part, Upload};
+pub use error::BucketError;
+pub use open::Access;
+pub use url::Url;
