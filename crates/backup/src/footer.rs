@@ -1,0 +1,71 @@
+//! How a segment's object and a tail end: with a value that describes the batches before it.
+//!
+//! ```text
+//!  batches · postcard(value) · u32 its length · u32 its CRC-32C · "WLB" · u8 version (1)
+//! ```
+//!
+//! Numbers are little-endian.
+
+use serde::{Serialize, de::DeserializeOwned};
+use walrus_types::batch::crc32c;
+
+/// The bytes after the value.
+pub const FIXED_BYTES: usize = 12;
+const MAGIC: [u8; 4] = *b"WLB\x01";
+
+/// Why an object cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Damage(pub &'static str);
+
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    let mut bytes = postcard::to_stdvec(value).expect("plain data can always be encoded");
+    let (length, crc) = (u32::try_from(bytes.len()).expect("a state has a limit"), crc32c(&bytes));
+    bytes.extend([length.to_le_bytes(), crc.to_le_bytes(), MAGIC].concat());
+    bytes
+}
+
+/// The length of the whole footer, from the last bytes of an object.
+///
+/// # Errors
+/// They are not a footer of this version.
+pub fn length(end: &[u8]) -> Result<usize, Damage> {
+    match end.last_chunk::<FIXED_BYTES>() {
+        Some([a, b, c, d, _, _, _, _, magic @ ..]) if *magic == MAGIC => {
+            Ok(u32::from_le_bytes([*a, *b, *c, *d]) as usize + FIXED_BYTES)
+        }
+        _ => Err(Damage("its end is damaged, or of a later version of Walrus")),
+    }
+}
+
+/// Decodes the footer with which `end` ends.
+///
+/// # Errors
+/// It is damaged or incomplete.
+pub fn decode<T: DeserializeOwned>(end: &[u8]) -> Result<T, Damage> {
+    let damage = Damage("its index is damaged");
+    let footer = &end[end.len().checked_sub(length(end)?).ok_or(damage)?..];
+    let (value, fixed) = footer.split_at(footer.len() - FIXED_BYTES);
+    let is_intact = fixed[4..8] == crc32c(value).to_le_bytes();
+    is_intact.then(|| postcard::from_bytes(value).ok()).flatten().ok_or(damage)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_footer_is_read_whole_or_not_at_all() {
+        let good = encode(&(7_u64, "seven"));
+        let read = |bytes: &[u8]| decode::<(u64, String)>(bytes).ok();
+        assert_eq!(read(&[b"batches", &good[..]].concat()), Some((7, "seven".into())));
+        for at in 0..good.len() {
+            let mut flipped = good.clone();
+            flipped[at] ^= 1;
+            assert_eq!(
+                [read(&flipped), read(&good[..at]), read(&good[at + 1..])],
+                [None, None, None]
+            );
+        }
+    }
+}

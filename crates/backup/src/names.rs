@@ -1,0 +1,146 @@
+//! The names in a bucket. Each cluster has a folder:
+//!
+//! ```text
+//!  <cluster id>/claims/<number>            who may write and delete here; the highest one counts
+//!  <cluster id>/alive                      written again every minute
+//!  <cluster id>/meta/<metadata index>      a snapshot of the metadata
+//!  <cluster id>/seg/<topic id>/<partition>/<base>.<epoch>.<revision>.<digest>
+//!  <cluster id>/tails/<time>.<node>.<random>
+//!  <cluster id>/purged/<topic id>          the objects of this deleted topic must go now
+//! ```
+//!
+//! The name of a segment says its records, so any replica may upload it, twice or late.
+
+use std::fmt;
+
+use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, SegmentKey};
+use walrus_types::{ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition};
+
+/// The parts of a cluster's folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Area {
+    Claims,
+    Snapshots,
+    Segments,
+    Tails,
+    Purged,
+}
+
+impl Area {
+    pub fn of(self, folder: ClusterId) -> String {
+        let name = match self {
+            Self::Claims => "claims",
+            Self::Snapshots => "meta",
+            Self::Segments => "seg",
+            Self::Tails => "tails",
+            Self::Purged => "purged",
+        };
+        format!("{folder}/{name}")
+    }
+
+    /// The name of a claim or a snapshot. Names sort as their numbers do.
+    pub fn numbered(self, folder: ClusterId, number: u64) -> String {
+        format!("{}/{number:020}", self.of(folder))
+    }
+}
+
+/// The object whose time shows that a cluster runs.
+pub fn alive(folder: ClusterId) -> String {
+    format!("{folder}/alive")
+}
+
+/// The part of a name after its last slash.
+pub fn last_part(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or(name)
+}
+
+/// The name of a segment's object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ObjectName {
+    pub folder: ClusterId,
+    /// With the topic id of the owner that uploaded it.
+    pub segment: SegmentId,
+    pub digest: Digest,
+}
+
+impl ObjectName {
+    /// `None` for every name that Walrus would not write.
+    pub fn parse(name: &str) -> Option<Self> {
+        let parts: Vec<&str> = name.splitn(9, ['/', '.']).collect();
+        let [folder, _, topic, partition, base, epoch, revision, digest] = parts[..] else {
+            return None;
+        };
+        let partition = TopicPartition {
+            topic: TopicId::parse(topic)?,
+            partition: PartitionIndex(partition.parse().ok()?),
+        };
+        let (base, epoch) = (Offset(base.parse().ok()?), Epoch(epoch.parse().ok()?));
+        let segment = SegmentId { partition, base, epoch, revision: revision.parse().ok()? };
+        let digest = u128::from_str_radix(digest, 16).ok()?.into();
+        let parsed = Self { folder: ClusterId::parse(folder)?, segment, digest };
+        (parsed.to_string() == name).then_some(parsed)
+    }
+}
+
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let SegmentId { partition: TopicPartition { topic, partition }, base, epoch, revision } =
+            self.segment;
+        let (area, base, digest) = (Area::Segments.of(self.folder), base.0, self.digest);
+        write!(f, "{area}/{topic}/{partition}/{base:020}.{}.{revision}.{digest}", epoch.0)
+    }
+}
+
+/// A segment in the bucket, as the metadata records it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Object {
+    pub name: ObjectName,
+    pub end: Offset,
+    /// The length of its batches.
+    pub bytes: u64,
+}
+
+impl Object {
+    /// `None` if the segment is not in the chain, or not in the bucket.
+    pub fn of(metadata: &Metadata, id: SegmentId) -> Option<Self> {
+        let (chain, key) = (metadata.partition(id.partition)?, id.into());
+        Self::in_chain(metadata, (id.partition, chain), (key, chain.sealed().get(&key)?))
+    }
+
+    pub fn in_chain(
+        metadata: &Metadata,
+        (id, chain): (TopicPartition, &Chain),
+        (key, sealed): (SegmentKey, &Sealed),
+    ) -> Option<Self> {
+        let folder = metadata.bucket()?.folder(sealed.folder)?;
+        let topic = chain.earlier_owner(key).unwrap_or(id.topic);
+        let segment = key.of(TopicPartition { topic, ..id });
+        let name = ObjectName { folder, segment, digest: sealed.digest? };
+        Some(Self { name, end: sealed.end, bytes: sealed.bytes })
+    }
+
+    /// All that the metadata records, each with the segment that names it.
+    pub fn all(metadata: &Metadata) -> impl Iterator<Item = (SegmentId, Self)> {
+        metadata.partitions().flat_map(move |(id, chain)| {
+            chain.sealed().iter().filter_map(move |(key, sealed)| {
+                Some((key.of(id), Self::in_chain(metadata, (id, chain), (*key, sealed))?))
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_names_that_walrus_writes_are_segments() {
+        let good = "AAAAAAAAAAAAAAAAAAAAAA/seg/_-7u7u7u7u7u7u7u7u7u7g/3/00000000000000000042.7.0.\
+                    000000000000000000000000000000ff";
+        let name = ObjectName::parse(good).unwrap();
+        assert_eq!((name.segment.base, name.segment.epoch), (Offset(42), Epoch(7)));
+        for (from, to) in [("seg", "meta"), ("/3/", "/03/"), ("ff", "ff#1"), ("7g/", "7h/")] {
+            assert_eq!(ObjectName::parse(&good.replace(from, to)), None, "{to}");
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! A tail: the newest committed batches of all open segments that one node leads, in one object. So
+//! its price does not depend on the number of partitions. Its footer (`footer.rs`) lists the pieces.
+
+use serde::{Deserialize, Serialize};
+use walrus_metadata::{Metadata, Segment as Link};
+use walrus_types::{NodeId, Offset, SegmentId};
+
+/// The most batches in a tail. A partition that gets more between two tails waits for its seal.
+pub const TAIL_BYTES_MAX: u64 = 64 << 20;
+
+/// Consecutive batches of one segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Piece {
+    pub segment: SegmentId,
+    pub leader: NodeId,
+    pub from: Offset,
+    pub to: Offset,
+    /// Its place in the object.
+    pub position: u64,
+    pub bytes: u64,
+}
+
+impl Piece {
+    /// Whether a restore needs the piece; `None` if its topic was deleted.
+    pub fn is_needed(&self, metadata: &Metadata) -> Option<bool> {
+        let chain = metadata.partition(self.segment.partition)?;
+        Some(match chain.segment_at(self.segment.base) {
+            None => false,
+            Some(Link::Open(open)) => open.key.epoch <= self.segment.epoch,
+            Some(Link::Sealed(key, sealed)) => key == self.segment.into() && sealed.folder == 0,
+        })
+    }
+}
