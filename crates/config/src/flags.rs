@@ -205,6 +205,9 @@ pub struct Flags {
     /// A node without data waits for `walrusctl cluster bootstrap` or `walrusctl cluster join`
     #[arg(long, global = true, help_heading = "Cluster")]
     pub await_bootstrap: bool,
+    /// A cluster without topics serves no clients until `walrusctl cluster restore`
+    #[arg(long, global = true, help_heading = "Cluster")]
+    pub await_restore: bool,
     /// Create a new cluster even if --data-dir has the data of another node that is not running
     #[arg(long, global = true, help_heading = "Cluster")]
     pub new_cluster: bool,
@@ -240,6 +243,7 @@ impl Flags {
             join,
             peers,
             await_bootstrap,
+            await_restore,
             new_cluster,
             enable_test_hooks,
         } = self.clone();
@@ -268,6 +272,7 @@ impl Flags {
             ("--join", join),
             ("--peers", peers),
             ("--await-bootstrap", set(await_bootstrap)),
+            ("--await-restore", set(await_restore)),
             ("--new-cluster", set(new_cluster)),
             ("--enable-test-hooks", set(enable_test_hooks)),
         ];

@@ -12,6 +12,7 @@
 //! Start with `load.rs`, then read a section.
 
 mod audit;
+mod bucket;
 mod client_listeners;
 mod compaction;
 mod contradictions;
@@ -44,6 +45,7 @@ mod variables;
 mod yaml;
 
 pub use audit::AuditConfig;
+pub use bucket::BucketConfig;
 pub use client_listeners::{CLIENT, ClientListener, ListenersConfig};
 pub use compaction::CompactionConfig;
 pub use flags::{Args, Command, ConfigCommand, Flags};

@@ -11,7 +11,7 @@ use serde_json::Value;
 use walrus_admin::settings;
 
 use super::{
-    AdminConfig, AuditConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
+    AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
     CompactionConfig, ConfigError, Flags, GroupsConfig, KafkaKind, ListenersConfig, Live,
     LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig,
     Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
@@ -55,6 +55,8 @@ pub struct Config {
     pub compaction: CompactionConfig,
     /// The checks of sealed segments.
     pub scrub: ScrubConfig,
+    /// Uploads to the bucket and reads from it.
+    pub bucket: BucketConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Transactions.
@@ -230,7 +232,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 19] {
+    fn sections(&mut self) -> [&mut dyn Section; 20] {
         let Self {
             node,
             cluster,
@@ -248,6 +250,7 @@ impl Config {
             segments,
             compaction,
             scrub,
+            bucket,
             producers,
             transactions,
             groups,
@@ -274,6 +277,7 @@ impl Config {
             segments,
             compaction,
             scrub,
+            bucket,
             producers,
             transactions,
             groups,

@@ -156,6 +156,8 @@ pub struct ClusterConfig {
     pub peers: Vec<HostPort>,
     /// Whether a node without data waits for `walrusctl cluster bootstrap`.
     pub await_bootstrap: bool,
+    /// Whether a cluster without topics serves no clients before `walrusctl cluster restore`.
+    pub await_restore: bool,
     /// Whether a node without data may create a cluster beside the data of another node.
     pub new: bool,
 }
@@ -183,7 +185,7 @@ impl ClusterConfig {
 
     /// Settings that contradict each other, and lists of peers that do not name each node once.
     fn contradictions(&self) -> Vec<Conflict> {
-        let Self { join, peers, await_bootstrap, new: _ } = self;
+        let Self { join, peers, await_bootstrap, await_restore: _, new: _ } = self;
         let refuse = |why: String| Some(Conflict { key: "cluster.peers", why });
         let waits = (*await_bootstrap && self.names_others()).then(|| Conflict {
             key: "cluster.await-bootstrap",
@@ -214,7 +216,7 @@ impl ClusterConfig {
 
 impl Section for ClusterConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { join, peers, await_bootstrap, new } = self;
+        let Self { join, peers, await_bootstrap, await_restore, new } = self;
         let allowed = "host:peerport, like node1:6001";
         vec![
             Setting::new(
@@ -244,6 +246,14 @@ impl Section for ClusterConfig {
                 Switch(await_bootstrap),
             )
             .flag("--await-bootstrap"),
+            Setting::new(
+                "cluster.await-restore",
+                "A cluster without topics serves no clients until walrusctl cluster restore",
+                "Off. Enable it on new nodes that replace a lost cluster, so that its clients do \
+                 not create its topics again before the restore.",
+                Switch(await_restore),
+            )
+            .flag("--await-restore"),
             Setting::new(
                 "cluster.new",
                 "Create a new cluster even if node.data-dir has the data of another node that is \

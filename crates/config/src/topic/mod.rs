@@ -5,6 +5,7 @@
 //! rejected because it would break a guarantee. `values.rs` parses values as Kafka does.
 
 mod table;
+mod tiering;
 mod values;
 
 use std::collections::BTreeMap;
@@ -56,6 +57,14 @@ pub struct TopicConfig {
     pub retention_bytes: i64,
     /// Most sealed segments of a partition; -1: no limit.
     pub retention_generations: i64,
+    /// `remote.storage.enable`.
+    pub is_tiered: bool,
+    /// `remote.log.copy.disable`.
+    pub copy_disabled: bool,
+    /// As `retention_ms`, for the replicas of a tiered topic; -2: no limit of its own.
+    pub local_retention_ms: i64,
+    /// As `retention_bytes`, for the replicas of a tiered topic; -2: no limit of its own.
+    pub local_retention_bytes: i64,
     /// A segment is rolled at this size.
     pub segment_bytes: i64,
     /// A segment is rolled at this age, counted from its first append.
@@ -198,6 +207,7 @@ impl Field {
                     *field(config) = number;
                 }
             }
+            Self::Switch(field) => *field(config) = value == "true",
             Self::DirtyRatio => {
                 let ppm = value.parse().map(|ratio: f64| format!("{:.0}", ratio * 1e6));
                 config.dirty_ppm = ppm.ok().and_then(|ppm| ppm.parse().ok()).unwrap_or(0);
@@ -222,6 +232,7 @@ impl Field {
     fn show(self, config: &TopicConfig) -> String {
         match self {
             Self::Number(field) => field(&mut config.clone()).to_string(),
+            Self::Switch(field) => field(&mut config.clone()).to_string(),
             Self::DirtyRatio => (f64::from(config.dirty_ppm) / 1e6).to_string(),
             Self::Cleanup => {
                 let Cleanup { compact, delete } = config.cleanup;
@@ -254,6 +265,10 @@ impl TopicConfig {
             retention_ms: config.topics.retention_ms,
             retention_bytes: config.topics.retention_bytes,
             retention_generations: config.topics.retention_generations,
+            is_tiered: false,
+            copy_disabled: false,
+            local_retention_ms: -2,
+            local_retention_bytes: -2,
             segment_bytes: config.segments.bytes_max.into(),
             segment_ms: config.segments.age_ms_max,
             segment_entries: config.segments.entries_max.into(),

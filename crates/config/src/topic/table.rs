@@ -31,6 +31,8 @@ pub enum Role {
 pub enum Field {
     /// A number.
     Number(fn(&mut TopicConfig) -> &mut i64),
+    /// True or false.
+    Switch(fn(&mut TopicConfig) -> &mut bool),
     /// `cleanup.policy`.
     Cleanup,
     /// `min.cleanable.dirty.ratio`.
@@ -224,16 +226,18 @@ pub const ENTRIES: &[Entry] = &[
         "local.retention.bytes",
         KafkaKind::Long,
         Numbers(&[from(-2)]),
-        Role::Kept("-2"),
-        "No effect: there is no tiered storage. retention.bytes limits the partition.",
+        number(|c| &mut c.local_retention_bytes),
+        "With remote.storage.enable: most bytes of a partition that stay on the nodes. The open and \
+         the newest sealed segment always stay. -2: retention.bytes. -1: no limit.",
     )
     .broker("log.local.retention.bytes"),
     Entry::new(
         "local.retention.ms",
         KafkaKind::Long,
         Numbers(&[from(-2)]),
-        Role::Kept("-2"),
-        "No effect: there is no tiered storage. retention.ms limits the age of records.",
+        number(|c| &mut c.local_retention_ms),
+        "With remote.storage.enable: a segment that the bucket has leaves the nodes when its newest \
+         record is older than this, in milliseconds. -2: retention.ms. -1: no limit.",
     )
     .broker("log.local.retention.ms"),
     Entry::new(
@@ -351,7 +355,7 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-1)]),
         Role::Kept("0"),
-        "No effect: there is no tiered storage.",
+        "No effect: a segment is uploaded as soon as it is sealed.",
     )
     .of_some_versions(),
     Entry::new(
@@ -359,34 +363,33 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-1)]),
         Role::Kept("0"),
-        "No effect: there is no tiered storage.",
+        "No effect: a segment is uploaded as soon as it is sealed.",
     )
     .of_some_versions(),
     Entry::new(
         "remote.log.copy.disable",
         KafkaKind::Boolean,
         Boolean,
-        Role::Kept("false"),
-        "No effect: there is no tiered storage.",
+        Role::Works(Field::Switch(|c| &mut c.copy_disabled)),
+        "Whether new records of the topic stay out of the bucket. What is there can still be read.",
     ),
     Entry::new(
         "remote.log.delete.on.disable",
         KafkaKind::Boolean,
         Boolean,
         Role::Kept("false"),
-        "No effect: there is no tiered storage.",
+        "No effect: when remote.storage.enable is turned off, segments in the bucket stay readable \
+         until retention deletes them.",
     ),
     Entry::new(
         "remote.storage.enable",
         KafkaKind::Boolean,
         Boolean,
-        Role::Only(
-            "false",
-            "Walrus has no tiered storage. To save disk space, lower retention.bytes or \
-             retention.ms",
-        ),
-        "Whether old segments are moved to an object store. Walrus has no tiered storage.",
-    ),
+        Role::Works(Field::Switch(|c| &mut c.is_tiered)),
+        "Whether old segments leave the nodes and are read from the bucket: see local.retention.ms \
+         and local.retention.bytes. Needs a bucket, and a topic that is not compacted.",
+    )
+    .before(Word(&["false"])),
     Entry::new(
         "retention.bytes",
         KafkaKind::Long,
