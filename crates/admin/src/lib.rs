@@ -6,6 +6,7 @@
 //! Read next: [`cluster`] and [`node`] for the state, [`health`] for the verdict on it, [`event`]
 //! for changes, `crates/client` for a client.
 
+pub mod bucket;
 pub mod cluster;
 pub mod compaction;
 pub mod connection;

@@ -78,6 +78,9 @@ pub struct Segment {
     /// XXH3-128 of the segment's bytes; missing until it is computed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
+    /// The bucket has the segment. Then it may have no replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_bucket: bool,
 }
 
 /// Records that may be lost because a segment was sealed by force.

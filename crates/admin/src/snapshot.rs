@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{
-    cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node, operation::Operation,
-    scrub::ScrubView, transaction::TransactionsView,
+    bucket::BucketView, cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node,
+    operation::Operation, scrub::ScrubView, transaction::TransactionsView,
 };
 
 /// Finished operations in a snapshot, at most.
@@ -285,6 +285,9 @@ pub struct NodeStats {
     /// Missing if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionsView>,
+    /// Missing if the cluster has no bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bucket: Option<BucketView>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

@@ -117,6 +117,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
     found.extend(hanging(id, &answer.hanging));
     found.extend(damaged(id, &answer.damaged));
+    found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
     found
 }
 
@@ -214,6 +215,12 @@ fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
     );
     let next = "start the other replicas: the node heals the segment as soon as one answers";
     Some(critical("segment_damaged", id, what).next(next))
+}
+
+/// New records stay on the nodes, and tiered topics fill their disks.
+fn no_uploads(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot write to the bucket: {why}");
+    warning("bucket_failing", id, what).next("see what is at risk: walrusctl bucket status")
 }
 
 /// A certificate that expires soon: nobody can connect to the node after that.

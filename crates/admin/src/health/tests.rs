@@ -56,6 +56,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         certificate_problem: None,
         hanging: Vec::new(),
         damaged: Vec::new(),
+        bucket_problem: None,
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }

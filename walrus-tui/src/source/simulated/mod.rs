@@ -291,6 +291,7 @@ impl Simulated {
                 members,
                 reason: log.reason.to_owned(),
                 digest: None,
+                in_bucket: false,
             });
         }
         if log.sealed.len() > SEGMENTS_MAX {
@@ -401,6 +402,7 @@ impl Simulated {
             members: partition.members,
             reason: partition.reason,
             digest: None,
+            in_bucket: false,
         };
         let skipped = (log.sealed.len() + 1).saturating_sub(links);
         let items = log.sealed.iter().cloned().chain(std::iter::once(open)).skip(skipped);

@@ -41,8 +41,7 @@ impl Simulated {
 
     pub(super) fn node(&self, at: usize) -> NodeEntry {
         let life = &self.nodes[at];
-        let leads = self.logs.iter().filter(|log| log.leader == at).count();
-        let leads = u64::try_from(leads).unwrap_or(0);
+        let leads = self.logs.iter().filter(|log| log.leader == at).count() as u64;
         let address = |port: usize| format!("10.0.0.{}:{port}", at + 1);
         let stored: u64 =
             self.logs.iter().flat_map(|log| &log.sealed).filter_map(|one| one.bytes).sum();
@@ -75,6 +74,7 @@ impl Simulated {
             },
             gc: Some(self.gc(at)),
             transactions: Some(transactions(leads)),
+            bucket: None,
             disk: Some(DiskView {
                 total_bytes: 1 << 40,
                 free_bytes: (3_u64 << 38).saturating_sub(stored),

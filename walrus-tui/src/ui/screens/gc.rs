@@ -71,14 +71,29 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let middle = wanted.min(left / 2);
     deletions(app, snapshot, &mut canvas.part(0, rows, width, middle));
     let mut below = canvas.part(0, rows + middle, width, left - middle);
-    let title = "Topics and the retention of their partitions";
-    let mut inside = below.framed(title);
+    let title = format!("Topics and the retention of their partitions{}", at_risk(snapshot));
+    let mut inside = below.framed(&title);
     let mut topics: Vec<(u64, &TopicEntry)> =
         snapshot.topics.iter().map(|topic| (sealed(topic), &**topic)).collect();
     topics.sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
     table::draw(&mut inside, TOPICS, (topics.len(), None), |at| {
         topic(app, snapshot, topics[at].1, topics[at].0)
     });
+}
+
+/// What a loss of all nodes would cost; empty without a bucket.
+fn at_risk(snapshot: &Snapshot) -> String {
+    let views = || snapshot.nodes.iter().filter_map(|node| node.vitals.as_ref()?.bucket.as_ref());
+    if views().next().is_none() {
+        return String::new();
+    }
+    let fails = if views().any(|view| view.problem.is_some()) { "; uploads fail" } else { "" };
+    match views().flat_map(|view| &view.exposed).max_by_key(|one| one.age_ms) {
+        Some(one) => {
+            format!(": the bucket lacks {} of {}{fails}", text::span(one.age_ms), one.topic)
+        }
+        None => format!(": the bucket has all records{fails}"),
+    }
 }
 
 /// Draws deleted segments that are still in use, failed removals, due segments and the next ones.

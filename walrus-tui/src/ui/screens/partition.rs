@@ -93,7 +93,14 @@ fn copies(chain: &Chain) -> usize {
 }
 
 fn segment(link: &Segment, chain: &Chain) -> Vec<Cell> {
-    let state = match (link.open, link.members.len() < usize::from(chain.replicas_target)) {
+    let is_remote = link.in_bucket && link.members.is_empty();
+    let is_short = link.members.len() < usize::from(chain.replicas_target) && !is_remote;
+    let bucket = match (link.in_bucket, is_remote) {
+        (false, _) => "",
+        (true, false) => " bucket",
+        (true, true) => "bucket",
+    };
+    let state = match (link.open, is_short) {
         (true, _) => "open",
         (false, true) => "sealed !",
         (false, false) => "sealed",
@@ -107,7 +114,7 @@ fn segment(link: &Segment, chain: &Chain) -> Vec<Cell> {
         number(link.end.map(|end| end.0)),
         number(link.end.map(|end| end.0.saturating_sub(link.base.0))),
         Cell::from(link.bytes.map_or_else(|| "-".to_owned(), |bytes| text::bytes(bytes as f64))),
-        Cell::from(copies_of(&link.members)),
+        Cell::from(copies_of(&link.members) + bucket),
         Cell::from(link.reason.clone()),
         Cell::from(link.max_timestamp_ms.map_or_else(|| "-".to_owned(), text::clock)),
     ]

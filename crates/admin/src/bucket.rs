@@ -1,0 +1,204 @@
+//! The bucket: what it has, what a loss of all nodes would cost, and the tasks that use it.
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
+
+use crate::{ApiError, document::Kind};
+
+/// Topics in the view of one node, at most.
+pub const EXPOSED_MAX: usize = 100;
+
+/// `GET /v1/bucket`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct BucketStatus {
+    /// Missing if the cluster has no bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// Sealed segments that the bucket has.
+    pub stored: Amount,
+    /// Those of them that no node has.
+    pub only_stored: Amount,
+    /// Sealed segments that wait for their upload.
+    pub waiting: Amount,
+    /// Topics with records that the bucket lacks, oldest first.
+    pub exposed: Vec<Exposed>,
+    /// After a restore: retention deletes nothing before this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention_held_until_ms: Option<TimestampMs>,
+    pub nodes: Vec<NodeBucket>,
+}
+
+impl Kind for BucketStatus {
+    const KIND: &'static str = "BucketStatus";
+}
+
+/// Segments with their size.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Amount {
+    pub segments: u64,
+    pub bytes: u64,
+}
+
+impl Amount {
+    /// Counts one more segment.
+    pub const fn add(&mut self, bytes: u64) {
+        self.segments += 1;
+        self.bytes = self.bytes.saturating_add(bytes);
+    }
+}
+
+/// What a topic would lose with all nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Exposed {
+    pub topic: String,
+    /// The age of its oldest acknowledged record that the bucket lacks.
+    pub age_ms: u64,
+}
+
+/// One node in [`BucketStatus`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct NodeBucket {
+    pub node: NodeId,
+    /// Missing if the node did not respond.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<BucketView>,
+}
+
+/// How a node uses the bucket. Totals count since the node started.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct BucketView {
+    pub uploaded: Amount,
+    /// Bytes of sealed segments that wait for their upload, in partitions that the node leads.
+    pub lag_bytes: u64,
+    /// Of the partitions that the node leads, oldest first; 100 at most.
+    pub exposed: Vec<Exposed>,
+    pub requests: u64,
+    /// Requests that failed after their retries.
+    pub errors: u64,
+    /// Reads of segments that found their bytes in the cache.
+    pub cache_hits: u64,
+    /// Reads of segments that had to wait for the store.
+    pub cache_misses: u64,
+    /// Only the controller: for how long the metadata has had changes that the bucket lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot_lag_ms: Option<u64>,
+    /// Why the node cannot write to the bucket now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
+}
+
+/// `POST /v1/bucket/tasks`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(tag = "verb", rename_all = "snake_case", deny_unknown_fields)]
+pub enum TaskRequest {
+    /// Check a bucket and make it that of the cluster.
+    Add { url: String },
+    /// Try what the store does, from every node. Without a URL: the cluster's bucket.
+    Check {
+        #[serde(default)]
+        url: Option<String>,
+    },
+    /// Plan a restore from the cluster's bucket, and compare a sample of objects, or all of them,
+    /// with their digests.
+    Verify { all: bool },
+    /// Give the topics, groups and users in a bucket to this cluster, which has no topics.
+    Restore {
+        url: String,
+        /// The cluster to restore, if the bucket has several.
+        #[serde(default)]
+        cluster: Option<String>,
+        /// Use only what the bucket had at this time.
+        #[serde(default)]
+        at_ms: Option<TimestampMs>,
+        /// Read all objects, and end each partition before its first damaged one.
+        verify: bool,
+        /// Restore although the source may still run.
+        take_over: bool,
+        /// How long retention deletes nothing afterwards.
+        hold_ms: u32,
+        only_plan: bool,
+    },
+    /// Create a topic with the records that the bucket has of another one.
+    Fork {
+        source: String,
+        name: String,
+        /// The source is the newest deleted topic of that name.
+        deleted: bool,
+        /// Use only what the bucket had at this time.
+        #[serde(default)]
+        at_ms: Option<TimestampMs>,
+        only_plan: bool,
+    },
+    /// Delete the objects of all deleted topics of this name now.
+    Purge { topic: String },
+}
+
+/// A task of one node. It ends if that node stops.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct BucketTask {
+    /// Valid on the node that accepted the task.
+    pub id: u32,
+    pub ended: bool,
+    /// What it does now.
+    pub step: String,
+    /// How far that step is.
+    pub done: u64,
+    pub total: u64,
+    /// Its findings, as sentences.
+    pub notes: Vec<String>,
+    /// Of a restore or a fork: what it gets back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<RestorePlan>,
+    /// Set if it has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ApiError>,
+}
+
+impl Kind for BucketTask {
+    const KIND: &'static str = "BucketTask";
+}
+
+/// What a restore or a fork gets back.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestorePlan {
+    /// The cluster that wrote it.
+    pub cluster: String,
+    /// When its topics, configs and users were uploaded.
+    pub snapshot_ms: TimestampMs,
+    pub users: u64,
+    pub topics: Vec<RestoredTopic>,
+}
+
+/// One topic of a [`RestorePlan`].
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestoredTopic {
+    pub name: String,
+    pub bytes: u64,
+    pub partitions: Vec<RestoredPartition>,
+}
+
+/// One partition of a [`RestorePlan`].
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RestoredPartition {
+    pub partition: PartitionIndex,
+    /// The first offset.
+    pub start: Offset,
+    /// The offset after the last record; new records continue here.
+    pub end: Offset,
+    /// Offsets before `start` or from `end` on that are known to have existed. Records that never
+    /// reached the bucket come on top.
+    pub missing: u64,
+    /// When the newest of its records reached the bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until_ms: Option<TimestampMs>,
+}
