@@ -1,18 +1,22 @@
-//! Reads segments of which this broker, the leader, has no replica from other brokers. Consumers
-//! only ask the leader.
+//! Reads segments of which this broker, the leader, has no replica from other brokers or from the
+//! bucket. Consumers only ask the leader.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
+use tokio::time::Instant;
 use tracing::debug;
+use walrus_backup::names::Object;
 use walrus_storage::segment::{Chunk, HeldFor};
-use walrus_types::{Offset, batch::BatchHeader};
+use walrus_types::{Offset, TimestampMs, batch::BatchHeader};
 
 use super::{
     Partition,
     read::{self, FetchFailure, ReadSource},
 };
 use crate::{
+    archive::ArchiveError,
     broker::Broker,
     peer::PeerError,
     replica::{
@@ -59,8 +63,8 @@ fn is_replaced(broker: &Broker, place: &ReadSource) -> bool {
     now.is_some_and(|link| link.key().revision > id.revision)
 }
 
-/// Reads from this disk, or from another replica if the records are missing here. The result has
-/// at least one batch.
+/// Reads from this disk, or else from another replica, or else from the bucket. The result has at
+/// least one batch.
 ///
 /// # Errors
 /// [`FetchFailure`].
@@ -70,8 +74,61 @@ pub async fn read_anywhere(
     from: Offset,
     bytes_max: usize,
 ) -> Result<Chunk, FetchFailure> {
-    let chunk = place.read_async(from, bytes_max).await?;
-    if chunk.total > 0 { Ok(chunk) } else { read(broker, place, from, bytes_max).await }
+    let chunk = read_until(broker, place, (from, bytes_max), None).await?;
+    Ok(chunk.expect("only a time limit ends a read without a result"))
+}
+
+/// As [`read_anywhere`]; `None` if the records have not arrived from the bucket at `until`. Their
+/// download goes on.
+///
+/// # Errors
+/// [`FetchFailure`].
+pub async fn read_until(
+    broker: &Arc<Broker>,
+    place: &ReadSource,
+    (from, bytes_max): (Offset, usize),
+    until: Option<Instant>,
+) -> Result<Option<Chunk>, FetchFailure> {
+    let failure = match place.read_async(from, bytes_max).await {
+        Ok(chunk) if chunk.total > 0 => return Ok(Some(chunk)),
+        Ok(_nothing) => match read(broker, place, from, bytes_max).await {
+            Ok(chunk) => return Ok(Some(chunk)),
+            Err(failure) => failure,
+        },
+        Err(failure) => failure,
+    };
+    let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
+    let (archive, offsets) = (&broker.archive, from..place.end);
+    let bucket = archive.bucket().map_err(from_bucket)?;
+    let read = archive.reader.read((&bucket, object), offsets, bytes_max, until);
+    read.boxed().await.map_err(from_bucket)
+}
+
+/// Where a search for the timestamp `at` can begin in a segment that this broker does not have.
+///
+/// # Errors
+/// Only the bucket has the segment, and it has failed.
+pub async fn search_start(
+    broker: &Broker,
+    place: &ReadSource,
+    at: TimestampMs,
+) -> Result<Offset, FetchFailure> {
+    let (id, archive) = (place.segment.id(), &broker.archive);
+    let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
+    let Some(object) = object else { return Ok(id.base) };
+    let bucket = archive.bucket().map_err(from_bucket)?;
+    archive.reader.before_time((&bucket, object), at).await.map_err(from_bucket)
+}
+
+/// Never an error after which a client would skip records.
+fn from_bucket(why: ArchiveError) -> FetchFailure {
+    let text = format!("a segment cannot be read from the bucket: {why}").into();
+    if matches!(why, ArchiveError::Damaged { .. }) {
+        tracing::error!(%why, "corrupt data in the bucket; it is not served to consumers");
+        return FetchFailure::Damaged(text);
+    }
+    debug!(%why, "cannot read a segment from the bucket");
+    FetchFailure::Storage(text)
 }
 
 /// Reads from the first replica that has the records.

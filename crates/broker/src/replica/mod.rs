@@ -52,7 +52,7 @@ use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
 use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 
-use crate::{counters::Metrics, peer::PeerError};
+use crate::{archive::Archive, counters::Metrics, peer::PeerError};
 
 pub use consumers::Follower;
 pub(crate) use copy::Pace;
@@ -104,6 +104,7 @@ pub struct Replicas {
     /// Segments that are in use, until they are sealed and complete.
     slots: RwLock<BTreeMap<SegmentId, Arc<Slot>>>,
     own: OnceLock<Arc<dyn OwnLeadership>>,
+    archive: OnceLock<Arc<Archive>>,
     /// Producer state for partitions that this broker will lead, as of the base of their open
     /// segments.
     next_tables: Mutex<BTreeMap<TopicPartition, ProducerTable>>,
@@ -133,6 +134,7 @@ impl Replicas {
             fencing: AsyncMutex::default(),
             slots: RwLock::default(),
             own: OnceLock::new(),
+            archive: OnceLock::new(),
             next_tables: Mutex::default(),
             repairs: RepairCopies::default(),
             jobs: Jobs::start(),
@@ -144,6 +146,11 @@ impl Replicas {
     /// Sets what stops the leaders on this broker. Only the first call counts.
     pub fn set_own_leadership(&self, own: Arc<dyn OwnLeadership>) {
         let _there = self.own.set(own);
+    }
+
+    /// Sets where segments without a usable replica are read. Only the first call counts.
+    pub(crate) fn set_archive(&self, archive: Arc<Archive>) {
+        let _there = self.archive.set(archive);
     }
 
     /// Aborts all tasks; the next start finds unfinished work again.

@@ -1,15 +1,16 @@
 //! Checks one sealed segment on this disk, and replaces its damaged batches by those of another
-//! replica. Intact batches are not copied.
+//! replica or of the bucket. Intact batches are not copied.
 
-use std::{ops::Range, sync::Arc};
+use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use twox_hash::XxHash3_128;
+use walrus_backup::names::Object;
 use walrus_metadata::{Digest, ReplicaId, Sealed};
 use walrus_storage::segment::{
     Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment,
 };
-use walrus_types::{NodeId, Offset, SegmentId, batch};
+use walrus_types::{Offset, SegmentId, batch};
 
 use super::{
     Pace, Replicas,
@@ -28,7 +29,7 @@ pub(crate) enum Scrubbed {
     Intact,
     Healed {
         offsets: Range<Offset>,
-        source: NodeId,
+        source: Source,
     },
     Damaged {
         offsets: Range<Offset>,
@@ -38,6 +39,22 @@ pub(crate) enum Scrubbed {
     NotYet,
     /// This broker has no replica of it any more.
     Gone,
+}
+
+/// Where intact batches come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    Replica(ReplicaId),
+    Bucket(Object),
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Replica(replica) => replica.node.fmt(f),
+            Self::Bucket(_) => f.write_str("the bucket"),
+        }
+    }
 }
 
 /// Gets the size of each piece that was read.
@@ -99,12 +116,15 @@ impl Replicas {
         let offsets = first.from.offset..last.to.offset;
         let mut refusals = Vec::new();
         let mut left = parts;
-        for source in sealed.replicas.iter().filter(|one| **one != self.me) {
+        let others = sealed.replicas.iter().filter(|one| **one != self.me).copied();
+        let mut sources: Vec<_> = others.map(Source::Replica).collect();
+        sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
+        for source in &sources {
             // Batches with valid checksums are replaced only by those that have the digest.
             if let Some(digest) = digest.filter(|_| left == [whole(id, extent)])
                 && let Err(why) = self.has_digest((id, extent.end), *source, digest).await
             {
-                refusals.push(format!("{}: {why}", source.node));
+                refusals.push(format!("{source}: {why}"));
                 continue;
             }
             let mut copied = Ok(());
@@ -114,10 +134,10 @@ impl Replicas {
             }
             left = check(&segment, (extent, digest), pace, read).await?.unwrap_or(left);
             if left.is_empty() {
-                return Ok(Scrubbed::Healed { offsets, source: source.node });
+                return Ok(Scrubbed::Healed { offsets, source: *source });
             }
             let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
-            refusals.push(format!("{}: {why}", source.node));
+            refusals.push(format!("{source}: {why}"));
         }
         let why = if refusals.is_empty() {
             "no other node has a replica".into()
@@ -131,7 +151,7 @@ impl Replicas {
     async fn has_digest(
         &self,
         (id, end): (SegmentId, Offset),
-        source: ReplicaId,
+        source: Source,
         digest: Digest,
     ) -> Result<(), PeerError> {
         let (mut hasher, mut from) = (Box::<XxHash3_128>::default(), id.base);
@@ -150,7 +170,7 @@ impl Replicas {
         &self,
         segment: &Arc<Segment>,
         DamagedPart { mut from, to }: DamagedPart,
-        source: ReplicaId,
+        source: Source,
     ) -> Result<(), PeerError> {
         while from != to {
             let batches = self.batches_of(source, segment.id(), from.offset..to.offset).await?;
@@ -162,10 +182,20 @@ impl Replicas {
     /// The first batches of `offsets`; at least one.
     async fn batches_of(
         &self,
-        source: ReplicaId,
+        source: Source,
         segment: SegmentId,
         Range { start: from, end: to }: Range<Offset>,
     ) -> Result<Bytes, PeerError> {
+        let source = match (source, self.archive.get()) {
+            (Source::Replica(replica), _) => replica,
+            (Source::Bucket(_), None) => return Err(lacks(from)),
+            (Source::Bucket(object), Some(archive)) => {
+                let bucket = archive.bucket().map_err(PeerError::failed)?;
+                let read = archive.reader.read((&bucket, object), from..to, CHUNK_BYTES_MAX, None);
+                let chunk = read.await.map_err(PeerError::failed)?;
+                return chunk.map(|chunk| chunk.bytes.concat().into()).ok_or_else(|| lacks(from));
+            }
+        };
         let address = peer_address(&self.state(), source);
         let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
         let bytes_max = u32::try_from(CHUNK_BYTES_MAX).unwrap_or(u32::MAX);

@@ -7,6 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tracing::{debug, warn};
+use walrus_backup::names::Object;
 use walrus_metadata::{Metadata, Partition as Chain, Sealed, SegmentKey};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::segment::{ReadError, Segment};
@@ -19,7 +20,7 @@ use super::{
     messages::{ProducersRequest, Wanted},
     segment::Replica,
 };
-use crate::peer::PeerError;
+use crate::{archive, peer::PeerError};
 
 /// Batch headers between two cleanups of the producer state.
 const FEED_STRIDE: u32 = 1_000;
@@ -36,11 +37,11 @@ impl Replicas {
     pub fn producers_at(&self, id: TopicPartition, base: Offset) -> Option<ProducerTable> {
         self.table_in_memory(id, base).or_else(|| {
             let chain = self.chain(id)?;
-            self.table_on_disk(id, &chain, base)
+            self.table_on_disk((id, &chain), base, None)
         })
     }
 
-    /// Like [`Replicas::producers_at`], but asks other replicas if this disk does not have it.
+    /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does not have it.
     pub async fn fetch_producers(
         self: &Arc<Self>,
         id: TopicPartition,
@@ -50,7 +51,36 @@ impl Replicas {
         if let Some(table) = blocking(move || replicas.producers_at(id, base)).await? {
             return Ok(table);
         }
-        self.ask_for_table(id, base).await
+        match self.ask_for_table(id, base).await {
+            Ok(table) => Ok(table),
+            Err(why) => self.table_from_bucket(id, base).await?.ok_or(why),
+        }
+    }
+
+    /// The state at the end of the newest segment before `base` that the bucket has, with the
+    /// batches after it from this disk.
+    async fn table_from_bucket(
+        self: &Arc<Self>,
+        id: TopicPartition,
+        base: Offset,
+    ) -> Result<Option<ProducerTable>, PeerError> {
+        let metadata = self.state();
+        let (Some(archive), Some(chain)) = (self.archive.get(), metadata.partition(id)) else {
+            return Ok(None);
+        };
+        let stored = chain.sealed().iter().filter(|(_, one)| one.folder > 0 && one.end <= base);
+        let Some(object) = stored.last().and_then(|(key, _)| Object::of(&metadata, key.of(id)))
+        else {
+            return Ok(None);
+        };
+        let footer = async { archive::footer(&archive.bucket()?, object).await }.await;
+        let state = footer.map_err(|why| PeerError::NotReady(why.to_string()))?.state;
+        let mut table = ProducerTable::decode(&state).map_err(PeerError::failed)?;
+        if chain.inherited().iter().any(|one| one.end == object.end) {
+            table.forget_sequences();
+        }
+        let (replicas, chain) = (Arc::clone(self), Arc::clone(chain));
+        blocking(move || replicas.table_on_disk((id, &chain), base, Some(table))).await
     }
 
     /// The producer state for a new segment, if it is available without the disk.
@@ -69,17 +99,20 @@ impl Replicas {
         })
     }
 
-    /// Reads the last saved producer state and adds the batches sealed after it, if all of them are
-    /// on this disk.
+    /// Takes the last saved producer state, or the `known` one, and adds the batches sealed after
+    /// it, if all of them are on this disk.
     pub(super) fn table_on_disk(
         &self,
-        id: TopicPartition,
-        chain: &Chain,
+        (id, chain): (TopicPartition, &Chain),
         base: Offset,
+        mut known: Option<ProducerTable>,
     ) -> Option<ProducerTable> {
         let mut unread: Vec<(Arc<Segment>, Offset)> = Vec::new();
         let mut next = base;
         let mut table = loop {
+            if let Some(table) = known.take_if(|table| table.end() == next) {
+                break table;
+            }
             if is_first(chain, next) {
                 break ProducerTable::starting_at(next);
             }

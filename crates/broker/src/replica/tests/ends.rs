@@ -237,9 +237,12 @@ async fn a_segment_that_has_its_end_gives_a_table_whether_its_file_is_sealed_or_
     world.start(2);
     let replicas = &world.node(2).replicas;
     let chain = replicas.chain(P).unwrap();
-    assert_eq!(sequences(&replicas.table_on_disk(P, &chain, Offset(10)).unwrap()), [0, 2, 4, 6, 8]);
+    assert_eq!(
+        sequences(&replicas.table_on_disk((P, &chain), Offset(10), None).unwrap()),
+        [0, 2, 4, 6, 8]
+    );
     let other = &world.node(3).replicas;
-    assert!(other.table_on_disk(P, &chain, Offset(10)).is_none(), "it has none of it");
+    assert!(other.table_on_disk((P, &chain), Offset(10), None).is_none(), "it has none of it");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
