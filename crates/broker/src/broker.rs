@@ -20,9 +20,12 @@ use walrus_metadata::{Leader, Metadata, Placement, Topic};
 use walrus_raft::MetadataNode;
 use walrus_replication::{Limits, RollLimits, RollReason};
 use walrus_storage::store::Store;
-use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicId, TopicPartition};
+use walrus_types::{
+    BrokerEpoch, ClusterId, Epoch, NodeId, Offset, StorageId, TopicId, TopicPartition,
+};
 
 use crate::{
+    archive::Archive,
     clock::{Clock, Timekeeper},
     compaction_stats::Compactions,
     controller::ControllerState,
@@ -105,6 +108,8 @@ pub struct Broker {
     pub compactions: Compactions,
     /// What the scrubber has found.
     pub scrubs: Scrubs,
+    /// The cluster's bucket.
+    pub archive: Arc<Archive>,
     /// Events of this broker that are not derived from the metadata.
     pub node_events: NodeEvents,
     /// Replicas of partitions that other brokers lead.
@@ -164,7 +169,10 @@ impl Broker {
     pub fn new(parts: Parts) -> Arc<Self> {
         let Parts { config, identity, clock, store, backend, raft, metrics, .. } = parts;
         let Parts { time, replicas, lease, controller, links, streams, leader_context, .. } = parts;
+        let archive = Archive::new(&config, raft.watch());
+        replicas.set_archive(Arc::clone(&archive));
         Arc::new(Self {
+            archive,
             topic_defaults: TopicConfig::defaults(&config),
             config,
             identity,
@@ -221,6 +229,19 @@ impl Broker {
     /// The settings of a topic without settings of its own.
     pub fn topic_defaults(&self) -> &TopicConfig {
         &self.topic_defaults
+    }
+
+    /// Whether the records of a topic go to the bucket. Transactions do not outlive a restore.
+    pub fn is_uploaded(&self, topic: &TopicView) -> bool {
+        (self.config.bucket.backup || topic.config.is_tiered)
+            && !topic.config.copy_disabled
+            && *topic.topic.name != *TRANSACTIONS_TOPIC
+            && self.metadata().bucket().is_some()
+    }
+
+    /// Deletes the log of a coordinator before `from` as soon as the bucket has it up to `to`.
+    pub fn prune_after_upload(&self, id: TopicPartition, from: Offset, to: Offset) {
+        self.archive.rewritten.lock().entry(id).or_insert((from, to));
     }
 
     /// The partitions that were loaded since the start.

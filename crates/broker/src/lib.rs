@@ -6,11 +6,15 @@
 //!  replica      the follower: batches, fences, copies    walrus-replication decides
 //!  controller   heartbeats, fences, seals, balance       walrus-controller decides
 //!  peer         the peer port and the connections to it
+//!  backup       writes to the bucket                    walrus-backup decides
+//!  archive      reads from the bucket
 //! ```
 //!
 //! This crate does not know clients or operators. Start reading at [`Broker`], which names the
 //! parts.
 
+pub mod archive;
+pub mod backup;
 mod broker;
 pub mod clock;
 pub mod compaction;

@@ -47,6 +47,8 @@ pub enum NodeRequest {
     Compacted(Piece),
     /// A request of an operator who lists or aborts transactions follows.
     TransactionTools,
+    /// A bucket that the broker should try follows.
+    Bucket,
 }
 
 impl NodeRequest {

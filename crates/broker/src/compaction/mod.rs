@@ -150,8 +150,9 @@ async fn compact(
     if is_run_elsewhere(broker, &metadata, chain) {
         return Ok(None);
     }
-    let Some(plan) = Plan::due(chain, policy(&topic.config), last_stable, now) else {
-        let is_held = Plan::due(chain, policy(&topic.config), Offset(i64::MAX), now).is_some();
+    let limit = limit(broker, &topic, chain);
+    let Some(plan) = Plan::due(chain, policy(&topic.config), last_stable.min(limit), now) else {
+        let is_held = Plan::due(chain, policy(&topic.config), limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
     run::Run::begin(broker, (&topic, Served::Leader(partition)), chain, plan)
@@ -159,6 +160,14 @@ async fn compact(
         .carry_out()
         .await
         .map(Some)
+}
+
+/// Only records that the bucket has may replace older ones. Otherwise a restore could find neither.
+fn limit(broker: &Broker, topic: &TopicView, chain: &Chain) -> Offset {
+    let mut missing =
+        chain.sealed().iter().filter(|(key, one)| one.folder == 0 && key.revision == 0);
+    let first = broker.is_uploaded(topic).then(|| missing.next()).flatten();
+    first.map_or(Offset(i64::MAX), |(key, _)| key.base)
 }
 
 /// Whether an earlier leader is still compacting the partition. Its run goes on: with a new leader

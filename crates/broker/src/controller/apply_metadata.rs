@@ -313,7 +313,8 @@ fn kept(metadata: &Metadata, topic: &Topic, chain: &Chain, me: ReplicaId) -> Vec
         Link::Open(_) => true,
         Link::Sealed(_, sealed) => {
             let others = sealed.replicas.iter().filter(stays).count();
-            others < usize::from(topic.replicas_target) || sealed.replicas.contains(&me)
+            link.is_local()
+                && (others < usize::from(topic.replicas_target) || sealed.replicas.contains(&me))
         }
     };
     chain.chain().filter(is_kept).map(|link| link.key()).collect()

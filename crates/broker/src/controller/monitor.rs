@@ -50,7 +50,10 @@ async fn look(broker: &Arc<Broker>) {
     let mut look = gc::RetentionPass::begin(broker.config.segments.check_ms);
     let metadata = broker.metadata();
     let mut prunes = Vec::new();
-    for topic in metadata.topics() {
+    // Restored records are old: the operator gets time to look at them.
+    let hold_until = metadata.bucket().and_then(|bucket| bucket.hold_until);
+    let is_held = hold_until.is_some_and(|until| broker.clock.now() < until);
+    for topic in metadata.topics().filter(|_| !is_held) {
         let view = broker.view(topic);
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };
@@ -210,7 +213,7 @@ pub fn sealed_of(chain: &Chain) -> Vec<retention::Segment> {
 }
 
 /// The open segment; `None` when it was rolled after `chain` was read.
-fn open_of(partition: &Partition, chain: &Chain) -> Option<retention::Segment> {
+pub(crate) fn open_of(partition: &Partition, chain: &Chain) -> Option<retention::Segment> {
     let (facts, marks) = partition.with_leader(|leader| (leader.facts(), leader.epoch()));
     let commit = partition.high_watermark_seen();
     let key = chain.open().key;

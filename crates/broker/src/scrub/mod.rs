@@ -100,7 +100,9 @@ impl Scrubber<'_> {
 
     async fn heal_suspects(&mut self) {
         let known = self.broker.scrubs.damaged_ids();
-        let found = self.broker.store.take_damaged().into_iter().filter(|id| !known.contains(id));
+        let found =
+            self.broker.store.take_damaged().into_iter().chain(self.broker.scrubs.take_suspects());
+        let found = found.filter(|id| !known.contains(id));
         self.suspects.extend(found.take(SUSPECTS_MAX.saturating_sub(self.suspects.len())));
         if known.is_empty() {
             self.retry = (Instant::now(), RETRY.0);
