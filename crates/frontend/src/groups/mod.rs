@@ -17,7 +17,9 @@ use tokio::time::sleep;
 use tracing::{debug, info};
 use walrus_broker::{Broker, GROUPS_TOPIC, partition::Partition};
 use walrus_config::Config;
-use walrus_groups::Loader;
+use walrus_groups::{Loader, records::Record};
+use walrus_metadata::Metadata;
+use walrus_types::{Offset, PartitionIndex, TopicPartition};
 
 pub use self::shard::{PendingAnswer, Shard};
 pub use crate::shards::Unready;
@@ -31,6 +33,17 @@ const STOP_LOOK: Duration = Duration::from_millis(10);
 /// The groups that this node coordinates.
 pub type Groups = Shards<Shard>;
 
+/// Lowers an offset that was committed before a restore to the restored end of its partition.
+/// Otherwise the group would skip the new records that get these offsets.
+fn lower(metadata: &Metadata, place: (TopicPartition, Offset), record: &mut Record) {
+    if let Record::Offset { key, value: Some(value) } | Record::PendingOffset { key, value, .. } =
+        record
+        && let Some(end) = metadata.commit_max(place, (&key.topic, PartitionIndex(key.partition)))
+    {
+        value.offset = value.offset.min(end.0);
+    }
+}
+
 impl Coordinates for Shard {
     const TOPIC: &str = TOPIC;
 
@@ -43,10 +56,13 @@ impl Coordinates for Shard {
         partition: &'a Arc<Partition>,
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
-            let mut loader = Loader::default();
+            let (mut loader, metadata) = (Loader::default(), broker.metadata());
             let mut replay = |stored: log::Stored<'_>| {
-                records::decode(stored)
-                    .map(|record| record.into_iter().for_each(|one| loader.replay(one)))
+                if let Some(mut record) = records::decode(stored)? {
+                    lower(&metadata, (partition.id(), stored.header.base_offset), &mut record);
+                    loader.replay(record);
+                }
+                Ok(())
             };
             let log::Read { records, took_ms } = log::read(broker, partition, &mut replay).await?;
             let shard = Self::begin(broker, partition, loader);

@@ -13,6 +13,7 @@ use walrus_broker::{
 };
 use walrus_metadata::{Command, Prune};
 use walrus_raft::ProposeError;
+use walrus_replication::RollReason;
 use walrus_storage::segment::HeldFor;
 use walrus_types::{
     Offset, TimestampMs,
@@ -185,12 +186,18 @@ pub(crate) enum RewriteError {
 /// Deletes the log before `from`, after which the whole state of `records` records was committed.
 pub(crate) async fn delete_before(
     broker: &Broker,
-    partition: &Partition,
+    partition: &Arc<Partition>,
     (from, records): (Offset, usize),
 ) -> Result<(), RewriteError> {
     let marks = partition.marks();
     if marks.high_watermark < from.plus(i64::try_from(records).unwrap_or(i64::MAX)) {
         return Err(RewriteError::NotCommitted);
+    }
+    if broker.topic_by_id(partition.id().topic).is_some_and(|topic| broker.is_uploaded(&topic)) {
+        // Until the bucket has the state, a restore needs the log before it.
+        partition.begin_roll(RollReason::Operator, broker.clock.uptime());
+        broker.prune_after_upload(partition.id(), from, marks.high_watermark);
+        return Ok(());
     }
     let prune = Prune { partition: partition.id(), expected: marks.epoch, log_start: from };
     broker.raft.propose(&Command::Prune(vec![prune])).await?;

@@ -36,6 +36,7 @@ pub async fn carry_out(
         | NodeRequest::Operator
         | NodeRequest::Transaction
         | NodeRequest::TransactionTools
+        | NodeRequest::Bucket
         | NodeRequest::Compacted(_) => {
             return (
                 Answer::Failed("internal error: not a request of the text protocol".into()),
@@ -81,6 +82,7 @@ pub async fn carry_out(
         | NodeRequest::Operator
         | NodeRequest::Transaction
         | NodeRequest::TransactionTools
+        | NodeRequest::Bucket
         | NodeRequest::Compacted(_) => {
             unreachable!("rejected above")
         }

@@ -10,7 +10,10 @@ use walrus_metadata::Metadata;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::node_configs;
-use crate::{api::topics::check_config, codes::Refusal};
+use crate::{
+    api::topics::{check_config, check_together},
+    codes::Refusal,
+};
 
 /// The configs that a resource sets.
 pub(super) type Set = BTreeMap<String, String>;
@@ -34,6 +37,19 @@ impl Rules<'_> {
             Self::Topic(metadata, _) => check_config(metadata, name, value),
             Self::Node(config) => node_configs::check(config, name, value),
         }
+    }
+
+    /// Returns the changes, if the configs fit together after them.
+    fn check_all(self, set: &Set, changes: Changes) -> Result<Changes, Refusal> {
+        if let Self::Topic(metadata, defaults) = self {
+            let mut after = set.clone();
+            for (name, value) in changes.iter().cloned() {
+                after.remove(&name);
+                after.extend(value.map(|value| (name, value)));
+            }
+            check_together(metadata, defaults, &after)?;
+        }
+        Ok(changes)
     }
 
     /// The current entries of a list.
@@ -89,7 +105,7 @@ pub(super) fn replace<'a>(
         let value = rules.check(name, some(name, value)?)?;
         changes.insert(name.to_owned(), Some(value));
     }
-    Ok(changes.into_iter().collect())
+    rules.check_all(set, changes.into_iter().collect())
 }
 
 /// IncrementalAlterConfigs: changes the given configs only.
@@ -127,7 +143,7 @@ pub(super) fn alter<'a>(
         let value = value.map(|value| rules.check(name, &value)).transpose()?;
         changes.push((name.to_owned(), value));
     }
-    Ok(changes)
+    rules.check_all(set, changes)
 }
 
 fn once<'a>(seen: &mut BTreeSet<&'a str>, name: &'a str) -> Result<(), Refusal> {

@@ -46,6 +46,8 @@ use crate::{
 const ANSWER_BYTES_MAX: usize = 55 << 20;
 /// Longest wait, whatever the client requests.
 const WAIT_MAX: Duration = Duration::from_secs(300);
+/// Longest wait for the bucket, whatever the client requests (Kafka's `remote.fetch.max.wait.ms`).
+const BUCKET_WAIT_MAX: Duration = Duration::from_millis(500);
 /// The isolation level `read_committed`.
 pub(crate) const READ_COMMITTED: i8 = 1;
 
@@ -64,6 +66,7 @@ pub(super) struct Gathering {
     /// `client.rack`; empty if the client has none.
     rack: StrBytes,
     deadline: Instant,
+    bucket_deadline: Instant,
     patience: EpochDeadline,
 }
 
@@ -86,6 +89,8 @@ struct Records {
     aborted: Vec<Aborted>,
     /// The follower from which the client should read instead.
     nearer: Option<NodeId>,
+    /// The records have not arrived from the bucket in time.
+    is_late: bool,
     log_start: Offset,
 }
 
@@ -93,7 +98,7 @@ struct Records {
 struct ReadPass {
     found: Vec<PartitionRead>,
     total: usize,
-    /// The client has to hear of an error or of a nearer replica at once.
+    /// The response is due at once: for an error, a nearer replica, or a slow bucket.
     failed: bool,
     /// Memory permits for the records, held until they are sent.
     charges: Vec<OwnedSemaphorePermit>,
@@ -120,6 +125,7 @@ impl Gathering {
             bytes_max,
             committed_only: request.isolation_level == READ_COMMITTED,
             deadline: Instant::now() + wait.min(WAIT_MAX),
+            bucket_deadline: Instant::now() + BUCKET_WAIT_MAX,
             patience: EpochDeadline::new(),
         }
     }
@@ -189,7 +195,9 @@ impl Gathering {
                 Err(refusal) => (None, Err(refusal)),
             };
             match &outcome {
-                Ok(Records { nearer: Some(_), .. }) => pass.failed = true,
+                Ok(Records { nearer: Some(_), .. } | Records { is_late: true, .. }) => {
+                    pass.failed = true;
+                }
                 Ok(records) => pass.total += records.total,
                 Err(_) => pass.failed = true,
             }
@@ -263,8 +271,11 @@ impl Gathering {
         };
         let mut from = wanted.from;
         let chunk = loop {
-            let mut chunk =
-                remote_read::read_anywhere(&self.frontend, &place, from, bytes_max).await?;
+            let until = Some(self.bucket_deadline);
+            let read = remote_read::read_until(&self.frontend, &place, (from, bytes_max), until);
+            let Some(mut chunk) = read.await? else {
+                return Ok((Records { is_late: true, ..records }, None));
+            };
             if place.segment.id().revision > 0 && chunk.next < readable.high_watermark {
                 compacted::keep_records(&mut chunk);
             }

@@ -5,15 +5,19 @@
 
 mod search;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use tokio::runtime::Handle;
 use walrus_broker::{
     TopicView,
-    partition::{EpochDeadline, read::blocking, remote_read::read_anywhere},
+    partition::{
+        EpochDeadline,
+        read::blocking,
+        remote_read::{read_anywhere, search_start},
+    },
 };
 use walrus_metadata::{Feature, Partition as Chain};
-use walrus_types::{Offset, TimestampMs};
+use walrus_types::{Offset, TimestampMs, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -42,11 +46,13 @@ const EPOCH_SINCE: i16 = 4;
 enum OffsetQuery {
     /// -1: the high watermark, or the last stable offset with `read_committed`.
     Latest,
-    /// -2 and -4: the log start offset. All records are local.
+    /// -2: the log start offset.
     Earliest,
+    /// -4: the first offset that nodes have.
+    EarliestLocal,
     /// -3: the record with the greatest timestamp.
     Youngest,
-    /// -5: the last offset in tiered storage, of which there is none.
+    /// -5: the last offset of a tiered topic up to which the bucket has all.
     Tiered,
     /// The first record with this timestamp or a later one.
     At(TimestampMs),
@@ -122,33 +128,46 @@ async fn look_up(
                 label(current.0),
             )));
         }
-        OffsetQuery::Tiered => None,
+        OffsetQuery::Tiered => Some(chain.bucket_end())
+            .filter(|end| topic.config.is_tiered && *end > log_start)
+            .map(|end| FoundOffset::untimed(end.plus(-1))),
+        OffsetQuery::EarliestLocal => {
+            Some(FoundOffset::untimed(chain.local_start().max(log_start)))
+        }
         OffsetQuery::Earliest => Some(FoundOffset::untimed(log_start)),
         OffsetQuery::Youngest | OffsetQuery::At(_) if marks.high_watermark <= log_start => None,
         OffsetQuery::Youngest | OffsetQuery::At(_) => {
-            let (broker, runtime) = (Arc::clone(&frontend.broker), Handle::current());
-            let log = Log {
-                read: Box::new(move |place, from, bytes| {
-                    runtime.block_on(read_anywhere(&broker, place, from, bytes))
-                }),
-                store: frontend.store.clone(),
-                id: led.id(),
-                chain: Arc::clone(chain),
-                start: log_start,
-                end: marks.high_watermark,
-            };
-            let search = move || match asked {
-                OffsetQuery::At(at) => log.first_at(at),
-                OffsetQuery::Youngest
-                | OffsetQuery::Latest
-                | OffsetQuery::Earliest
-                | OffsetQuery::Tiered => log.youngest(),
+            let log = log_of(frontend, (led.id(), chain), log_start..marks.high_watermark);
+            let search = move || {
+                if let OffsetQuery::At(at) = asked { log.first_at(at) } else { log.youngest() }
             };
             let _turn = frontend.searches.acquire().await.expect("the semaphore is never closed");
             blocking(search).await.map_err(|why| Refusal::from(&why))?
         }
     };
     Ok(found.map(|found| (found, label(epoch_of(chain, found.offset)))))
+}
+
+fn log_of(
+    frontend: &Frontend,
+    (id, chain): (TopicPartition, &Arc<Chain>),
+    Range { start, end }: Range<Offset>,
+) -> Log {
+    let (broker, runtime) = (Arc::clone(&frontend.broker), Handle::current());
+    let (for_start, its_runtime) = (Arc::clone(&broker), runtime.clone());
+    Log {
+        read: Box::new(move |place, from, bytes| {
+            runtime.block_on(read_anywhere(&broker, place, from, bytes))
+        }),
+        search_start: Box::new(move |place, at| {
+            its_runtime.block_on(search_start(&for_start, place, at))
+        }),
+        store: frontend.store.clone(),
+        id,
+        chain: Arc::clone(chain),
+        start,
+        end,
+    }
 }
 
 /// The meaning of a timestamp. Unknown negative ones get Kafka's error code, after which clients
@@ -158,7 +177,7 @@ fn asked(timestamp: i64, version: i16) -> Result<OffsetQuery, Refusal> {
         -1 => Ok(OffsetQuery::Latest),
         -2 => Ok(OffsetQuery::Earliest),
         -3 if version >= YOUNGEST_SINCE => Ok(OffsetQuery::Youngest),
-        -4 if version >= LOCAL_SINCE => Ok(OffsetQuery::Earliest),
+        -4 if version >= LOCAL_SINCE => Ok(OffsetQuery::EarliestLocal),
         -5 if version >= TIERED_SINCE => Ok(OffsetQuery::Tiered),
         at if at >= 0 => Ok(OffsetQuery::At(TimestampMs(at))),
         other => Err(Refusal::new(

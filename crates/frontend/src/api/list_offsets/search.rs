@@ -47,6 +47,10 @@ impl FoundOffset {
 pub(super) type Read =
     Box<dyn Fn(&ReadSource, Offset, usize) -> Result<Chunk, FetchFailure> + Send>;
 
+/// The offset at which a search for a timestamp can begin in a segment that is elsewhere. It blocks.
+pub(super) type SearchStart =
+    Box<dyn Fn(&ReadSource, TimestampMs) -> Result<Offset, FetchFailure> + Send>;
+
 /// The part of a partition that clients can read.
 pub(super) struct Log {
     pub(super) store: Store,
@@ -57,6 +61,7 @@ pub(super) struct Log {
     /// The high watermark.
     pub(super) end: Offset,
     pub(super) read: Read,
+    pub(super) search_start: SearchStart,
 }
 
 impl Log {
@@ -92,6 +97,8 @@ impl Log {
             }
             // The batch lies below the log start, or has no such record: search those after it.
             next = from.max(header.end());
+        } else {
+            next = next.max((self.search_start)(&place, at)?);
         }
         let mut found = None;
         self.walk(&place, next, &mut |header, batch| {

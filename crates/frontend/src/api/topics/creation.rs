@@ -19,7 +19,7 @@ use walrus_wire::kafka_protocol::{
 
 use super::{
     place::{self, PLACEMENT_RETRIES_MAX, PartitionsToPlace},
-    plan::{PlannedTopic, Planner},
+    plan::{PlannedTopic, Planner, check_together},
 };
 use crate::codes::Refusal;
 
@@ -105,7 +105,10 @@ pub(super) async fn create(
         let planned = if twice.contains_key(&topic.name) {
             Err(Refusal::invalid("Duplicate topic name."))
         } else {
-            planner.plan(topic)
+            planner.plan(topic).and_then(|planned| {
+                check_together(&metadata, broker.topic_defaults(), &planned.configs)
+                    .map(|()| planned)
+            })
         };
         match planned {
             Ok(planned) => {

@@ -18,5 +18,5 @@ pub use self::{
     creation::{create_with_defaults, find_or_create},
     delete::begin as delete,
     names::{check as check_name, is_internal},
-    plan::check_config,
+    plan::{check_config, check_together},
 };

@@ -243,6 +243,16 @@ fn check_configs(
     Ok(configs)
 }
 
+/// Checks that all configs of a topic fit together. `defaults` are those of the node.
+pub fn check_together(
+    metadata: &Metadata,
+    defaults: &topic_config::TopicConfig,
+    set: &BTreeMap<String, String>,
+) -> Result<(), Refusal> {
+    let problem = defaults.with(set).tiering_problem(metadata.bucket().is_some());
+    problem.map_or(Ok(()), |why| Err(Refusal::new(ResponseError::InvalidConfig, why)))
+}
+
 /// Checks one topic config, and returns its value as it is stored.
 pub fn check_config(metadata: &Metadata, name: &str, value: &str) -> Result<String, Refusal> {
     let value = topic_config::check(name, value).map_err(|refusal| Refusal::from(&refusal))?;

@@ -161,7 +161,8 @@ impl Written {
             Ok(whole.read(from, place.end, bytes)?)
         });
         let id = self.holders().pop().unwrap();
-        Log { store: self.store.clone(), id, chain, start, end: Offset(end), read }
+        let search_start: SearchStart = Box::new(|place, _| Ok(place.segment.id().base));
+        Log { store: self.store.clone(), id, chain, start, end: Offset(end), read, search_start }
     }
 
     #[track_caller]
