@@ -60,6 +60,7 @@ fn read(operator: &Operator) -> NodeFacts {
         compaction: Some(operator.compactions.view()),
         direct: Some(stats.direct),
         scrub: Some(operator.scrubs.view()),
+        bucket: operator.archive.view(),
         throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
     }
 }

@@ -1,6 +1,8 @@
 //! The state of the node's parts, for a scrape.
 
-use walrus_admin::{compaction::CompactionView, scrub::ScrubView, transaction::TransactionsView};
+use walrus_admin::{
+    bucket::BucketView, compaction::CompactionView, scrub::ScrubView, transaction::TransactionsView,
+};
 use walrus_storage::{store::DirectStats, wal::WalStats};
 use walrus_types::{NodeId, PartitionIndex};
 
@@ -58,6 +60,7 @@ pub struct NodeFacts {
     pub compaction: Option<CompactionView>,
     pub direct: Option<DirectStats>,
     pub scrub: Option<ScrubView>,
+    pub bucket: Option<BucketView>,
     /// How often each quota was exceeded, by its name.
     pub throttled: Vec<(&'static str, u64)>,
 }

@@ -6,6 +6,7 @@
 //! are those of Prometheus' own libraries. Released names stay: a replaced one becomes
 //! [`Family::old`].
 
+mod bucket;
 mod clients;
 mod cluster;
 mod ecosystem;
@@ -104,7 +105,7 @@ impl Family {
 }
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 12] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 13] = [
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
     ("Write-ahead log", storage::WAL),
@@ -116,6 +117,7 @@ pub(super) const SUBJECTS: [(&str, &[Family]); 12] = [
     ("Transactions", ecosystem::TRANSACTIONS),
     ("Compaction", ecosystem::COMPACTION),
     ("Quotas", ecosystem::QUOTAS),
+    ("Bucket", bucket::BUCKET),
     ("Process", cluster::PROCESS),
 ];
 

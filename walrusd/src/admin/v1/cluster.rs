@@ -52,6 +52,7 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
         hanging: operator.map(transactions::hanging).unwrap_or_default(),
         damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
+        bucket_problem: operator.and_then(|operator| operator.archive.problem()),
     }
 }
 

@@ -9,6 +9,7 @@
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `groups.rs`, `clients.rs` | `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
+//! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `playbooks/` | `/v1/playbooks` |
 //! | `users.rs`, `rules.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules` |
@@ -19,6 +20,7 @@
 //! of requests and responses, `crate::operations` for changes.
 
 mod answer;
+mod bucket;
 mod changes;
 mod clients;
 mod cluster;
@@ -47,7 +49,7 @@ use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
 /// All routes, for the error response of unknown paths.
-pub(super) const ROUTES: [&str; 43] = [
+pub(super) const ROUTES: [&str; 46] = [
     "GET /v1/self",
     "GET /v1/self/vitals",
     "GET /v1/snapshot",
@@ -72,6 +74,9 @@ pub(super) const ROUTES: [&str; 43] = [
     "GET /v1/clients",
     "GET /v1/gc",
     "POST /v1/gc/resume",
+    "GET /v1/bucket",
+    "POST /v1/bucket/tasks",
+    "GET /v1/bucket/tasks/{task}",
     "GET /v1/raft",
     "POST /v1/plans",
     "GET /v1/plans/{plan}",
@@ -122,6 +127,9 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/clients", get(clients::list))
         .route("/v1/gc", get(gc::status))
         .route("/v1/gc/resume", post(gc::resume))
+        .route("/v1/bucket", get(bucket::status))
+        .route("/v1/bucket/tasks", post(bucket::start))
+        .route("/v1/bucket/tasks/{task}", get(bucket::task))
         .route("/v1/raft", get(raft::status))
         .route("/v1/plans", post(operations::plan))
         .route("/v1/plans/{plan}", get(operations::planned))

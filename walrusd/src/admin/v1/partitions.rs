@@ -189,6 +189,7 @@ fn link(segment: Segment<'_>, open: Option<node_stats::Open>) -> partition::Segm
         members: segment.replicas().iter().map(|member| member.node).collect(),
         reason: segment.reason().to_string(),
         digest,
+        in_bucket: matches!(segment, Segment::Sealed(_, sealed) if sealed.folder > 0),
     };
     if link.open
         && let Some(open) = open.filter(|open| open.epoch == key.epoch)

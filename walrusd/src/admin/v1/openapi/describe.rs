@@ -137,6 +137,7 @@ impl Route {
                 "plan" => "plan id: 12 hex digits",
                 "operation" => "operation id",
                 "run" => "run number",
+                "task" => "the `id` of a task",
                 "user" => "user name",
                 "token" => "name of a token",
                 other => panic!("describe the path parameter {other} here"),

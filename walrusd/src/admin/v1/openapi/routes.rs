@@ -1,6 +1,7 @@
 //! Describes each route of `ROUTES`: parameters, request body and response.
 
 use walrus_admin::{
+    bucket::{BucketStatus, BucketTask, TaskRequest},
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     connection::ClientList,
     event::EventList,
@@ -99,6 +100,9 @@ fn of_the_cluster() -> Vec<Route> {
             .returns::<ClientList>(),
         Route::get("/v1/gc", "Segment deletion on every node: done, pending and blocked").returns::<GcStatus>(),
         Route::post("/v1/gc/resume", "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock is right").takes::<ResumeRequest>().returns::<Resumed>(),
+        Route::get("/v1/bucket", "What the bucket has, and what a loss of all nodes would cost").returns::<BucketStatus>(),
+        Route::post("/v1/bucket/tasks", "Starts a task on this node: adds, checks or verifies a bucket, restores, forks or purges").takes::<TaskRequest>().returns::<BucketTask>(),
+        Route::get("/v1/bucket/tasks/{task}", "The progress or the result of a task of this node").returns::<BucketTask>(),
         Route::get("/v1/raft", "The metadata quorum as this node sees it").returns::<RaftStatus>(),
         Route::post("/v1/plans", "Plans a change: returns its effects and changes nothing").takes::<Wanted>().returns::<Plan>(),
         Route::get("/v1/plans/{plan}", "A plan that can still be run").returns::<Plan>(),

@@ -1,0 +1,64 @@
+//! Starts the task that an operator has requested.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use walrus_admin::{
+    ApiError, Code,
+    bucket::{BucketTask, TaskRequest},
+};
+use walrus_broker::archive::ArchiveError;
+use walrus_metadata::Feature;
+
+use super::{
+    check, fork, restore,
+    task::{Failed, Task},
+    verify,
+};
+use crate::operator::Operator;
+
+pub(crate) fn start(
+    operator: &Arc<Operator>,
+    request: TaskRequest,
+) -> Result<BucketTask, ApiError> {
+    if !operator.metadata().features().allows(Feature::Bucket) {
+        let why = "a bucket needs a finished upgrade: nodes of the previous version do not know it";
+        return Err(ApiError::new(Code::OlderNodes, why).hint("walrusctl cluster features"));
+    }
+    let (task, runs) = (operator.bucket_tasks.add()?, Arc::clone(operator));
+    let shown = task.shown();
+    operator.tasks.spawn("bucket task", async move {
+        let work = async {
+            let _turn = runs.bucket_tasks.turn.lock().await;
+            carry_out(&runs, &task, request).await
+        };
+        task.end(tokio::select! {
+            result = work => result,
+            () = runs.draining() => Err(ArchiveError::local("the node stops").into()),
+        });
+    });
+    Ok(shown)
+}
+
+async fn carry_out(
+    operator: &Arc<Operator>,
+    task: &Task,
+    request: TaskRequest,
+) -> Result<(), Failed> {
+    let broker = &operator.broker;
+    match request {
+        TaskRequest::Add { url } => check::add(operator, task, &url).boxed().await,
+        TaskRequest::Check { url } => check::check(operator, task, url.as_deref()).boxed().await,
+        TaskRequest::Verify { all } => verify::run(broker, task, all).boxed().await,
+        TaskRequest::Restore { url, cluster, at_ms, verify, take_over, hold_ms, only_plan } => {
+            let wanted =
+                restore::Wanted { cluster, at: at_ms, verify, take_over, hold_ms, only_plan };
+            restore::run(operator, task, &url, wanted).boxed().await
+        }
+        TaskRequest::Fork { source, name, deleted, at_ms, only_plan } => {
+            let wanted = fork::Wanted { source, name, deleted, at: at_ms, only_plan };
+            fork::run(broker, task, wanted).boxed().await
+        }
+        TaskRequest::Purge { topic } => fork::purge(broker, task, &topic).boxed().await,
+    }
+}

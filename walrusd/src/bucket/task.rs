@@ -1,0 +1,122 @@
+//! The tasks of this node, with their progress and results.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use parking_lot::Mutex;
+use walrus_admin::{
+    ApiError, Code,
+    bucket::{BucketTask, RestorePlan},
+};
+use walrus_broker::archive::ArchiveError;
+use walrus_bucket::BucketError;
+use walrus_metadata::BucketRefusal;
+use walrus_raft::ProposeError;
+
+/// The tasks that a node remembers. It refuses new ones while as many are running.
+const TASKS_MAX: usize = 16;
+const NOTES_MAX: usize = 100;
+
+#[derive(Debug, Default)]
+pub(crate) struct BucketTasks {
+    all: Mutex<VecDeque<Task>>,
+    /// Tasks run one after the other.
+    pub(super) turn: tokio::sync::Mutex<()>,
+}
+
+impl BucketTasks {
+    pub(super) fn add(&self) -> Result<Task, ApiError> {
+        let mut all = self.all.lock();
+        if all.len() == TASKS_MAX {
+            let busy = || ApiError::new(Code::Busy, "too many tasks wait for the bucket");
+            let ended = all.iter().position(|task| task.0.lock().ended).ok_or_else(busy)?;
+            all.remove(ended);
+        }
+        let (id, step) = (rand::random(), "waiting for other tasks".into());
+        let task = Task(Arc::new(Mutex::new(BucketTask { id, step, ..BucketTask::default() })));
+        all.push_back(task.clone());
+        Ok(task)
+    }
+
+    pub(crate) fn get(&self, id: u32) -> Option<BucketTask> {
+        self.all.lock().iter().find(|task| task.0.lock().id == id).map(Task::shown)
+    }
+}
+
+/// Clones share the task.
+#[derive(Debug, Clone)]
+pub(super) struct Task(Arc<Mutex<BucketTask>>);
+
+impl Task {
+    pub(super) fn shown(&self) -> BucketTask {
+        self.0.lock().clone()
+    }
+
+    /// Begins a step of `total` parts.
+    pub(super) fn step(&self, step: &str, total: usize) {
+        let mut task = self.0.lock();
+        (task.step, task.done, task.total) = (step.into(), 0, total as u64);
+    }
+
+    pub(super) fn advance(&self) {
+        self.0.lock().done += 1;
+    }
+
+    pub(super) fn note(&self, note: impl Into<String>) {
+        let notes = &mut self.0.lock().notes;
+        match notes.len() {
+            ..NOTES_MAX => notes.push(note.into()),
+            NOTES_MAX => notes.push("further findings are not listed".into()),
+            _ => {}
+        }
+    }
+
+    pub(super) fn set_plan(&self, plan: RestorePlan) {
+        self.0.lock().plan = Some(plan);
+    }
+
+    pub(super) fn end(&self, result: Result<(), Failed>) {
+        let mut task = self.0.lock();
+        (task.ended, task.error) = (true, result.err().map(|Failed(why)| why));
+    }
+}
+
+/// Why a task has failed.
+#[derive(Debug)]
+pub(super) struct Failed(pub(super) ApiError);
+
+impl Failed {
+    pub(super) fn new(code: Code, why: impl Into<String>, next: &str) -> Self {
+        Self(ApiError::new(code, why).hint(next))
+    }
+}
+
+impl From<ArchiveError> for Failed {
+    fn from(why: ArchiveError) -> Self {
+        let text = why.to_string();
+        match why {
+            ArchiveError::NoBucket => Self::new(Code::Refused, text, "walrusctl bucket add URL"),
+            ArchiveError::Refused(BucketRefusal::HasTopics { .. }) => {
+                Self::new(Code::Refused, text, "start empty nodes with walrusd --await-restore")
+            }
+            ArchiveError::Propose(ProposeError::Unknown) => Self::new(
+                Code::Unknown,
+                text,
+                "see whether it has happened: walrusctl bucket status, walrusctl topic list",
+            ),
+            ArchiveError::Store(BucketError::Setup(_) | BucketError::Refused { .. })
+            | ArchiveError::Damaged { .. }
+            | ArchiveError::TakenOver(_)
+            | ArchiveError::Propose(ProposeError::NotFinalised { .. })
+            | ArchiveError::Refused(_) => Self(ApiError::new(Code::Refused, text)),
+            ArchiveError::Store(_) | ArchiveError::Local(_) | ArchiveError::Propose(_) => {
+                Self::new(Code::Unavailable, text, "run the command again")
+            }
+        }
+    }
+}
+
+impl From<BucketError> for Failed {
+    fn from(why: BucketError) -> Self {
+        ArchiveError::from(why).into()
+    }
+}
