@@ -4,6 +4,7 @@
 //!  server ────── start, serve, stop
 //!  startup ───── finds the cluster, opens metadata and log
 //!  operator ──── lag of groups, node stats, operations, events
+//!  bucket ────── checks of a bucket, restores, forks
 //!  admin ─────── the admin port: health, metrics, /v1
 //!  tools ─────── walrusd storage: selftest, inspect, verify, dump
 //!  ───────────────────────────────────────────────
@@ -19,6 +20,7 @@ mod ask;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;
+mod bucket;
 mod certificates;
 pub mod data_dir;
 pub mod events;

@@ -207,6 +207,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         busiest: Some(busiest(operator, now)),
         security: Some(security(operator)),
         transactions: Some(transactions::view(operator)),
+        bucket: operator.archive.view(),
     }
 }
 

@@ -9,8 +9,8 @@ use walrus_broker::tasks::Tasks;
 use walrus_frontend::Frontend;
 
 use crate::{
-    certificates::Certificates, events, lag::Lags, node_stats::StatsCache, operations::Operations,
-    transactions::Held,
+    bucket::task::BucketTasks, certificates::Certificates, events, lag::Lags,
+    node_stats::StatsCache, operations::Operations, transactions::Held,
 };
 
 /// A node that serves clients and operators.
@@ -26,6 +26,8 @@ pub struct Operator {
     pub node_stats: StatsCache,
     /// Plans and long-running operations.
     pub operations: Operations,
+    /// Checks, restores and forks.
+    pub(crate) bucket_tasks: BucketTasks,
     /// Changes of the cluster.
     pub events: events::Log,
     /// The tasks of the node, which end before it stops.
@@ -56,6 +58,7 @@ impl Operator {
             held: Held::default(),
             node_stats: StatsCache::default(),
             operations: Operations::default(),
+            bucket_tasks: BucketTasks::default(),
             events: events::Log::default(),
             tasks,
             certificates,

@@ -15,7 +15,7 @@ use walrus_frontend::{ServesOperators, text::forwarded};
 use walrus_types::NodeId;
 
 use crate::{
-    features, lag, node_stats,
+    bucket, features, lag, node_stats,
     operations::{self, removal},
     operator::Operator,
     transactions,
@@ -59,6 +59,7 @@ async fn carry_out(
         NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
+        NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
         NodeRequest::Transaction => {
             return operator.transactions.answer(&operator, &operator.groups, &payload).await;
         }

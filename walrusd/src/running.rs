@@ -20,7 +20,7 @@ use walrus_frontend::{
     net::{listener, local_endpoint::ListenerId},
     text::Queues,
 };
-use walrus_metadata::NodeState;
+use walrus_metadata::{Metadata, NodeState};
 
 use crate::{
     admin::{AdminServer, Health},
@@ -210,6 +210,8 @@ fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
     tasks.spawn("monitor", controller::monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", walrus_broker::compaction::run(Arc::clone(broker)));
     tasks.spawn("scrubber", walrus_broker::scrub::run(Arc::clone(broker)));
+    tasks.spawn("backup", walrus_broker::backup::run(Arc::clone(broker)));
+    tasks.spawn("inherited transactions", crate::bucket::inherited::run(Arc::clone(operator)));
     tasks.spawn("groups", Arc::clone(frontend).run_groups());
     tasks.spawn("transactions", Arc::clone(frontend).run_transactions());
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
@@ -231,6 +233,11 @@ type ClientPort = (ListenerId, TcpListener);
 
 /// Accepts clients on all listeners, with common limits.
 async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks) {
+    let is_restored = |it: &Arc<Metadata>| it.topics_total() > 0 || it.bucket().is_some();
+    if frontend.config.cluster.await_restore && !is_restored(&frontend.metadata()) {
+        info!("clients wait for walrusctl cluster restore");
+        drop(frontend.raft.watch().wait_for(is_restored).await);
+    }
     let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
     join_all(clients.iter().map(|port| accept_at(port, &admission, (frontend, tasks)))).await;
 }

@@ -131,7 +131,8 @@ pub fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> C
                 census.segments.leaderless += 1;
                 found.leaderless.note(*index, states.absent(&chain.open().replicas));
             }
-            for segment in chain.chain() {
+            // Segments that only the bucket has need no replica.
+            for segment in chain.chain().filter(|segment| segment.is_local()) {
                 let needs = count(&mut census, &states, segment, (target, least));
                 for (is_needed, places) in [
                     (needs.insync, &mut found.below_min_insync),

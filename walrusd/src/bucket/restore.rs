@@ -1,0 +1,193 @@
+//! Restores a cluster from the bucket alone, into one that has no topics.
+//!
+//! Plan, take the claims, store the tails, then one change of the metadata. A crash before that
+//! change leaves claims and objects, with which the next attempt goes on.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_admin::{Code, event::Severity};
+use walrus_backup::{
+    names::{self, Object},
+    restore::{Adoption, PRODUCER_JUMP, newest_folders},
+};
+use walrus_broker::{
+    TRANSACTIONS_TOPIC,
+    archive::{ArchiveError, claims},
+    backup::{common::propose, contents},
+    node_events,
+};
+use walrus_bucket::{Bucket, BucketError};
+use walrus_metadata::{BucketChange, BucketRefusal, Restore, Topic};
+use walrus_types::{ClusterId, ProducerId, TimestampMs, time::Span};
+
+use super::{
+    adopt::adopt,
+    check,
+    survey::{Survey, newest_snapshot},
+    task::{Failed, Task},
+    verify,
+};
+use crate::operator::Operator;
+
+/// A cluster whose last sign of life is younger may still run.
+const ALIVE_MS: i64 = 300_000;
+
+/// See `TaskRequest::Restore`.
+pub(super) struct Wanted {
+    pub(super) cluster: Option<String>,
+    pub(super) at: Option<TimestampMs>,
+    pub(super) verify: bool,
+    pub(super) take_over: bool,
+    pub(super) hold_ms: u32,
+    pub(super) only_plan: bool,
+}
+
+pub(super) async fn run(
+    operator: &Arc<Operator>,
+    task: &Task,
+    url: &str,
+    wanted: Wanted,
+) -> Result<(), Failed> {
+    if !wanted.only_plan {
+        check_empty(operator)?;
+    }
+    let bucket = operator.archive.open(url.parse()?)?;
+    let source = source(&bucket, wanted.cluster.as_deref()).await?;
+    if let Some(ago) = last_sign_of_life(operator, &bucket, source).await? {
+        let why = format!("cluster {source} wrote to the bucket {ago} ago, and may still run");
+        if !wanted.take_over && !wanted.only_plan {
+            let next = "make sure that it is gone, then add --take-over: it stops using the bucket";
+            return Err(Failed::new(Code::Refused, why, next));
+        }
+        task.note(format!("The restore needs --take-over: {why}."));
+    }
+    let snapshot = newest_snapshot(task, (&bucket, source), wanted.at, |_| true).await?;
+    let snapshot = snapshot.ok_or_else(|| {
+        Failed::new(
+            Code::NotFound,
+            format!("cluster {source} has no intact snapshot"),
+            "check the URL",
+        )
+    })?;
+    let is_wanted = |topic: &Topic| *topic.name != *TRANSACTIONS_TOPIC;
+    let mut survey = Survey::take((task, &bucket), snapshot, wanted.at, is_wanted).await?;
+    if wanted.verify {
+        discard_damaged(task, &mut survey).await?;
+    }
+    if wanted.only_plan {
+        task.set_plan(survey.shown(&survey.plan()));
+        return Ok(());
+    }
+    check::try_nodes(operator, task, &bucket).await?;
+    carry_out(operator, task, survey, wanted.hold_ms).await?;
+    let what = format!("an operator restored cluster {source} from {}", bucket.url());
+    tracing::info!("{what}");
+    node_events::add_own(&operator.broker, Severity::Info, what);
+    Ok(())
+}
+
+fn check_empty(operator: &Operator) -> Result<(), ArchiveError> {
+    let metadata = operator.metadata();
+    if let Some(topic) = metadata.topics().next() {
+        return Err(BucketRefusal::HasTopics { example: topic.name.to_string() }.into());
+    }
+    metadata.bucket().map_or(Ok(()), |it| Err(BucketRefusal::HasOne { url: it.url.clone() }.into()))
+}
+
+/// The cluster that was named, or the only one that no other has taken over.
+async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Failed> {
+    let mut folders = Vec::new();
+    for folder in bucket.folders().await?.iter().filter_map(|name| ClusterId::parse(name)) {
+        if !contents::snapshots(bucket, folder).await?.is_empty() {
+            folders.push((folder, claims::highest(bucket, folder).await?.map(|claim| claim.owner)));
+        }
+    }
+    let all: Vec<_> = folders.iter().map(|(folder, _)| folder.to_string()).collect();
+    let found = match named {
+        Some(named) => ClusterId::parse(named).filter(|_| all.iter().any(|one| one == named)),
+        None => <[ClusterId; 1]>::try_from(newest_folders(&folders)).ok().map(|[only]| only),
+    };
+    found.ok_or_else(|| match all[..] {
+        [] => Failed::new(
+            Code::NotFound,
+            format!("{} has no cluster", bucket.url()),
+            "give the URL that walrusctl bucket add got",
+        ),
+        _ => Failed::new(
+            Code::NotFound,
+            format!("{} has these clusters: {}", bucket.url(), all.join(", ")),
+            "choose one with --cluster",
+        ),
+    })
+}
+
+/// How long ago the source, or the cluster that has taken it over, wrote, if that is recent.
+async fn last_sign_of_life(
+    operator: &Operator,
+    bucket: &Bucket,
+    source: ClusterId,
+) -> Result<Option<Span>, ArchiveError> {
+    let owner = claims::highest(bucket, source).await?.map_or(source, |claim| claim.owner);
+    let at = match bucket.head(&names::alive(owner)).await {
+        Err(BucketError::NotFound(_)) => return Ok(None),
+        other => other?.at,
+    };
+    let ago_ms = operator.clock.now().0.saturating_sub(at.0).max(0);
+    Ok((ago_ms < ALIVE_MS).then(|| Span(ago_ms.unsigned_abs())))
+}
+
+/// Without a damaged object the plan may take others, which are then read too.
+async fn discard_damaged(task: &Task, survey: &mut Survey) -> Result<(), ArchiveError> {
+    let mut read = BTreeSet::new();
+    loop {
+        let planned = survey.plan();
+        let sealed = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.sealed);
+        let unread = sealed.filter(|(name, _)| read.insert(*name));
+        let unread: Vec<_> = unread
+            .map(|(name, one)| Object { name: *name, end: one.end, bytes: one.bytes })
+            .collect();
+        if unread.is_empty() {
+            return Ok(());
+        }
+        for name in verify::damaged(task, &survey.bucket, &unread).await? {
+            survey.discard(&name);
+        }
+    }
+}
+
+async fn carry_out(
+    operator: &Operator,
+    task: &Task,
+    mut survey: Survey,
+    hold_ms: u32,
+) -> Result<(), ArchiveError> {
+    let (me, snapshot) = (operator.identity.cluster, Arc::clone(&survey.snapshot));
+    let mut folders = snapshot.bucket().ok_or(ArchiveError::NoBucket)?.folders.clone();
+    // Every restore from the source has taken a claim, and its clients have seen its epochs.
+    let mut restores = 0;
+    for folder in &folders {
+        restores = claims::take(&survey.bucket, *folder, me).await?.saturating_sub(1).max(1);
+    }
+    claims::take(&survey.bucket, me, me).await?;
+    folders.push(me);
+    let hold_until = Some(TimestampMs(operator.clock.now().0 + i64::from(hold_ms)));
+    let bucket =
+        walrus_metadata::Bucket { url: survey.bucket.url().to_string(), folders, hold_until };
+    let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
+    let how = Adoption { restore: bucket.own_number(), jumps };
+    let same = |topic: &Topic| (topic.id, topic.name.to_string());
+    let topics = adopt((operator, task), &mut survey, (how, how.restore), same).await?;
+    task.step("changing the metadata", 0);
+    let next_producer =
+        snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
+    let restore = Restore {
+        bucket,
+        topics,
+        configs: snapshot.cluster_configs().clone(),
+        security: (**snapshot.security()).clone(),
+        quotas: snapshot.quotas().clone(),
+        next_producer: ProducerId(next_producer),
+        epoch_floor: how.epoch_after(snapshot.epoch_after_all()),
+    };
+    propose(operator, BucketChange::Restore(Box::new(restore))).await
+}
