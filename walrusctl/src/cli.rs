@@ -1,5 +1,6 @@
 //! The command line: nouns, verbs, flags. Doc comments are the help text.
 
+mod bucket;
 mod client;
 mod cluster;
 mod completions;
@@ -28,6 +29,7 @@ use walrus_admin::Endpoint;
 use walrus_types::{NodeId, OperationId};
 
 pub use self::{
+    bucket::{Bucket, FromBucket, Restore},
     client::Client,
     cluster::{Cluster, Upgrade},
     completions::{Complete, Shells},
@@ -169,7 +171,7 @@ pub struct Args {
 /// Kafka's tools set the configs of a topic with `--config`.
 fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(text);
-    if text.contains('=') && !path.exists() {
+    if text.contains('=') && !path.is_file() {
         return Err(
             "--config names the file with the contexts; set a config with --set NAME=VALUE",
         );
@@ -217,7 +219,7 @@ Examples:
   walrusctl consume orders --group import --format json >> orders.json
       What this group has not read yet; the next run continues from there")]
     Consume(Consume),
-    /// Check the health and status of the cluster, and upgrade it
+    /// Check the health and status of the cluster, upgrade and restore it
     Cluster {
         #[command(subcommand)]
         verb: Cluster,
@@ -246,6 +248,11 @@ Examples:
     Group {
         #[command(subcommand)]
         verb: Group,
+    },
+    /// Keep segments and backups in object storage
+    Bucket {
+        #[command(subcommand)]
+        verb: Bucket,
     },
     /// Show and abort transactions
     Txn {

@@ -3,7 +3,10 @@
 use clap::Subcommand;
 use walrus_admin::Endpoint;
 
-use super::order::{Consent, Follow};
+use super::{
+    bucket::Restore,
+    order::{Consent, Follow},
+};
 
 /// `walrusctl cluster`.
 #[derive(Debug, Subcommand)]
@@ -40,6 +43,16 @@ Example:
         #[command(flatten)]
         follow: Follow,
     },
+    /// Get topics, groups, users and rules back from a bucket, into a cluster without topics
+    ///
+    /// Shows the plan first. Offsets stay the same, and no segment is downloaded. Start the new nodes
+    /// with walrusd --await-restore, so that clients wait until the restore is complete.
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster restore s3://backups/walrus --plan
+  walrusctl cluster restore s3://backups/walrus --take-over --yes
+  walrusctl cluster restore file:///mnt/backup --at 2026-01-31T08:00:00Z")]
+    Restore(Restore),
     /// Show nodes, partitions, replicas and the metadata quorum
     #[command(after_help = "\
 Examples:

@@ -3,6 +3,7 @@
 use clap::Subcommand;
 
 use super::{
+    bucket::FromBucket,
     kafka::{Bootstrap, topic},
     order::Consent,
 };
@@ -121,12 +122,53 @@ Examples:
         /// Topic names
         #[arg(value_name = "TOPIC", value_parser = topic, required = true)]
         topics: Vec<String>,
+        /// Also delete the records from the bucket now; no undelete is possible then
+        #[arg(long)]
+        purge: bool,
         /// Confirmation and dry run.
         #[command(flatten)]
         consent: Consent,
         /// Address of the client port.
         #[command(flatten)]
         bootstrap: Bootstrap,
+    },
+    /// Get a deleted topic back from the bucket
+    ///
+    /// It stays there for bucket.window-ms, a day by default. Its records keep their offsets. The
+    /// committed offsets of groups do not come back.
+    #[command(after_help = "\
+Examples:
+  walrusctl topic undelete orders --plan
+  walrusctl topic undelete orders --as orders-old --yes")]
+    Undelete {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// Another name for it
+        #[arg(long = "as", value_name = "TOPIC", value_parser = topic)]
+        name: Option<String>,
+        /// Time and confirmation.
+        #[command(flatten)]
+        how: FromBucket,
+    },
+    /// Create a topic with the records that the bucket has of another one, without copying them
+    ///
+    /// The new topic has the same partitions, offsets and configs. From then on the two are
+    /// independent.
+    #[command(after_help = "\
+Examples:
+  walrusctl topic fork orders orders-test
+  walrusctl topic fork orders orders-before --at 2h --yes")]
+    Fork {
+        /// The topic that has the records
+        #[arg(value_name = "SOURCE", value_parser = topic)]
+        source: String,
+        /// The new topic
+        #[arg(value_name = "NEW", value_parser = topic)]
+        name: String,
+        /// Time and confirmation.
+        #[command(flatten)]
+        how: FromBucket,
     },
 }
 

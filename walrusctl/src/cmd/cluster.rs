@@ -34,6 +34,7 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
             let status: ClusterStatus = client.get("/v1/cluster").await?;
             console.show(&status, status_text)
         }
+        Cluster::Restore(what) => super::bucket::restore(what, client, console).await,
         Cluster::Features => features::show(client, console).await,
         Cluster::Upgrade { verb: Upgrade::Finish { consent } } => {
             features::finish(client, console, consent).await

@@ -1,6 +1,7 @@
 //! The commands, one file per noun.
 
 mod addresses;
+mod bucket;
 mod client;
 mod cluster;
 pub(crate) mod completions;
@@ -83,6 +84,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Group { verb: Group::Delete { group, consent, bootstrap } } => {
             group::delete(client, console, (&group, &bootstrap), consent).await
         }
+        Command::Bucket { verb } => bucket::run(verb, client, console).await,
         Command::Txn { verb } => txn::run(verb, client, console).await,
         Command::Client { verb: cli::Client::List { node, limit } } => {
             client::list(client, console, node, limit).await

@@ -78,7 +78,13 @@ fn chain_text(chain: &Chain) -> String {
                 segment.end.map_or_else(String::new, |end| end.to_string()),
                 segment.bytes.map_or_else(String::new, bytes),
                 segment.leader.to_string(),
-                list(&segment.members),
+                list(
+                    segment
+                        .members
+                        .iter()
+                        .map(ToString::to_string)
+                        .chain(segment.in_bucket.then(|| "bucket".into())),
+                ),
                 segment.reason.clone(),
             ]
         })

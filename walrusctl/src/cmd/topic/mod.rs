@@ -8,7 +8,7 @@ use walrus_client::Client;
 use walrus_kafka::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
 use self::show::{Change, Described, Listed};
-use super::kafka::connect;
+use super::{bucket, kafka::connect};
 use crate::{
     cli::{ConfigChanges, Consent, Topic},
     consent::confirm,
@@ -63,9 +63,20 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             let kafka = connect(client, &bootstrap).await?;
             add_partitions(&kafka, console, &topic, to, consent).await
         }
-        Topic::Delete { topics, consent, bootstrap } => {
+        Topic::Delete { topics, purge, consent, bootstrap } => {
             let kafka = connect(client, &bootstrap).await?;
-            delete(&kafka, console, &topics, consent).await
+            delete(&kafka, console, &topics, consent).await?;
+            for topic in topics.into_iter().filter(|_| purge && !consent.dry_run) {
+                bucket::purge(client, console, topic).await?;
+            }
+            Ok(())
+        }
+        Topic::Undelete { topic, name, how } => {
+            bucket::fork(client, console, (&topic, name.as_ref().unwrap_or(&topic), true), how)
+                .await
+        }
+        Topic::Fork { source, name, how } => {
+            bucket::fork(client, console, (&source, &name, false), how).await
         }
     }
 }

@@ -1,0 +1,118 @@
+//! The command lines of `walrusctl bucket`, `cluster restore`, `topic fork` and `topic undelete`.
+
+use std::time::{Duration, SystemTime};
+
+use clap::Subcommand;
+use walrus_types::TimestampMs;
+
+use super::{consume::Start, kafka::topic, order::Consent};
+use crate::pace::duration;
+
+/// `walrusctl bucket`.
+#[derive(Debug, Subcommand)]
+pub enum Bucket {
+    /// Check a bucket, and upload all topics to it from now on
+    ///
+    /// The nodes take the credentials from their environment. A cluster has one bucket, which cannot
+    /// be removed again.
+    #[command(after_help = "\
+Examples:
+  walrusctl bucket add s3://backups/walrus
+  walrusctl bucket add file:///mnt/backup --yes")]
+    Add {
+        /// s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///FOLDER that
+        /// all nodes share
+        url: String,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Show what the bucket has, and what a loss of all nodes would cost now
+    #[command(after_help = "\
+Examples:
+  walrusctl bucket status
+  walrusctl bucket status -o json | jq .exposed")]
+    Status,
+    /// Try what the store does, from every node, and show the rules that the bucket needs
+    #[command(after_help = "\
+Examples:
+  walrusctl bucket check
+  walrusctl bucket check s3://backups/walrus")]
+    Check {
+        /// Another bucket than that of the cluster
+        url: Option<String>,
+    },
+    /// Rehearse a restore, and compare a sample of segments with their digests
+    ///
+    /// Damaged or missing segments are uploaded again if a node has them.
+    #[command(after_help = "\
+Examples:
+  walrusctl bucket verify
+  walrusctl bucket verify --all")]
+    Verify {
+        /// Download all segments
+        #[arg(long)]
+        all: bool,
+    },
+    /// Delete the records of a deleted topic from the bucket now; no undelete is possible then
+    #[command(after_help = "\
+Example:
+  walrusctl bucket purge orders")]
+    Purge {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// `walrusctl cluster restore`.
+#[derive(Debug, clap::Args)]
+pub struct Restore {
+    /// The URL that walrusctl bucket add got, or that of a copy of the bucket
+    pub url: String,
+    /// The id of the cluster to restore, if the bucket has several
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    pub cluster: Option<String>,
+    /// Download all segments first, and end each partition before its first damaged one
+    #[arg(long)]
+    pub verify: bool,
+    /// Restore although the cluster wrote to the bucket in the last five minutes
+    #[arg(long)]
+    pub take_over: bool,
+    /// How long retention deletes nothing after the restore
+    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration)]
+    pub hold_retention: Duration,
+    /// Time and confirmation.
+    #[command(flatten)]
+    pub how: FromBucket,
+}
+
+/// Flags of the commands that get records back from the bucket.
+#[derive(Debug, Clone, Copy, clap::Args)]
+pub struct FromBucket {
+    /// Use only what the bucket had at this time, like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub at: Option<TimestampMs>,
+    /// Show what would come back and what would be missing, without changing anything
+    #[arg(short = 'n', long, visible_alias = "dry-run")]
+    pub plan: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+fn time(given: &str) -> Result<TimestampMs, String> {
+    let ago = |ago: Duration| {
+        let at = SystemTime::now().checked_sub(ago)?.duration_since(SystemTime::UNIX_EPOCH).ok()?;
+        i64::try_from(at.as_millis()).ok().map(TimestampMs)
+    };
+    let at = match given.parse() {
+        Ok(Start::Time(at)) => Some(at),
+        Ok(Start::Ago(duration)) => ago(duration),
+        _ => None,
+    };
+    at.ok_or_else(|| "use a time like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago".into())
+}
