@@ -150,7 +150,31 @@ impl Cluster {
         Self::begin(folder, lab.hosts().iter().map(place).collect(), |_| settings.clone())
     }
 
+    /// As [`Cluster::start_at`], for nodes that serve no clients yet: waits until each is ready.
+    ///
+    /// # Errors
+    /// As [`Cluster::start`].
+    pub fn spawn_at(
+        folder: &Path,
+        addresses: Vec<Addresses>,
+        settings: &NodeSettings,
+    ) -> Result<Self> {
+        let places = addresses.into_iter().map(|addresses| (None, addresses));
+        Self::spawn(folder, places.collect(), |_| settings.clone())
+    }
+
     fn begin(
+        folder: &Path,
+        places: Vec<(Option<Host>, Addresses)>,
+        settings: impl Fn(i32) -> NodeSettings,
+    ) -> Result<Self> {
+        let cluster = Self::spawn(folder, places, settings)?;
+        cluster.wait_until_all_are_shown()?;
+        cluster.wait_until_all_vote()?;
+        Ok(cluster)
+    }
+
+    fn spawn(
         folder: &Path,
         places: Vec<(Option<Host>, Addresses)>,
         settings: impl Fn(i32) -> NodeSettings,
@@ -179,8 +203,6 @@ impl Cluster {
             // One that waits for another does not know why that is not there.
             ready.map_err(|why| why.context(cluster.last_words()))?;
         }
-        cluster.wait_until_all_are_shown()?;
-        cluster.wait_until_all_vote()?;
         Ok(cluster)
     }
 
