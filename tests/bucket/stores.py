@@ -1,0 +1,166 @@
+"""Emulators of stores, and a proxy with TLS that makes one misbehave. All listen on loopback."""
+
+import base64
+import contextlib
+import email.utils
+import hmac
+import http.client
+import http.server
+import itertools
+import json
+import pathlib
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+import time
+
+import brokers
+import fetched
+from nodes import until
+
+HERE = pathlib.Path(__file__).resolve().parent
+BUCKET = "backups"
+
+
+def request(port, method, path, body=None, headers=()):
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request(method, path, body, dict(headers))
+        response = connection.getresponse()
+        return response.status, response.getheaders(), response.read()
+
+
+@contextlib.contextmanager
+def serving(command, port, **more):
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+
+    process = subprocess.Popen(map(str, command), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                               stderr=subprocess.DEVNULL, **more)
+    try:
+        until(f"the port of {command[0]}", listens)
+        yield
+    finally:
+        process.kill()
+        process.wait()
+
+
+@contextlib.contextmanager
+def moto():
+    """Yields the port of an S3 server that has the bucket."""
+    def make(folder):
+        fetched.setup([sys.executable, "-m", "venv", str(folder)])
+        fetched.setup([str(folder / "bin/pip"), "install", "-q", "--disable-pip-version-check",
+                       "-r", str(HERE / "requirements.txt")])
+
+    tools, port = fetched.once(HERE / "cache/moto", [HERE / "requirements.txt"], make), brokers.free_port()
+    with serving([tools / "bin/moto_server", "-H", "127.0.0.1", "-p", port], port):
+        assert request(port, "PUT", f"/{BUCKET}")[0] == 200
+        yield port
+
+
+def s3_env(endpoint):
+    return {"AWS_ENDPOINT_URL": endpoint, "AWS_ACCESS_KEY_ID": "tester",
+            "AWS_SECRET_ACCESS_KEY": "a-secret-of-the-test"}
+
+
+@contextlib.contextmanager
+def s3(_folder):
+    with moto() as port:
+        yield f"s3://{BUCKET}/walrus", s3_env(f"http://127.0.0.1:{port}")
+
+
+@contextlib.contextmanager
+def gcs(_folder):
+    """The XML API of Google Cloud Storage follows S3, so moto stands in. It ignores the conditions
+    of that API, and has no login."""
+    login = {"Authorization": "AWS4-HMAC-SHA256 Credential=tester/1/us-east-1/s3/aws4_request"}
+    with moto() as port, Proxy(port, login) as proxy:
+        account = {"gcs_base_url": f"http://127.0.0.1:{proxy.server_port}", "disable_oauth": True,
+                   "client_email": "", "private_key": "", "private_key_id": ""}
+        yield f"gs://{BUCKET}/walrus", {"GOOGLE_SERVICE_ACCOUNT_KEY": json.dumps(account)}
+
+
+@contextlib.contextmanager
+def azure(folder):
+    def make(tools):
+        fetched.need("npm")
+        shutil.copy(HERE / "package.json", tools)
+        fetched.setup(["npm", "install", "--silent"], cwd=tools)
+
+    tools, port = fetched.once(HERE / "cache/azurite", [HERE / "package.json"], make), brokers.free_port()
+    key = base64.b64encode(b"a-secret-of-the-test").decode()
+    command = [tools / "node_modules/.bin/azurite-blob", "--blobHost", "127.0.0.1", "--blobPort", port,
+               "--location", folder, "--disableTelemetry", "--skipApiVersionCheck"]
+    env = {"PATH": pathlib.Path(shutil.which("node")).parent, "AZURITE_ACCOUNTS": f"tester:{key}"}
+    with serving(command, port, env=env):
+        headers = {"x-ms-date": email.utils.formatdate(usegmt=True), "x-ms-version": "2021-08-06"}
+        signed = "PUT" + "\n" * 12 + "".join(f"{name}:{value}\n" for name, value in headers.items())
+        signed += f"/tester/tester/{BUCKET}\nrestype:container"
+        signature = base64.b64encode(hmac.digest(base64.b64decode(key), signed.encode(), "sha256"))
+        headers["Authorization"] = f"SharedKey tester:{signature.decode()}"
+        assert request(port, "PUT", f"/tester/{BUCKET}?restype=container", headers=headers)[0] == 201
+        yield f"az://{BUCKET}/walrus", {
+            "AZURE_STORAGE_ACCOUNT_NAME": "tester", "AZURE_STORAGE_ACCOUNT_KEY": key,
+            "AZURE_STORAGE_ENDPOINT": f"http://127.0.0.1:{port}/tester"}
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Passes requests to a store. `faults` is repeated; each request takes the next word of it."""
+
+    def __init__(self, port, headers=(), certificate=None):
+        super().__init__(("127.0.0.1", 0), Passing)
+        self.port, self.headers, self.faults, self.count = port, dict(headers), ["none"], itertools.count()
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*certificate)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def __exit__(self, *more):
+        self.shutdown()
+        super().__exit__(*more)
+
+    def handle_error(self, *_):
+        """Nodes are killed while they send."""
+
+
+class Passing(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    REFUSALS = {"busy": (503, "SlowDown"), "full": (507, "InsufficientStorage"),
+                "clock": (403, "RequestTimeTooSkewed"), "denied": (403, "InvalidAccessKeyId")}
+
+    def passes(self):
+        faults = self.server.faults
+        fault = faults[next(self.server.count) % len(faults)]
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        if fault in self.REFUSALS:
+            return self.refuses(*self.REFUSALS[fault])
+        headers = {name: value for name, value in self.headers.items()
+                   if not (fault == "unconditional" and name.lower() == "if-none-match")}
+        headers = {name.title(): value for name, value in headers.items()} | self.server.headers
+        status, headers, body = request(self.server.port, self.command, self.path, body, headers)
+        if fault == "stored":
+            return self.refuses(500, "InternalError")
+        if fault == "slow" and self.command == "GET":
+            time.sleep(0.7)
+        self.send_response_only(status)
+        for name, value in headers:
+            if name.lower() != "connection":
+                self.send_header(name, value)
+        self.end_headers()
+        self.close_connection = fault == "cut"
+        self.wfile.write(body[:len(body) // 2] if fault == "cut" else body)
+
+    def refuses(self, status, code):
+        body = f"<Error><Code>{code}</Code></Error>".encode()
+        self.send_response_only(status)
+        self.send_header("content-length", len(body))
+        self.end_headers()
+        self.wfile.write(b"" if self.command == "HEAD" else body)
+
+    do_GET = do_PUT = do_POST = do_HEAD = do_DELETE = passes
