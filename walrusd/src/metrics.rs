@@ -5,6 +5,7 @@
 //! format.
 
 mod facts;
+mod family;
 mod format;
 #[cfg(test)]
 mod page;
@@ -17,7 +18,7 @@ pub use format::Format;
 
 use walrus_broker::{counters::Counts, process::ProcessFacts};
 
-use self::table::Scrape;
+use self::family::Scrape;
 use crate::health::Health;
 
 pub fn render(counts: &Counts, facts: &NodeFacts, health: &Health, format: Format) -> String {

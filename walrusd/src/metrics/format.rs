@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 use walrus_admin::printable;
 use walrus_storage::wal::Latency;
 
-use super::table::{Family, Kind};
+use super::family::{Family, Kind};
 
 /// Histograms have buckets from 16 µs (2^4) to 16 s (2^24). The first and the last one include
 /// shorter and longer times.

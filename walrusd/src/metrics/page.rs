@@ -5,7 +5,10 @@ use std::fmt::Write as _;
 
 use walrus_testing::docs;
 
-use super::table::{Family, Kind, SUBJECTS, families};
+use super::{
+    family::{Family, Kind},
+    table::{SUBJECTS, families},
+};
 
 fn row(out: &mut String, family: &Family) {
     let Family { name, labels, .. } = family;
