@@ -1,5 +1,6 @@
 //! A bucket in a folder: tiering, restores, forks and deletion. `tests/bucket/run` has the stores.
 
+#[expect(dead_code, reason = "these tests start clusters, not its single node")]
 mod tool;
 
 use std::{

@@ -95,6 +95,7 @@ mod tests {
 
     fn vitals() -> NodeStats {
         NodeStats {
+            bucket: None,
             version: "0".into(),
             at_ms: walrus_types::TimestampMs(0),
             uptime_ms: 1,

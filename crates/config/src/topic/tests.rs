@@ -118,7 +118,6 @@ fn a_refused_value_names_the_allowed_values() {
         ("walrus.rollover.leader", "me", "least-loaded, rotate, keep"),
         ("cleanup.policy", "compact,keep", "any of compact, delete"),
         ("preallocate", "yes", "true or false"),
-        ("remote.storage.enable", "true", "Walrus has no tiered storage"),
         ("unclean.leader.election.enable", "TRUE", "unsafe-seal"),
         ("no.such", "1", "Unknown topic config name: no.such"),
         ("leader.replication.throttled.replicas", &"0:1,".repeat(4_000), "the maximum is 8192"),

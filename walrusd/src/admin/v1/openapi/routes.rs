@@ -38,7 +38,7 @@ const fn text(name: &'static str, what: &'static str) -> Query {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    of_the_cluster().into_iter().chain(of_security()).collect()
+    of_the_cluster().into_iter().chain(of_the_bucket()).chain(of_security()).collect()
 }
 
 #[rustfmt::skip]
@@ -100,9 +100,6 @@ fn of_the_cluster() -> Vec<Route> {
             .returns::<ClientList>(),
         Route::get("/v1/gc", "Segment deletion on every node: done, pending and blocked").returns::<GcStatus>(),
         Route::post("/v1/gc/resume", "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock is right").takes::<ResumeRequest>().returns::<Resumed>(),
-        Route::get("/v1/bucket", "What the bucket has, and what a loss of all nodes would cost").returns::<BucketStatus>(),
-        Route::post("/v1/bucket/tasks", "Starts a task on this node: adds, checks or verifies a bucket, restores, forks or purges").takes::<TaskRequest>().returns::<BucketTask>(),
-        Route::get("/v1/bucket/tasks/{task}", "The progress or the result of a task of this node").returns::<BucketTask>(),
         Route::get("/v1/raft", "The metadata quorum as this node sees it").returns::<RaftStatus>(),
         Route::post("/v1/plans", "Plans a change: returns its effects and changes nothing").takes::<Wanted>().returns::<Plan>(),
         Route::get("/v1/plans/{plan}", "A plan that can still be run").returns::<Plan>(),
@@ -113,6 +110,15 @@ fn of_the_cluster() -> Vec<Route> {
         Route::get("/v1/playbooks", "Playbook runs that were reported to this node, newest first").returns::<PlaybookList>(),
         Route::put("/v1/playbooks/{run}", "Reports the state of a playbook run, once a second; the response says whether to stop").takes::<PlaybookRun>().returns::<PlaybookRun>(),
         Route::post("/v1/playbooks/{run}/stop", "Stops a playbook run: its runner ends the faults and writes the report").takes::<StopRequest>().returns::<PlaybookRun>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_the_bucket() -> Vec<Route> {
+    vec![
+        Route::get("/v1/bucket", "What the bucket has, and what a loss of all nodes would cost").returns::<BucketStatus>(),
+        Route::post("/v1/bucket/tasks", "Starts a task on this node: adds, checks or verifies a bucket, restores, forks or purges").takes::<TaskRequest>().returns::<BucketTask>(),
+        Route::get("/v1/bucket/tasks/{task}", "The progress or the result of a task of this node").returns::<BucketTask>(),
     ]
 }
 
