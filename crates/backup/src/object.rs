@@ -251,6 +251,32 @@ mod tests {
     }
 
     #[test]
+    fn other_batches_than_those_of_the_segment_get_no_index() {
+        let summary = |payload: &[u8]| {
+            let id = SegmentId::original(TopicPartition::default(), Offset(0), EPOCH);
+            let (mut summary, mut one) =
+                (Summary::new(id), batch::build(&batch::plain_header(1), payload));
+            batch::set_place(&mut one, id.base, EPOCH);
+            summary.add(&one).unwrap();
+            (id, summary)
+        };
+        let (id, sealed) = summary(b"a");
+        let segment = Archived {
+            key: id.into(),
+            end: sealed.end,
+            bytes: sealed.bytes(),
+            max_timestamp: TimestampMs(0),
+            leader: walrus_types::NodeId(1),
+            reason: walrus_metadata::Reason::Created,
+            digest: sealed.digest(),
+            folder: 0,
+        };
+        for (payload, is_same) in [(b"a", true), (b"b", false)] {
+            assert_eq!(summary(payload).1.index_of(&segment).is_ok(), is_same);
+        }
+    }
+
+    #[test]
     fn every_offset_and_time_is_found_within_one_chunk_and_chunks_have_no_gaps() {
         let (log, Summary { index, end, .. }) = segment();
         let mut chunks = vec![index.chunk_at(0)];
