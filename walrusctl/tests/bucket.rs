@@ -176,7 +176,9 @@ fn a_lost_cluster_comes_back_as_its_plan_says_and_its_clients_go_on() -> Result<
     fs::remove_dir_all(world.folder.path().join("0"))?;
     fails(&world.ctl(&format!("cluster restore {} --yes", world.url()))?, "--take-over")?;
     let plan = world.ctl(&format!("cluster restore {} --plan -o json", world.url()))?.json()?;
-    assert_eq!(world.restore("")?["plan"], plan["plan"]);
+    let restored = world.restore("")?;
+    assert_eq!(restored["plan"], plan["plan"]);
+    assert_eq!([&plan, &restored].map(|it| it.to_string().contains("--take-over")), [true, false]);
     let read = load::read(&world.cluster.client(), &topics, &history)?.records_read;
     assert_eq!(ends(&plan, "orders").iter().sum::<i64>().unsigned_abs(), read);
     let rest = world.ctl("consume orders --group billing --format json")?.text()?;

@@ -6,6 +6,7 @@ use walrus_admin::{
     bucket::{
         Amount, BucketStatus, BucketTask, NodeBucket, RestorePlan, RestoredTopic, TaskRequest,
     },
+    health::count,
     printable,
 };
 use walrus_client::Client;
@@ -179,10 +180,10 @@ fn plan_text(plan: &RestorePlan) -> String {
         ]
     };
     format!(
-        "cluster {}: topics, configs and {} users as of {}\n\n{}\n\
+        "cluster {}: topics, configs and {} as of {}\n\n{}\n\
          Records that were written after the newest upload of their partition are missing too.\n",
         printable(&plan.cluster),
-        plan.users,
+        count(usize::try_from(plan.users).unwrap_or(usize::MAX), "user"),
         Utc::from(plan.snapshot_ms),
         table(&head, &plan.topics.iter().map(row).collect::<Vec<_>>()),
     )

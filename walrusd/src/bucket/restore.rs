@@ -53,9 +53,11 @@ pub(super) async fn run(
     }
     let bucket = operator.archive.open(url.parse()?)?;
     let source = source(&bucket, wanted.cluster.as_deref()).await?;
-    if let Some(ago) = last_sign_of_life(operator, &bucket, source).await? {
+    if !wanted.take_over
+        && let Some(ago) = last_sign_of_life(operator, &bucket, source).await?
+    {
         let why = format!("cluster {source} wrote to the bucket {ago} ago, and may still run");
-        if !wanted.take_over && !wanted.only_plan {
+        if !wanted.only_plan {
             let next = "make sure that it is gone, then add --take-over: it stops using the bucket";
             return Err(Failed::new(Code::Refused, why, next));
         }
