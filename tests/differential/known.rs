@@ -180,7 +180,6 @@ fn topics() -> Vec<Known> {
             "two names that metrics would confuse are refused also within one request",
         ),
         known(["*topic*", "*configs[unclean.leader.*].read_only", "false", "true"], promised),
-        known(["*topic*", "*configs[remote.storage.*].read_only", "false", "true"], promised),
         known(["*topic*", "*configs[file.delete.delay.ms].*", "*", "*"], broker),
         known(["*topic*", "*configs[walrus.*", "absent", "*"], "Walrus's own"),
         known(
