@@ -171,7 +171,9 @@ pub struct Args {
 /// Kafka's tools set the configs of a topic with `--config`.
 fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(text);
-    if text.contains('=') && !path.is_file() {
+    // `context add` creates the file, so what looks like a path need not exist.
+    let is_path = text.contains('/') || path.extension().is_some_and(|it| it == "toml");
+    if text.contains('=') && !is_path && !path.is_file() {
         return Err(
             "--config names the file with the contexts; set a config with --set NAME=VALUE",
         );
@@ -488,6 +490,18 @@ mod tests {
     use clap::CommandFactory as _;
 
     use super::*;
+
+    #[test]
+    fn config_takes_every_path_and_refuses_the_config_of_a_topic() {
+        for (given, is_taken) in [
+            ("absent", true),
+            ("env=prod/absent", true),
+            ("a=b.toml", true),
+            ("retention.ms=5", false),
+        ] {
+            assert_eq!(contexts_file(given).is_ok(), is_taken, "{given}");
+        }
+    }
 
     #[test]
     fn the_command_line_is_sound() {
