@@ -41,7 +41,7 @@ impl Bucket {
 /// The records that a partition got from the bucket: by a restore, a fork or an undelete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inherited {
-    /// The offset after them. Their source may have had more records.
+    /// The offset after the inherited records. The source partition may have had more.
     pub end: Offset,
     /// The topic id in the names of their objects.
     pub topic: TopicId,

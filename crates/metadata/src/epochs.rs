@@ -110,8 +110,8 @@ impl Partition {
             && !self.is_lost_between(before.key(), next.key())
     }
 
-    /// Whether a seal or a restore between these segments may have lost records. Empty segments are not in the
-    /// chain, and neither is the reason for which the next one was opened.
+    /// Whether a seal or a restore between these segments may have lost records. Empty segments
+    /// are not in the chain, and neither is the reason for which the next one was opened.
     pub fn is_lost_between(&self, before: SegmentKey, next: SegmentKey) -> bool {
         let last = self.losses().last_where(|key| key.epoch < next.epoch);
         last.is_some_and(|(key, _loss)| key.epoch >= before.epoch)

@@ -5,8 +5,8 @@
 //! An append to any segment is durable with the WAL's next flush. Later the background writer
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
 //! behind it. Large batches skip the WAL (`direct/`). `recovery.rs` replays the WAL at a start.
-//! `budget.rs` limits memory, `reserve.rs` the
-//! use of the disk, `files.rs` the open files. `control.rs` stores small control records.
+//! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
+//! `control.rs` stores small control records.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
 //!

@@ -96,7 +96,7 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
         slots.bytes += slot.bytes;
         slots.by_use.insert(used, key);
         slots.all.insert(key, Slot { used, ..slot });
-        // Their files are deleted outside the lock.
+        // Dropping a value deletes its file, so that happens outside the lock.
         drop((slots, evicted));
         wanted
     }

@@ -31,7 +31,7 @@ struct Look {
     exposures: BTreeMap<TopicPartition, Exposure>,
     drops: Vec<SegmentId>,
     prunes: Vec<Prune>,
-    /// Their open segments are of an earlier broker epoch. Loading them seals these.
+    /// Partitions whose open segment is of an earlier broker epoch. Loading one seals that segment.
     to_load: Vec<(TopicView, i32)>,
 }
 

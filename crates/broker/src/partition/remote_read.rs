@@ -78,7 +78,7 @@ pub async fn read_anywhere(
     Ok(chunk.expect("only a time limit ends a read without a result"))
 }
 
-/// As [`read_anywhere`]; `None` if the records have not arrived from the bucket at `until`. Their
+/// As [`read_anywhere`]; `None` if the records have not arrived from the bucket at `until`. The
 /// download goes on.
 ///
 /// # Errors

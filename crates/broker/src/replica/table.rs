@@ -41,7 +41,8 @@ impl Replicas {
         })
     }
 
-    /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does not have it.
+    /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does
+    /// not have it.
     pub async fn fetch_producers(
         self: &Arc<Self>,
         id: TopicPartition,
