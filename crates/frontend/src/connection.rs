@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::{
     net::TcpStream,
     sync::mpsc,
-    time::{Instant, sleep, timeout_at},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use tracing::{debug, info, warn};
 use walrus_broker::frames::{Frame, FrameError, FrameReader};
@@ -23,6 +23,7 @@ use crate::{
     net::{
         client::Client,
         encryption,
+        held_reply::HeldReply,
         local_endpoint::{ListenerId, LocalEndpoint},
         replies::{self, Reply},
     },
@@ -185,7 +186,14 @@ async fn read_kafka(
     queue: &mpsc::Sender<Reply>,
     mut login: LoginLimits,
 ) -> Result<Ended, FrameError> {
+    let mut held = HeldReply::default();
     loop {
+        if let Some(wait) = held.wait()
+            && timeout(wait, reader.peek(1)).await.is_err()
+            && let Some(reply) = held.release()
+        {
+            send(queue, reply).await;
+        }
         login.update(&client.session);
         let FrameLimits { produce, control } = frontend.frame_limits();
         let bytes_max = login.bytes_max();
@@ -204,12 +212,20 @@ async fn read_kafka(
         drop(charge);
         let ends = matches!(reply, Reply::Close);
         let is_last = matches!(reply, Reply::Last(_));
-        if !send(queue, reply).await || ends {
+        for reply in held.pass(reply) {
+            if !send(queue, reply).await {
+                return Ok(Ended::Quietly);
+            }
+        }
+        if ends {
             break;
         }
         if is_last {
             return Ok(Ended::AfterLastReply);
         }
+    }
+    if let Some(reply) = held.release() {
+        send(queue, reply).await;
     }
     Ok(Ended::Quietly)
 }

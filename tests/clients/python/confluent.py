@@ -33,6 +33,7 @@ def produce(topic, **settings):
     left = producer.flush(30)
     if left or failures:
         raise AssertionError(f"{left} records without an ack, failures: {failures[:3]}")
+    return producer
 
 
 def consumer(**settings):
@@ -62,8 +63,10 @@ def round_trip(name, **settings):
     def case():
         topic = cases.topic(name)
         create(topic)
-        produce(topic, **settings)
+        # It stays until its records are read: with acks=0, closing it can discard the last ones.
+        producer = produce(topic, **settings)
         records.compare(read(topic))
+        del producer
 
     cases.run(name, case)
 

@@ -27,8 +27,9 @@ def round_trip(name, **settings):
         producer.flush(timeout=30)
         for future in sent:
             future.get(timeout=30)
-        producer.close(timeout=10)
+        # It stays until its records are read: with acks=0, closing it can discard the last ones.
         records.compare(read(topic))
+        producer.close(timeout=10)
 
     cases.run(name, case)
 

@@ -1,6 +1,7 @@
 //! Tests with real nodes. They are one program, so that cargo links it once and runs tests of different
 //! files side by side: most of them wait more than they compute.
 
+mod acks_zero;
 mod cluster;
 mod compaction;
 mod console;

@@ -1,13 +1,14 @@
 //! Client connections, independent of the protocol.
 //!
-//! [`listener`] accepts and limits connections, [`encryption`] begins them, [`clients`] lists them, [`client`] describes the
-//! sender of a request, [`local_endpoint`] the listener that it uses, and [`replies`] sends responses in
-//! the order of the requests.
+//! [`listener`] accepts and limits connections, [`encryption`] begins them, [`clients`] lists them,
+//! [`client`] describes the sender of a request, [`local_endpoint`] the listener that it uses, and
+//! [`replies`] sends responses in the order of the requests; [`held_reply`] delays one of them.
 
 pub mod client;
 pub mod clients;
 pub mod encryption;
 mod handshakes;
+pub mod held_reply;
 pub mod listener;
 pub mod local_endpoint;
 pub mod replies;

@@ -53,6 +53,10 @@ pub enum Reply {
     Later(Pin<Box<dyn Future<Output = Frames> + Send>>),
     /// The request has no response (acks=0).
     Silent,
+    /// The response is complete, and the client does not wait for it. See [`HeldReply`].
+    ///
+    /// [`HeldReply`]: super::held_reply::HeldReply
+    Unawaited(Frames),
     /// The response is complete, and the connection is closed after it.
     Last(Frames),
     /// The connection is closed without a response, after those before it.
@@ -73,20 +77,37 @@ const PIECES_PER_WRITE_MAX: usize = 512;
 /// The connection is closed if the client reads nothing for this long.
 const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
 
-/// Sends responses until the queue ends, the client disconnects, or a reply closes the connection.
+/// Sends responses until the queue ends or a reply closes the connection.
 ///
 /// # Errors
 /// The socket failed, or the client read nothing for a minute (`TimedOut`).
 pub async fn write_in_order(
-    mut half: WriteHalf,
+    half: WriteHalf,
     mut queue: mpsc::Receiver<Reply>,
     connection: Arc<Connection>,
+) -> io::Result<()> {
+    let written = write_all(half, &mut queue, &connection).await;
+    let is_gone = |error: &io::Error| {
+        matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
+    };
+    if written.as_ref().is_err_and(is_gone) {
+        // The reader still appends the batches that have arrived: with acks=0 the client counts
+        // them as sent. It ends the queue behind the last one.
+        while queue.recv().await.is_some() {}
+    }
+    written
+}
+
+async fn write_all(
+    mut half: WriteHalf,
+    queue: &mut mpsc::Receiver<Reply>,
+    connection: &Connection,
 ) -> io::Result<()> {
     let mut gathered = Frames::default();
     let mut next = queue.recv().await;
     while let Some(reply) = next.take() {
         match reply {
-            Reply::Ready(frames) => gathered.add(frames),
+            Reply::Ready(frames) | Reply::Unawaited(frames) => gathered.add(frames),
             Reply::Later(mut answer) => match answer.as_mut().now_or_never() {
                 Some(frames) => gathered.add(frames),
                 None => {

@@ -24,7 +24,7 @@ const CODECS: [i8; 4] = [4, 3, 1, 2];
 
 /// Returns the empty subscription.
 pub(super) fn subscriptions(head: Head, request: &GetTelemetrySubscriptionsRequest) -> Reply {
-    head.ready(&subscribed(request.client_instance_id, Uuid::new_v4))
+    Reply::Unawaited(head.frames(&subscribed(request.client_instance_id, Uuid::new_v4)))
 }
 
 fn subscribed(known: Uuid, new: impl FnOnce() -> Uuid) -> GetTelemetrySubscriptionsResponse {
