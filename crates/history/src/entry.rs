@@ -194,6 +194,18 @@ pub enum Entry {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         asked: Option<u64>,
     },
+    /// The cluster was lost and restored from its bucket, and the plan gave this partition the offsets
+    /// from `start` to `end`. Comes before all earlier entries of the partition.
+    Restored {
+        t: u64,
+        topic: String,
+        /// The partition.
+        p: i32,
+        start: i64,
+        end: i64,
+        /// The cluster had reported that the bucket has all records and commits up to this time.
+        safe_until: u64,
+    },
     /// A transaction has ended, as far as its producer knows.
     Transaction {
         t: u64,

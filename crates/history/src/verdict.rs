@@ -72,7 +72,8 @@ pub struct Seen {
     pub unread: u64,
     /// Acknowledged records that retention has deleted.
     pub pruned: u64,
-    /// Acknowledged records that are lost, which the `acks` of their writer allow.
+    /// Acknowledged records that are lost, which the `acks` of their writer or the plan of a restore
+    /// allow.
     pub lost_as_allowed: u64,
     /// How often a partition moved from one group member to another.
     pub handovers: u64,

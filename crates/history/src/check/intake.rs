@@ -1,11 +1,14 @@
 //! Reads the entries one by one, counts them, and writes the items to sort.
 
+use std::ops::Range;
+
 use super::{
     clients::{Clients, Place, Reader, Writer},
+    cuts::{Cut, Cuts},
     error::{EntryError, Refusal},
     event::{self, Event, When},
     joined::Joined,
-    partitions::Partitions,
+    partitions::{Partitions, below},
     records::{self, What},
     sort::Sorter,
     tally::Tally,
@@ -20,6 +23,7 @@ use crate::{
 pub(super) struct Intake {
     pub(super) clients: Clients,
     pub(super) partitions: Partitions,
+    pub(super) cuts: Cuts,
     pub(super) joined: Joined,
     pub(super) records: Sorter<5>,
     pub(super) events: Sorter<7>,
@@ -55,25 +59,25 @@ impl Intake {
             }
             Entry::Stops { t, r, p } => self.stops(t, r, p),
             Entry::Bounds { t, r, p, start, end, asked } => {
-                let (start, end) = (offset(start)?, offset(end)?);
-                self.seen.bounds += 1;
-                let (reader, when, _) = self.when(t, r, p)?;
-                let partition = self.partitions.at(when.place);
-                partition.log_start = partition.log_start.max(start);
-                let bounds = Event::Bounds { start, end, asked };
-                Ok(event::write(&mut self.events, when, reader, bounds)?)
+                self.bounds((t, r, p), start..end, asked)
             }
             Entry::Committed { t, r, p, o, asked } => {
                 self.seen.commits += 1;
-                let (reader, when, _) = self.when(t, r, p)?;
-                let committed = Event::Committed { offset: offset(o)?, asked };
-                Ok(event::write(&mut self.events, when, reader, committed)?)
+                let offset = offset(o)?;
+                self.commit((t, r, p), |end| Event::Committed { offset: offset.min(end), asked })
             }
             Entry::Fetched { t, r, p, o, asked } => {
                 self.seen.commits_fetched += 1;
-                let (reader, when, _) = self.when(t, r, p)?;
-                let fetched = Event::Fetched { offset: o.map(offset).transpose()?, asked };
-                Ok(event::write(&mut self.events, when, reader, fetched)?)
+                let offset = o.map(offset).transpose()?;
+                self.commit((t, r, p), |end| Event::Fetched {
+                    offset: offset.map(|it| it.min(end)),
+                    asked,
+                })
+            }
+            Entry::Restored { t, topic, p, start, end, safe_until } => {
+                let place = Place::new(self.clients.topic(&topic)?, p);
+                let (start, end) = (offset(start)?, offset(end)?);
+                Ok(self.cuts.add(place, Cut { t, start, end, safe_until })?)
             }
             Entry::Transaction { x, topic, p, ending, records, inputs, .. } => {
                 let place = Place::new(self.clients.topic(&topic)?, p);
@@ -96,8 +100,45 @@ impl Intake {
         }
     }
 
+    fn bounds(
+        &mut self,
+        (t, r, p): (u64, u64, i32),
+        offsets: Range<i64>,
+        asked: Option<u64>,
+    ) -> Result<(), Refusal> {
+        self.seen.bounds += 1;
+        let (reader, when, _) = self.when(t, r, p)?;
+        let cut = self.cuts.after(when.place, t);
+        let (start, end) =
+            (offset(offsets.start)?.min(cut.start), offset(offsets.end)?.min(cut.end));
+        let partition = self.partitions.at(when.place);
+        partition.log_start = partition.log_start.max(start);
+        Ok(event::write(&mut self.events, when, reader, Event::Bounds { start, end, asked })?)
+    }
+
+    /// A restore lowers a commit to the end of its partition, and may lose the newest ones. `event`
+    /// gets that end.
+    fn commit(
+        &mut self,
+        (t, r, p): (u64, u64, i32),
+        event: impl FnOnce(u64) -> Event,
+    ) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(t, r, p)?;
+        let cut = self.cuts.after(when.place, t);
+        if t <= cut.safe_until {
+            event::write(&mut self.events, when, reader, event(cut.end))?;
+        }
+        Ok(())
+    }
+
     /// A writer received the outcome of its records, or none.
-    fn outcome(&mut self, what: What, t: u64, span: Span, o: Option<i64>) -> Result<(), Refusal> {
+    fn outcome(
+        &mut self,
+        what: What,
+        t: u64,
+        mut span: Span,
+        o: Option<i64>,
+    ) -> Result<(), Refusal> {
         let offset = checked(span, o)?;
         let (number, writer) = self.clients.declared_writer(span.writer)?;
         let (topic, promise) = (writer.topic, writer.promise);
@@ -111,6 +152,20 @@ impl Intake {
             _ => self.seen.acked += span.count,
         }
         self.partitions.at(place).is_written = true;
+        // What the bucket was said to have counts as lost if it is beyond the cut.
+        let cut = self.cuts.after(place, t);
+        if let Some(offset) = offset.filter(|_| t > cut.safe_until) {
+            let kept = below(offset, span.count, cut.end);
+            let gone = Span { seq: span.seq + kept, count: span.count - kept, ..span };
+            if gone.count > 0 {
+                self.seen.lost_as_allowed += gone.count;
+                records::add(&mut self.records, (number, gone), What::CutOff, None, t)?;
+                if kept == 0 {
+                    return Ok(());
+                }
+                span.count = kept;
+            }
+        }
         if let Some(offset) = offset.filter(|_| promise != Promise::Weak) {
             let when = When { place, t, line: self.seen.lines };
             self.joined.acked(&mut self.events, when, offset + span.count)?;
@@ -118,7 +173,7 @@ impl Intake {
         Ok(records::add(&mut self.records, (number, span), what, offset, t)?)
     }
 
-    fn read(&mut self, t: u64, r: u64, span: Span, o: Option<i64>) -> Result<(), Refusal> {
+    fn read(&mut self, t: u64, r: u64, mut span: Span, o: Option<i64>) -> Result<(), Refusal> {
         let offset = checked(span, o)?;
         let (reader, when, last) = self.when(t, r, span.partition)?;
         let what = match offset {
@@ -132,6 +187,10 @@ impl Intake {
             _ => self.seen.delivered += span.count,
         }
         if let Some(offset) = offset {
+            span.count = below(offset, span.count, self.cuts.after(when.place, t).end);
+            if span.count == 0 {
+                return Ok(());
+            }
             let to = offset + span.count;
             self.joined.read(&mut self.events, when, reader, (offset, to))?;
         }
@@ -174,8 +233,8 @@ impl Intake {
     }
 
     fn starts(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
-        let offset = offset(o)?;
         let (reader, when, _) = self.when(t, r, p)?;
+        let offset = offset(o)?.min(self.cuts.after(when.place, t).end);
         self.joined.end_read(&mut self.events, reader, when.place)?;
         Ok(event::write(&mut self.events, when, reader, Event::Starts { offset })?)
     }

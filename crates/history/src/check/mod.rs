@@ -7,6 +7,7 @@
 //! number of records. Only `transactions` keeps its records in memory, up to a limit.
 
 mod clients;
+mod cuts;
 mod error;
 mod event;
 mod group;
@@ -33,7 +34,7 @@ use std::{
 
 pub use self::error::Error;
 use self::{
-    clients::Clients, error::Refusal, intake::Intake, joined::Joined, offsets::Offsets,
+    clients::Clients, cuts::Cuts, error::Refusal, intake::Intake, joined::Joined, offsets::Offsets,
     partitions::Partitions, records::Records, sort::Sorter, tally::Tally, timeline::Timeline,
     transactions::Transactions,
 };
@@ -93,6 +94,7 @@ impl Checker {
         let intake = Intake {
             clients: Clients::default(),
             partitions: Partitions::default(),
+            cuts: Cuts::default(),
             joined: Joined::default(),
             records: Sorter::new(&limits.folder, 3 * sixth),
             events: Sorter::new(&limits.folder, sixth),
@@ -170,6 +172,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     let Intake {
         mut clients,
         mut partitions,
+        cuts: _,
         mut joined,
         records,
         mut events,

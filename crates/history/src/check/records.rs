@@ -33,10 +33,12 @@ pub(super) enum What {
     Delivered,
     /// By another GET.
     DeliveredAgain,
+    /// Acknowledged, and beyond the end that the plan of a later restore gave.
+    CutOff,
 }
 
 impl What {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Acked,
         Self::Refused,
         Self::Unknown,
@@ -44,6 +46,7 @@ impl What {
         Self::Read,
         Self::Delivered,
         Self::DeliveredAgain,
+        Self::CutOff,
     ];
 }
 
@@ -186,6 +189,14 @@ impl Records<'_> {
             if piece.first(What::Refused).is_some() {
                 self.report(piece, Kind::RefusedButRead, (piece.count, any), |record| {
                     format!("{record} was refused, but is in the log")
+                });
+                return;
+            }
+            if piece.first(What::CutOff).is_some() {
+                self.report(piece, Kind::RefusedButRead, (piece.count, any), |record| {
+                    format!(
+                        "{record} is beyond the end in the plan of the restore, but is in the log"
+                    )
                 });
                 return;
             }

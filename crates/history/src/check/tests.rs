@@ -16,6 +16,7 @@ use crate::{
 /// start R 5        stop R            read R W 0+2@5      get R W 0
 /// bounds R 0..7    commit R 5        fetch R 5           fetch R none
 /// foreign R 5      empty R           unanswered R
+/// restore 5 30     the plan ends at offset 5; the bucket was said to have all up to second 30
 /// ```
 ///
 /// Writers: `o` (once), `p` (once), `a` (at least once), `w` (weak). Readers: `c`, `d` (consumers),
@@ -80,6 +81,11 @@ fn entry(t: u64, words: &[&str]) -> Entry {
         }
         "commit" => Entry::Committed { t, r, p, o: number(2), asked },
         "fetch" => Entry::Fetched { t, r, p, o: words[2].parse().ok(), asked },
+        "restore" => {
+            let (topic, safe_until) =
+                ("t".to_owned(), words[2].parse::<u64>().unwrap() * 1_000_000);
+            Entry::Restored { t, topic, p, start: 0, end: number(1), safe_until }
+        }
         "empty" => Entry::Emptied { t, r },
         "unanswered" => Entry::Unanswered { t, r },
         other => panic!("{other}?"),
@@ -107,6 +113,29 @@ fn shows(words: &str, expected: &[(Kind, u64)]) {
     let found: Vec<_> = verdict.anomalies.iter().map(|found| (found.kind, found.count)).collect();
     assert_eq!(found, expected, "{words}\n{verdict:#?}");
     assert_eq!(judged(&entries, &limits()), verdict, "on disk: {words}");
+}
+
+#[test]
+fn a_restore_takes_what_its_plan_cuts_off_and_nothing_else() {
+    use Kind::*;
+    let (cut, after) = ("50: restore 2 10", "60: start z 0, bounds z 0..3, read z o 0+2@0");
+    let cases: &[(_, _, &[_])] = &[
+        ("20: ack o 0+4@0", "read z o 4@2", &[]),
+        ("20: ack o 0+4@0, 55: ack o 4@2", "read z o 4@2", &[]),
+        ("20: ack o 0+4@0", "read z o 2@2", &[(RefusedButRead, 1)]),
+        ("5: ack o 0+4@0", "read z o 4@2", &[(Lost, 2), (Inconsistent, 1)]),
+        ("20: ack o 0+2@0, 55: ack o 2+2@2", "read z o 2@2", &[(Lost, 1)]),
+        // Consumers go back to the cut.
+        ("20: start c 0, read c o 0+4@0, bounds c 0..4, 55: read c o 4@2", "read z o 4@2", &[]),
+        ("20: start c 0, read c o 0+4@0, 55: read c o 5@3", "read z o 4+2@2", &[(Skipped, 1)]),
+        // Commits are lowered, and only the newest ones may be lost.
+        ("5: commit g 4, 55: fetch g 2", "read z o 4@2", &[]),
+        ("5: commit g 1, 20: commit g 2, 55: fetch g 1", "read z o 4@2", &[]),
+        ("5: commit g 4, 55: fetch g 1", "read z o 4@2", &[(CommitLost, 1)]),
+    ];
+    for (before, last, expected) in cases {
+        shows(&format!("{cut}, {before}, {after}, {last}"), expected);
+    }
 }
 
 #[test]
