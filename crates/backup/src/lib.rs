@@ -2,10 +2,11 @@
 //! sockets, no files: `crates/broker/src/backup` and `walrusd/src/bucket` carry it out.
 //!
 //! [`names`] has the layout of the bucket, [`object`] and [`tail`] the formats. [`upload`] decides
-//! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back, and
-//! [`exposure`] how old the records are that only nodes have.
+//! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back,
+//! [`follow`] what a read-only cluster takes over, and [`exposure`] how old the records are that only nodes have.
 
 pub mod exposure;
+pub mod follow;
 pub mod footer;
 pub mod names;
 pub mod object;

@@ -14,7 +14,9 @@
 use std::fmt;
 
 use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, SegmentKey};
-use walrus_types::{ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition};
+use walrus_types::{
+    ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition, planted,
+};
 
 /// The parts of a cluster's folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,6 +89,7 @@ impl fmt::Display for ObjectName {
         let SegmentId { partition: TopicPartition { topic, partition }, base, epoch, revision } =
             self.segment;
         let (area, base, digest) = (Area::Segments.of(self.folder), base.0, self.digest);
+        let digest = if planted::is("digest-not-in-name") { 0.into() } else { digest };
         write!(f, "{area}/{topic}/{partition}/{base:020}.{}.{revision}.{digest}", epoch.0)
     }
 }

@@ -11,6 +11,7 @@ use walrus_types::{
     Epoch, Offset, SegmentId, TimestampMs,
     batch::{self, BatchHeader},
     limits::BATCH_BYTES_MAX,
+    planted,
 };
 
 use crate::{
@@ -216,7 +217,8 @@ impl Summary {
     /// They are not.
     pub fn index_of(self, segment: &Archived) -> Result<Index, Damage> {
         let found = (self.end, self.bytes(), self.digest());
-        let is_same = found == (segment.end, segment.bytes, segment.digest);
+        let is_same = found == (segment.end, segment.bytes, segment.digest)
+            || planted::is("digest-not-compared");
         is_same.then_some(self.index).ok_or(Damage("its batches have another digest"))
     }
 }

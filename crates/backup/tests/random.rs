@@ -3,7 +3,8 @@
 //!
 //! Checked after each step: every recorded object exists; a restore to any time of the window gets
 //! what it would get from a twin of the bucket in which nothing is deleted; the restored chains are
-//! valid, and their epochs are above all that the source has used.
+//! valid, and their epochs are above all that the source has used. A read-only cluster follows the
+//! snapshots: it gets what they record, and its offsets and epochs never go back.
 //!
 //! `WALRUS_SIM_SECONDS` is how long to try seeds (2), `WALRUS_SIM_SEED` runs only one seed.
 
@@ -12,19 +13,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_backup::{
+    follow,
     names::{Object, ObjectName},
     restore::{Adoption, Holdings, Plan},
     sweep::{Sweep, Window},
 };
 use walrus_metadata::{
-    AdoptedTopic, Archived, Bucket, BucketChange, Command, Metadata, NewTopic, Placement, Prune,
-    Reply, Restore, Sealed,
+    AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Command, Metadata, NewTopic,
+    Placement, Prune, ReadOnly, Reply, Restore, Sealed, Topic,
 };
 use walrus_testing::{
     metadata::{CLUSTER, apply, cluster, member, partition, register, seal, upgrade},
     seeds::{self, Reached},
 };
-use walrus_types::{ClusterId, Epoch, ProducerId, SegmentId, TimestampMs, chance::Chance};
+use walrus_types::{
+    BrokerEpoch, ClusterId, Epoch, ProducerId, SegmentId, TimestampMs, chance::Chance,
+};
 
 const WINDOW_MS: i64 = 96;
 
@@ -34,6 +38,7 @@ struct World {
     chance: Chance,
     now: TimestampMs,
     metadata: Metadata,
+    reader: Metadata,
     objects: Objects,
     twin: Objects,
     snapshots: Vec<(TimestampMs, Metadata)>,
@@ -63,7 +68,7 @@ impl World {
 
     fn step(&mut self) -> Option<()> {
         self.now.0 += 1 + i64::from(self.chance.one_in(12)) * 60;
-        match self.chance.below(16) {
+        match self.chance.below(17) {
             0 => seal(&mut self.metadata, &[1, 2, 3], &[1, 2, 3]),
             1..=3 => {
                 let (segment, sealed) = self.any_sealed(|one| one.folder == 0)?;
@@ -97,9 +102,39 @@ impl World {
                 apply(&mut self.metadata, &Command::Prune(vec![prune]));
             }
             11 => self.snapshots.push((self.now, self.metadata.clone())),
+            12 => self.follow(),
             _ => self.sweep(),
         }
         Some(())
+    }
+
+    fn follow(&mut self) {
+        let (source, before) = (&self.snapshots.last().unwrap().1, self.reader.clone());
+        let changes = |own: &Metadata| follow::changes((own, source), |_| false, |_| false);
+        let follow::Changes { created, followed, .. } = changes(&before);
+        let created = created.into_iter().map(|(like, chains)| adopted(&like, chains));
+        for one in created.map(BucketChange::Adopt).chain([BucketChange::Follow(followed)]) {
+            assert_eq!(change(&mut self.reader, one), Reply::BucketChanged(Ok(())));
+        }
+        assert_eq!(changes(&self.reader), follow::Changes::default(), "one pass is enough");
+        for (id, chain) in self.reader.partitions() {
+            let (theirs, open) = (source.partition(id).unwrap(), chain.open().key);
+            if theirs.bucket_end() > theirs.log_start() {
+                assert_eq!(
+                    (chain.log_start(), open.base),
+                    (theirs.log_start(), theirs.bucket_end())
+                );
+            }
+            let Some(old) = before.partition(id).map(|it| it.open().key) else { continue };
+            assert_eq!(open.base.cmp(&old.base), open.epoch.cmp(&old.epoch), "{old:?}, {open:?}");
+            if open.base > old.base {
+                self.reached.count("followed");
+            }
+        }
+        let is_current = |id: &SegmentId| Object::of(source, *id).is_some();
+        for (id, object) in Object::all(&self.reader).filter(|(id, _)| is_current(id)) {
+            assert!(self.objects.contains_key(&object.name), "the reader lacks {id}");
+        }
     }
 
     /// One step of the sweeper, between whose steps the cluster goes on.
@@ -170,36 +205,52 @@ fn plans(snapshot: &Metadata, objects: &Objects, at: TimestampMs) -> Vec<Plan> {
     snapshot.partitions().map(plan).collect()
 }
 
-/// A new cluster of one node after the restore. Each of its states survives a snapshot.
-fn restored(snapshot: &Metadata, plans: &[Plan]) -> Metadata {
+/// A new cluster of one node, and the restore that gives it these topics.
+fn empty(topics: Vec<AdoptedTopic>, read_only: Option<ReadOnly>) -> (Metadata, Restore) {
     let (mut new, Command::Register(mut node)) = (Metadata::default(), register(1, 1)) else {
         unreachable!("it registers a node");
     };
     node.cluster = ClusterId::default();
-    let leader = walrus_metadata::Leader { node: node.node, broker_epoch: node.broker_epoch };
     apply(&mut new, &Command::Register(node));
     upgrade(&mut new);
-    let (source, how) = (snapshot.topics().next().unwrap(), Adoption { restore: 2, jumps: 1 });
-    let placement = Placement { leader, replicas: vec![member(1)], write_quorum: 1 };
-    let topic = NewTopic {
-        id: source.id,
-        name: source.name.to_string(),
-        replicas_target: 3,
-        partitions: vec![placement; plans.len()],
-        configs: vec![],
-        at: TimestampMs(0),
-    };
-    let chains = plans.iter().map(|plan| plan.chain(None, how)).collect();
     let folders = vec![CLUSTER, ClusterId::default()];
     let restore = Restore {
-        bucket: Bucket { url: "file:///b".into(), folders, hold_until: None },
-        topics: vec![AdoptedTopic { topic, first_epoch: source.first_epoch, chains }],
+        bucket: Bucket { url: "file:///b".into(), folders, hold_until: None, read_only },
+        topics,
         configs: BTreeMap::new(),
         security: Default::default(),
-        quotas: snapshot.quotas().clone(),
+        quotas: new.quotas().clone(),
         next_producer: ProducerId(0),
         epoch_floor: Epoch::FIRST,
     };
+    (new, restore)
+}
+
+fn adopted(like: &Topic, chains: Vec<AdoptedChain>) -> AdoptedTopic {
+    let leader = walrus_metadata::Leader { node: member(1).node, broker_epoch: BrokerEpoch(1) };
+    let placement = Placement { leader, replicas: vec![member(1)], write_quorum: 1 };
+    let topic = NewTopic {
+        id: like.id,
+        name: like.name.to_string(),
+        replicas_target: 3,
+        partitions: vec![placement; chains.len()],
+        configs: vec![],
+        at: TimestampMs(0),
+    };
+    AdoptedTopic { topic, first_epoch: like.first_epoch, chains }
+}
+
+fn reader() -> Metadata {
+    let (mut new, restore) = empty(vec![], Some(ReadOnly { source: CLUSTER, follows: true }));
+    change(&mut new, BucketChange::Restore(Box::new(restore)));
+    new
+}
+
+/// The cluster after the restore. Each of its states survives a snapshot.
+fn restored(snapshot: &Metadata, plans: &[Plan]) -> Metadata {
+    let (source, how) = (snapshot.topics().next().unwrap(), Adoption { restore: 2, jumps: 1 });
+    let chains = plans.iter().map(|plan| plan.chain(None, how)).collect();
+    let (mut new, restore) = empty(vec![adopted(source, chains)], None);
     for part in BucketChange::Restore(Box::new(restore)).in_parts(1, 100) {
         assert_eq!(new.topics_total(), 0, "nothing is visible before the last part");
         assert_eq!(change(&mut new, part), Reply::BucketChanged(Ok(())));
@@ -219,6 +270,7 @@ fn run(seed: u64) -> Reached {
         now: TimestampMs(0),
         snapshots: vec![(TimestampMs(0), metadata.clone())],
         metadata,
+        reader: reader(),
         objects: Objects::new(),
         twin: Objects::new(),
         sent: Vec::new(),
@@ -235,7 +287,7 @@ fn run(seed: u64) -> Reached {
 
 #[test]
 fn no_deletion_takes_what_a_restore_within_the_window_needs() {
-    seeds::run(2, run, &["uploaded twice", "object deleted", "cut before a gap"]);
+    seeds::run(2, run, &["uploaded twice", "object deleted", "cut before a gap", "followed"]);
 }
 
 #[cfg(feature = "planted")]

@@ -9,7 +9,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use serde::{Deserialize, Serialize};
 use walrus_quotas::Quotas;
 use walrus_security::Security;
-use walrus_types::{ClusterId, Epoch, NodeId, Offset, ProducerId, SegmentId, TimestampMs, TopicId};
+use walrus_types::{
+    ClusterId, Epoch, NodeId, Offset, ProducerId, SegmentId, TimestampMs, TopicId, TopicPartition,
+};
 
 use crate::{
     command::NewTopic,
@@ -24,6 +26,16 @@ pub struct Bucket {
     pub folders: Vec<ClusterId>,
     /// Set if the cluster was restored: retention deletes nothing before this time.
     pub hold_until: Option<TimestampMs>,
+    /// Set if the cluster only reads what another one has uploaded.
+    pub read_only: Option<ReadOnly>,
+}
+
+/// A cluster that serves the topics of another one from its bucket, and writes nothing there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadOnly {
+    pub source: ClusterId,
+    /// Whether it also takes what the source uploads later.
+    pub follows: bool,
 }
 
 impl Bucket {
@@ -84,6 +96,16 @@ pub struct AdoptedTopic {
     pub chains: Vec<AdoptedChain>,
 }
 
+/// What the source of a read-only cluster has changed in a partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Followed {
+    pub partition: TopicPartition,
+    /// The sealed segments before this offset stay.
+    pub kept_end: Offset,
+    /// It has only the sealed segments from `kept_end` on.
+    pub chain: AdoptedChain,
+}
+
 /// All that a restore gives to a cluster without topics.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
@@ -124,6 +146,8 @@ pub enum BucketChange {
         bytes: Vec<u8>,
         is_last: bool,
     },
+    /// Only for a read-only cluster.
+    Follow(Vec<Followed>),
 }
 
 impl BucketChange {

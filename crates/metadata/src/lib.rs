@@ -33,7 +33,10 @@ mod segment;
 mod snapshot;
 mod topic;
 
-pub use bucket::{AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Inherited, Restore};
+pub use bucket::{
+    AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Followed, Inherited, ReadOnly,
+    Restore,
+};
 pub use command::{
     AddPartitions, Assign, Command, ConfigResource, Fence, NewTopic, NodeChange, Placement, Prune,
     Register, Roll, SetConfigs, SetNodeState, SetReplicas,

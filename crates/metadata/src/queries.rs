@@ -98,6 +98,11 @@ impl Metadata {
         Some(Outstanding { to, adding, removing, is_open_there })
     }
 
+    /// Whether the record at an offset of a partition came from the bucket.
+    pub fn is_before_restore(&self, (id, at): (TopicPartition, Offset)) -> bool {
+        self.partition(id).is_some_and(|chain| chain.inherited.iter().any(|one| at < one.end))
+    }
+
     /// The greatest offset that a group may have committed for a partition, if the commit lies at `at`
     /// of the groups' partition `log` and was written before a restore.
     pub fn commit_max(
@@ -111,6 +116,11 @@ impl Metadata {
             target.inherited.iter().find(|one| one.restore == of_log.restore).map(|one| one.end)
         };
         restores.filter_map(of_target).min()
+    }
+
+    /// Whether the cluster only serves what another one has uploaded.
+    pub fn is_read_only(&self) -> bool {
+        self.bucket().is_some_and(|bucket| bucket.read_only.is_some())
     }
 
     /// Whether a topic with this name was deleted. The oldest names are not recorded any more.

@@ -12,15 +12,22 @@ pub fn is(name: &str) -> bool {
     PLANTED.get_or_init(|| std::env::var("WALRUS_PLANTED").ok()).as_deref() == Some(name)
 }
 
-/// Planted bugs that real nodes can have, each with its effect. The playbooks must catch them;
-/// simulations catch all others.
-pub const OF_NODES: [(&str, &str); 6] = [
+/// Planted bugs that real nodes can have, each with its effect. The playbooks and
+/// `tests/bucket/planted` must catch them; simulations catch all others.
+pub const OF_NODES: [(&str, &str); 13] = [
     ("ack-before-flush", "a node acknowledges records before they are written and flushed"),
     ("fence-one-too-few", "a segment is sealed with one vote less than its write quorum needs"),
     ("table-forgotten", "a new leader does not know the sequence numbers of producers"),
     ("uncommitted-served", "consumers receive records past the high watermark"),
     ("old-offset-committed", "a commit keeps the offset of the first commit in its place"),
     ("handed-out-twice", "GET of the text protocol returns some entries twice"),
+    ("recorded-before-upload", "the metadata records an upload that has not happened"),
+    ("deleted-without-claim", "a cluster deletes in a bucket that another one has taken over"),
+    ("written-without-claim", "a cluster uploads to a bucket that another one has taken over"),
+    ("commit-not-lowered", "a restored commit stays beyond the end of its partition"),
+    ("store-error-is-no-data", "a Fetch returns no records and no error when the store fails"),
+    ("produce-waits-for-bucket", "producers wait while the store fails"),
+    ("secret-logged", "the log has the secret key when the store fails"),
 ];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.

@@ -7,7 +7,9 @@ use walrus_types::{Epoch, PartitionIndex, SegmentId, planted};
 
 use super::configs::change;
 use crate::{
-    bucket::{AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Restore, Staged},
+    bucket::{
+        AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Followed, Restore, Staged,
+    },
     compaction::Compaction,
     features,
     limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, STAGED_BYTES_MAX},
@@ -23,7 +25,8 @@ impl Metadata {
         match wanted {
             BucketChange::Add { url } => {
                 let folders = self.cluster.into_iter().collect();
-                changed.add_bucket(Bucket { url: url.clone(), folders, hold_until: None })?;
+                let url = url.clone();
+                changed.add_bucket(Bucket { url, folders, hold_until: None, read_only: None })?;
             }
             BucketChange::Uploaded { segment, digest } => changed.uploaded(*segment, *digest)?,
             BucketChange::Lost(segment) => {
@@ -36,6 +39,7 @@ impl Metadata {
             BucketChange::DropReplicas(segments) => changed.drop_replicas(segments),
             BucketChange::Adopt(topic) => changed.adopt(topic)?,
             BucketChange::Restore(restore) => changed.restore(restore)?,
+            BucketChange::Follow(all) => all.iter().try_for_each(|one| changed.follow(one))?,
             BucketChange::Part { change, position, bytes, is_last } => {
                 return self.stage((*change, *position), bytes, *is_last);
             }
@@ -98,18 +102,42 @@ impl Metadata {
             let partition = topic.partitions.get_mut(&PartitionIndex(index));
             let partition = Arc::make_mut(partition.expect("partitions have no gaps"));
             partition.adopt(chain, created.epoch);
-            let fits = chain.inherited.len() <= INHERITED_MAX
-                && chain.sealed.iter().all(|one| one.folder <= folders)
-                && partition.chain().all(|link| link.key().epoch >= *first_epoch);
-            if !fits {
-                return Err(BucketRefusal::Invalid("a chain exceeds a limit".into()));
-            }
-            if partition.open.key.epoch.0 == i32::MAX {
-                return Err(CreateRefusal::EpochsSpent.into());
-            }
-            partition.verify().map_err(|why| BucketRefusal::Invalid(why.into()))?;
+            partition.check_adopted(folders, *first_epoch)?;
         }
         Ok(())
+    }
+
+    /// The open segment is empty, because the cluster refuses all appends. If the chain grows, one
+    /// with the same replicas and a greater epoch replaces it.
+    fn follow(&mut self, followed: &Followed) -> Result<(), BucketRefusal> {
+        let Followed { partition: id, kept_end, chain } = followed;
+        let bucket = self.bucket.as_ref().filter(|bucket| bucket.read_only.is_some());
+        let not = |why: &str| BucketRefusal::Invalid(why.into());
+        let folders = bucket.ok_or_else(|| not("the cluster is not read-only"))?.own_number();
+        let first_epoch = self.topic(id.topic).ok_or(BucketRefusal::Gone)?.first_epoch;
+        let partition = self.partition_mut(*id).ok_or(BucketRefusal::Gone)?;
+        let (before, open) = (partition.clone(), partition.open.key);
+        if chain.open.0 < open.base {
+            return Err(not("the end of a partition would go back"));
+        }
+        partition.adopt(chain, open.epoch.next());
+        if chain.open.0 == open.base {
+            partition.open.key = open;
+        }
+        let added = std::mem::replace(&mut partition.sealed, before.sealed.clone());
+        for (key, sealed) in &before.sealed {
+            if key.base >= *kept_end || sealed.end <= chain.log_start {
+                partition.sealed.remove(key);
+            }
+        }
+        for (key, sealed) in &added {
+            partition.sealed.insert(*key, sealed.clone());
+        }
+        if chain.log_start < before.log_start {
+            return Err(not("the log start offset would go back"));
+        }
+        partition.losses = crate::map::Map::default();
+        partition.check_adopted(folders, first_epoch)
     }
 
     fn restore(&mut self, restore: &Restore) -> Result<(), BucketRefusal> {
@@ -161,6 +189,19 @@ impl Metadata {
 }
 
 impl Partition {
+    fn check_adopted(&self, folders: u8, first_epoch: Epoch) -> Result<(), BucketRefusal> {
+        let fits = self.inherited.len() <= INHERITED_MAX
+            && self.sealed.iter().all(|(_, one)| one.folder <= folders)
+            && self.chain().all(|link| link.key().epoch >= first_epoch);
+        if !fits {
+            return Err(BucketRefusal::Invalid("a chain exceeds a limit".into()));
+        }
+        if self.open.key.epoch.0 == i32::MAX {
+            return Err(CreateRefusal::EpochsSpent.into());
+        }
+        self.verify().map_err(|why| BucketRefusal::Invalid(why.into()))
+    }
+
     /// Puts `chain` before the open segment of a new partition, whose epoch is at least `least`.
     fn adopt(&mut self, chain: &AdoptedChain, least: Epoch) {
         let replicas = Arc::default();
