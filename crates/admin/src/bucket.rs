@@ -26,6 +26,9 @@ pub struct BucketStatus {
     /// After a restore: retention deletes nothing before this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_held_until_ms: Option<TimestampMs>,
+    /// Of a read-only cluster: the cluster whose uploads it serves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
     pub nodes: Vec<NodeBucket>,
 }
 
@@ -87,7 +90,7 @@ pub struct BucketView {
     /// Only the controller: for how long the metadata has had changes that the bucket lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot_lag_ms: Option<u64>,
-    /// Why the node cannot write to the bucket now.
+    /// Why the node cannot use the bucket now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
@@ -121,7 +124,11 @@ pub enum TaskRequest {
         /// Restore although the source may still run.
         take_over: bool,
         /// How long retention deletes nothing afterwards.
-        hold_ms: u32,
+        hold_ms: u64,
+        /// Only serve the sealed segments, and write nothing to the bucket. Without `at_ms` the
+        /// cluster also takes what the source uploads later.
+        #[serde(default)]
+        read_only: bool,
         only_plan: bool,
     },
     /// Create a topic with the records that the bucket has of another one.

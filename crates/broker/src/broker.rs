@@ -236,7 +236,7 @@ impl Broker {
         (self.config.bucket.backup || topic.config.is_tiered)
             && !topic.config.copy_disabled
             && *topic.topic.name != *TRANSACTIONS_TOPIC
-            && self.metadata().bucket().is_some()
+            && self.metadata().bucket().is_some_and(|bucket| bucket.read_only.is_none())
     }
 
     /// Deletes the log of a coordinator before `from` as soon as the bucket has it up to `to`.

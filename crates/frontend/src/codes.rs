@@ -130,6 +130,7 @@ impl From<&AppendFailure> for Refusal {
                 }
             },
             AppendFailure::TooLarge { .. } => ResponseError::MessageTooLarge,
+            AppendFailure::ReadOnly => ResponseError::PolicyViolation,
             // Retriable: the producer repeats the batch until there is room.
             AppendFailure::DiskFull | AppendFailure::Busy => ResponseError::KafkaStorageError,
             // All client libraries treat only this code as "possibly stored".
@@ -543,6 +544,7 @@ mod tests {
             AppendFailure::Sequence(SequenceError::DuplicateOld { given: sequence }),
             AppendFailure::Sequence(malformed),
             AppendFailure::DiskFull,
+            AppendFailure::ReadOnly,
             AppendFailure::TooLarge { bytes: 2, bytes_max: 1 },
             AppendFailure::Busy,
             AppendFailure::Storage("the disk failed".into()),

@@ -36,6 +36,8 @@ pub enum AppendFailure {
     NoLease,
     #[error("the topic was deleted")]
     Deleted,
+    #[error("this cluster is read-only: it serves the records of another one from its bucket")]
+    ReadOnly,
     /// `acks=all` needs more live replicas.
     #[error("not enough replicas: {live} alive, min.insync.replicas={min_insync}")]
     NotEnoughReplicas { live: usize, min_insync: usize },
@@ -76,6 +78,7 @@ impl AppendFailure {
             | Self::NoLease
             // A stored batch was deleted with the topic.
             | Self::Deleted
+            | Self::ReadOnly
             | Self::NotEnoughReplicas { .. }
             | Self::DiskFull
             | Self::TooLarge { .. }
@@ -114,7 +117,7 @@ impl AppendFailure {
             | Self::Unverified
             | Self::Storage(_)
             | Self::Unknown => true,
-            Self::Deleted | Self::Sequence(_) | Self::TooLarge { .. } => false,
+            Self::Deleted | Self::ReadOnly | Self::Sequence(_) | Self::TooLarge { .. } => false,
         }
     }
 }

@@ -42,7 +42,7 @@ Examples:
         /// Another bucket than that of the cluster
         url: Option<String>,
     },
-    /// Rehearse a restore, and compare a sample of segments with their digests
+    /// Plan a restore, and compare a sample of segments with their digests
     ///
     /// Damaged or missing segments are uploaded again if a node has them.
     #[command(after_help = "\
@@ -82,6 +82,9 @@ pub struct Restore {
     /// Restore although the cluster wrote to the bucket in the last five minutes
     #[arg(long)]
     pub take_over: bool,
+    /// Only serve the sealed segments, beside the running cluster; without --at, also its later ones
+    #[arg(long, conflicts_with_all = ["take_over", "hold_retention"])]
+    pub read_only: bool,
     /// How long retention deletes nothing after the restore
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration)]
     pub hold_retention: Duration,

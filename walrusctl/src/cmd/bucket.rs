@@ -70,14 +70,30 @@ pub(super) async fn restore(
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    let Restore { url, cluster, verify, take_over, hold_retention, how } = what;
-    let hold_ms = u32::try_from(hold_retention.as_millis()).unwrap_or(u32::MAX);
+    let Restore { url, cluster, verify, take_over, read_only, hold_retention, how } = what;
+    let (at_ms, hold_ms) = (how.at, u64::try_from(hold_retention.as_millis()).unwrap_or(u64::MAX));
     let request = |only_plan| {
         let (url, cluster) = (url.clone(), cluster.clone());
-        TaskRequest::Restore { url, cluster, at_ms: how.at, verify, take_over, hold_ms, only_plan }
+        TaskRequest::Restore {
+            url,
+            cluster,
+            at_ms,
+            verify,
+            take_over,
+            hold_ms,
+            read_only,
+            only_plan,
+        }
     };
-    let done =
-        format!("The cluster is restored. Retention deletes nothing for {}.", age(hold_ms.into()));
+    let done = match (read_only, at_ms) {
+        (false, _) => {
+            format!("The cluster is restored. Retention deletes nothing for {}.", age(hold_ms))
+        }
+        (true, Some(_)) => "The cluster serves these records, and refuses producers.".into(),
+        (true, None) => {
+            "The cluster serves these records and later uploads, and refuses producers.".into()
+        }
+    };
     planned(client, console, (how, request), ("Restore this?", &done)).await
 }
 
@@ -230,6 +246,9 @@ fn status_text(status: &BucketStatus) -> String {
 }
 
 fn loss_text(status: &BucketStatus) -> String {
+    if let Some(source) = &status.source {
+        return format!("This cluster is read-only: it serves cluster {}.", printable(source));
+    }
     let named = status.exposed.iter().take(NAMED_MAX);
     let mut parts: Vec<_> =
         named.map(|one| format!("{} of {}", age(one.age_ms), printable(&one.topic))).collect();

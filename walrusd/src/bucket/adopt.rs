@@ -21,16 +21,12 @@ use walrus_backup::{
 use walrus_broker::{
     Broker,
     archive::ArchiveError,
-    backup::{common::blocking, writer::ObjectWriter},
-    nodes,
+    backup::{common::blocking, placed, writer::ObjectWriter},
 };
 use walrus_bucket::Part;
-use walrus_controller::placement::{self, NewPartitions};
-use walrus_metadata::{AdoptedTopic, Archived, NewTopic, Reason, Topic};
+use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
 use walrus_replication::ProducerTable;
-use walrus_types::{
-    Offset, PartitionIndex, SegmentId, TopicId, TopicPartition, batch, time::believed,
-};
+use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
 use super::{
     survey::{Planned, Survey, each, usable},
@@ -126,26 +122,7 @@ impl<'a> Adopter<'a> {
         let mut chains = each(task, "storing the newest records", chains).await?.into_iter();
         let nodes = self.broker.nodes();
         let adopted = |(topic, plans): &Planned| {
-            let (id, name) = rename(topic);
-            let config = self.broker.topic_defaults().with(topic.configs());
-            let new = NewPartitions {
-                first: PartitionIndex(0),
-                count: u16::try_from(plans.len()).map_err(ArchiveError::local)?,
-                target: topic.replicas_target.into(),
-                min_insync: usize::try_from(config.min_insync_replicas).unwrap_or(1),
-                salt: nodes::salt(id),
-            };
-            let placed = placement::create(&nodes, new).map_err(|why| {
-                ArchiveError::local(format_args!("{name} cannot be placed: {why}"))
-            })?;
-            let new = NewTopic {
-                id,
-                name,
-                replicas_target: topic.replicas_target,
-                partitions: placed.iter().map(nodes::placement).collect(),
-                configs: topic.configs().clone().into_iter().collect(),
-                at: self.broker.clock.now(),
-            };
+            let new = placed::topic((self.broker, &nodes), topic, rename(topic))?;
             let chains = chains.by_ref().take(plans.len()).collect();
             Ok(AdoptedTopic { topic: new, first_epoch: topic.first_epoch, chains })
         };

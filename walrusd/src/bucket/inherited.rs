@@ -19,7 +19,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 pub(crate) async fn run(operator: Arc<Operator>) {
     let work = async {
         drop(operator.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await);
-        loop {
+        // In a read-only cluster the markers come with later segments.
+        while !operator.metadata().is_read_only() {
             join_all(open(&operator).into_iter().map(|one| abort(&operator, one))).await;
             tokio::time::sleep(LOOK_EVERY).await;
         }

@@ -1,24 +1,26 @@
 //! Restores a cluster from the bucket alone, into one that has no topics.
 //!
 //! Plan, take the claims, store the tails, then one change of the metadata. A crash before that
-//! change leaves claims and objects, with which the next attempt goes on.
+//! change leaves claims and objects, with which the next attempt goes on. A read-only cluster takes
+//! no claim and no tails.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin::{Code, event::Severity};
 use walrus_backup::{
+    follow,
     names::{self, Object},
     restore::{Adoption, PRODUCER_JUMP, newest_folders},
 };
 use walrus_broker::{
-    TRANSACTIONS_TOPIC,
+    INTERNAL_TOPICS, TRANSACTIONS_TOPIC,
     archive::{ArchiveError, claims},
-    backup::{common::propose, contents},
+    backup::{common::propose, contents, placed},
     node_events,
 };
 use walrus_bucket::{Bucket, BucketError};
-use walrus_metadata::{BucketChange, BucketRefusal, Restore, Topic};
-use walrus_types::{ClusterId, ProducerId, TimestampMs, time::Span};
+use walrus_metadata::{BucketChange, BucketRefusal, ReadOnly, Restore, Topic};
+use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 
 use super::{
     adopt::adopt,
@@ -33,12 +35,14 @@ use crate::operator::Operator;
 const ALIVE_MS: i64 = 300_000;
 
 /// See `TaskRequest::Restore`.
+#[expect(clippy::struct_excessive_bools, reason = "the flags of a command")]
 pub(super) struct Wanted {
     pub(super) cluster: Option<String>,
     pub(super) at: Option<TimestampMs>,
     pub(super) verify: bool,
     pub(super) take_over: bool,
-    pub(super) hold_ms: u32,
+    pub(super) hold_ms: u64,
+    pub(super) read_only: bool,
     pub(super) only_plan: bool,
 }
 
@@ -54,6 +58,7 @@ pub(super) async fn run(
     let bucket = operator.archive.open(url.parse()?)?;
     let source = source(&bucket, wanted.cluster.as_deref()).await?;
     if !wanted.take_over
+        && !wanted.read_only
         && let Some(ago) = last_sign_of_life(operator, &bucket, source).await?
     {
         let why = format!("cluster {source} wrote to the bucket {ago} ago, and may still run");
@@ -71,8 +76,12 @@ pub(super) async fn run(
             "check the URL",
         )
     })?;
-    let is_wanted = |topic: &Topic| *topic.name != *TRANSACTIONS_TOPIC;
+    let left_out: &[&str] = if wanted.read_only { &INTERNAL_TOPICS } else { &[TRANSACTIONS_TOPIC] };
+    let is_wanted = |topic: &Topic| !left_out.contains(&&*topic.name);
     let mut survey = Survey::take((task, &bucket), snapshot, wanted.at, is_wanted).await?;
+    if wanted.read_only {
+        survey.holdings.pieces.clear();
+    }
     if wanted.verify {
         discard_damaged(task, &mut survey).await?;
     }
@@ -80,8 +89,13 @@ pub(super) async fn run(
         task.set_plan(survey.shown(&survey.plan()));
         return Ok(());
     }
-    check::try_nodes(operator, task, &bucket).await?;
-    carry_out(operator, task, survey, wanted.hold_ms).await?;
+    if wanted.read_only {
+        let read_only = ReadOnly { source, follows: wanted.at.is_none() };
+        serve(operator, task, survey, read_only).await?;
+    } else {
+        check::try_nodes(operator, task, &bucket).await?;
+        carry_out(operator, task, survey, wanted.hold_ms).await?;
+    }
     let what = format!("an operator restored cluster {source} from {}", bucket.url());
     tracing::info!("{what}");
     node_events::add_own(&operator.broker, Severity::Info, what);
@@ -161,7 +175,7 @@ async fn carry_out(
     operator: &Operator,
     task: &Task,
     mut survey: Survey,
-    hold_ms: u32,
+    hold_ms: u64,
 ) -> Result<(), ArchiveError> {
     let (me, snapshot) = (operator.identity.cluster, Arc::clone(&survey.snapshot));
     let mut folders = snapshot.bucket().ok_or(ArchiveError::NoBucket)?.folders.clone();
@@ -172,9 +186,9 @@ async fn carry_out(
     }
     claims::take(&survey.bucket, me, me).await?;
     folders.push(me);
-    let hold_until = Some(TimestampMs(operator.clock.now().0 + i64::from(hold_ms)));
-    let bucket =
-        walrus_metadata::Bucket { url: survey.bucket.url().to_string(), folders, hold_until };
+    let hold_until = Some(TimestampMs(operator.clock.now().0.saturating_add_unsigned(hold_ms)));
+    let url = survey.bucket.url().to_string();
+    let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
     let how = Adoption { restore: bucket.own_number(), jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
@@ -190,6 +204,36 @@ async fn carry_out(
         quotas: snapshot.quotas().clone(),
         next_producer: ProducerId(next_producer),
         epoch_floor: how.epoch_after(snapshot.epoch_after_all()),
+    };
+    propose(operator, BucketChange::Restore(Box::new(restore))).await
+}
+
+/// Makes this cluster a read-only one. It keeps its own users, rules and quotas.
+async fn serve(
+    operator: &Operator,
+    task: &Task,
+    mut survey: Survey,
+    read_only: ReadOnly,
+) -> Result<(), ArchiveError> {
+    let mut folders = survey.snapshot.bucket().ok_or(ArchiveError::NoBucket)?.folders.clone();
+    folders.push(operator.identity.cluster);
+    let (url, read_only) = (survey.bucket.url().to_string(), Some(read_only));
+    let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
+    let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
+    let mut topics = adopt((operator, task), &mut survey, how, same).await?;
+    for adopted in &mut topics {
+        placed::for_reading(&mut adopted.topic);
+    }
+    task.step("changing the metadata", 0);
+    let own = operator.metadata();
+    let restore = Restore {
+        bucket,
+        topics,
+        configs: own.cluster_configs().clone(),
+        security: (**own.security()).clone(),
+        quotas: own.quotas().clone(),
+        next_producer: own.next_producer(),
+        epoch_floor: Epoch::FIRST,
     };
     propose(operator, BucketChange::Restore(Box::new(restore))).await
 }

@@ -25,6 +25,11 @@ pub(crate) fn start(
         let why = "a bucket needs a finished upgrade: nodes of the previous version do not know it";
         return Err(ApiError::new(Code::OlderNodes, why).hint("walrusctl cluster features"));
     }
+    let only_reads = matches!(request, TaskRequest::Restore { only_plan: true, .. });
+    if operator.metadata().is_read_only() && !only_reads {
+        let why = "this cluster is read-only, and changes nothing in the bucket";
+        return Err(ApiError::new(Code::Refused, why).hint("run the command on its source"));
+    }
     let (task, runs) = (operator.bucket_tasks.add()?, Arc::clone(operator));
     let shown = task.shown();
     operator.tasks.spawn("bucket task", async move {
@@ -50,9 +55,19 @@ async fn carry_out(
         TaskRequest::Add { url } => check::add(operator, task, &url).boxed().await,
         TaskRequest::Check { url } => check::check(operator, task, url.as_deref()).boxed().await,
         TaskRequest::Verify { all } => verify::run(broker, task, all).boxed().await,
-        TaskRequest::Restore { url, cluster, at_ms, verify, take_over, hold_ms, only_plan } => {
+        TaskRequest::Restore {
+            url,
+            cluster,
+            at_ms,
+            verify,
+            take_over,
+            hold_ms,
+            read_only,
+            only_plan,
+        } => {
+            let at = at_ms;
             let wanted =
-                restore::Wanted { cluster, at: at_ms, verify, take_over, hold_ms, only_plan };
+                restore::Wanted { cluster, at, verify, take_over, hold_ms, read_only, only_plan };
             restore::run(operator, task, &url, wanted).boxed().await
         }
         TaskRequest::Fork { source, name, deleted, at_ms, only_plan } => {

@@ -14,6 +14,7 @@ pub(crate) fn of(operator: &Operator) -> BucketStatus {
     let mut status = BucketStatus {
         url: Some(bucket.url.clone()),
         retention_held_until_ms: bucket.hold_until.filter(|until| *until > operator.clock.now()),
+        source: bucket.read_only.map(|read_only| read_only.source.to_string()),
         ..BucketStatus::default()
     };
     for topic in metadata.topics() {

@@ -219,7 +219,7 @@ fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
 
 /// New records stay on the nodes, and tiered topics fill their disks.
 fn no_uploads(id: NodeId, why: &str) -> Finding {
-    let what = format!("{id} cannot write to the bucket: {why}");
+    let what = format!("{id} cannot use the bucket: {why}");
     warning("bucket_failing", id, what).next("see what is at risk: walrusctl bucket status")
 }
 

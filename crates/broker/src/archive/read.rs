@@ -22,7 +22,7 @@ use walrus_backup::{
 };
 use walrus_bucket::{Bucket, Part};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk};
-use walrus_types::{Offset, TimestampMs};
+use walrus_types::{Offset, TimestampMs, planted};
 
 use super::{
     ArchiveError,
@@ -124,7 +124,11 @@ impl Reader {
         bytes_max: usize,
         until: Option<Instant>,
     ) -> Result<Option<Chunk>, ArchiveError> {
-        let Some(index) = self.index(bucket, object, until).await? else { return Ok(None) };
+        let index = match self.index(bucket, object, until).await {
+            Err(_) if planted::is("store-error-is-no-data") => None,
+            index => index?,
+        };
+        let Some(index) = index else { return Ok(None) };
         let (name, bytes_max) = (object.name, bytes_max.min(CHUNK_BYTES_MAX));
         let Located { chunk, part, offset } = index.locate(offsets.start, bytes_max as u64);
         let is_disk_full = self.is_disk_full.load(Ordering::Relaxed);

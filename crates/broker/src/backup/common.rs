@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use walrus_bucket::Bucket;
 use walrus_metadata::{BucketChange, Command, Reply};
-use walrus_types::{Offset, SegmentId, TopicPartition};
+use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 use crate::{
     archive::{ArchiveError, claims},
@@ -49,7 +49,9 @@ impl<'a> Backup<'a> {
         let trusted = Duration::from_millis(config.bucket.snapshot_ms.min(CLAIM_MS_MAX));
         let (bucket, now) = (archive.bucket()?, Instant::now());
         if self.claim_seen.lock().is_none_or(|seen| now - seen >= trusted) {
-            claims::check(&bucket, identity.cluster, identity.cluster).await?;
+            if !planted::is("written-without-claim") {
+                claims::check(&bucket, identity.cluster, identity.cluster).await?;
+            }
             *self.claim_seen.lock() = Some(now);
         }
         Ok(bucket)

@@ -6,11 +6,14 @@
 //!                 led.rs        for these partitions: rolls by age, local retention, what is at risk
 //!  the controller snapshots.rs  the metadata
 //!                 sweeper.rs    deletes what no restore needs
+//!                 follow.rs     in a read-only cluster, instead of all the others
 //! ```
 
 pub mod common;
 pub mod contents;
+mod follow;
 mod led;
+pub mod placed;
 mod snapshots;
 mod sweeper;
 mod tails;
@@ -29,6 +32,12 @@ use crate::broker::Broker;
 pub async fn run(broker: Arc<Broker>) {
     let work = async {
         if broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await.is_err() {
+            return;
+        }
+        if let Some(read_only) = broker.metadata().bucket().and_then(|bucket| bucket.read_only) {
+            if read_only.follows {
+                follow::run(&broker, read_only.source).boxed().await;
+            }
             return;
         }
         let backup = &Backup::new(&broker);

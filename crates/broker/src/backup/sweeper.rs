@@ -10,7 +10,7 @@ use walrus_backup::{
     sweep::{Sweep, Window},
 };
 use walrus_bucket::{Bucket, Listed};
-use walrus_types::{ClusterId, TopicId};
+use walrus_types::{ClusterId, TopicId, planted};
 
 use super::{common::Backup, contents};
 use crate::{
@@ -49,11 +49,22 @@ pub async fn purge(
     topics: &BTreeSet<TopicId>,
 ) -> Result<usize, ArchiveError> {
     let (bucket, me) = (broker.archive.bucket()?, broker.identity.cluster);
-    claims::check(&bucket, me, me).await?;
+    check_claim(&bucket, me, me).await?;
     for topic in topics {
         bucket.put(&format!("{}/{topic}", Area::Purged.of(me)), vec!["purged".into()]).await?;
     }
     sweep(broker, &bucket).await
+}
+
+async fn check_claim(
+    bucket: &Bucket,
+    folder: ClusterId,
+    me: ClusterId,
+) -> Result<(), ArchiveError> {
+    if planted::is("deleted-without-claim") {
+        return Ok(());
+    }
+    claims::check(bucket, folder, me).await.map(drop)
 }
 
 async fn sweep(broker: &Broker, bucket: &Bucket) -> Result<usize, ArchiveError> {
@@ -158,7 +169,7 @@ impl Sweeper<'_> {
 
     async fn delete(&self, folder: ClusterId, names: Vec<String>) -> Result<(), ArchiveError> {
         for some in names.chunks(DELETIONS_MAX) {
-            claims::check(self.bucket, folder, self.broker.identity.cluster).await?;
+            check_claim(self.bucket, folder, self.broker.identity.cluster).await?;
             self.bucket.delete(some.to_vec()).await?;
         }
         Ok(())

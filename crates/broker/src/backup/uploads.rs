@@ -14,7 +14,7 @@ use walrus_backup::{names::ObjectName, object::Summary, upload};
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
 use walrus_replication::ProducerTable;
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
-use walrus_types::{Offset, SegmentId};
+use walrus_types::{Offset, SegmentId, planted};
 
 use super::{
     common::{Backup, blocking, propose},
@@ -158,6 +158,9 @@ async fn upload_one(
     let state = state_of(broker, &held, end).await?;
     let digest = digest_of(&held, &sealed).await?;
     let name = ObjectName { folder: broker.identity.cluster, segment: id, digest };
+    if planted::is("recorded-before-upload") {
+        propose(broker, BucketChange::Uploaded { segment: id, digest }).await?;
+    }
     let (mut writer, mut from) = (ObjectWriter::new(&bucket, name), id.base);
     while from < end {
         let chunk = read(&held, from, end).await?;

@@ -103,10 +103,9 @@ async fn end_failed_runs(broker: &Broker) {
 /// The partitions that may be due, by the metadata alone: idle ones are not loaded.
 fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
     let metadata = broker.metadata();
+    let may_compact = metadata.features().allows(Feature::Compaction) && !metadata.is_read_only();
     // With a wrong clock tombstones would go too early.
-    let Some(now) =
-        broker.time.retention().filter(|_| metadata.features().allows(Feature::Compaction))
-    else {
+    let Some(now) = broker.time.retention().filter(|_| may_compact) else {
         return Vec::new();
     };
     let mut due = Vec::new();

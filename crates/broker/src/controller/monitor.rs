@@ -52,7 +52,9 @@ async fn look(broker: &Arc<Broker>) {
     let mut prunes = Vec::new();
     // Restored records are old: the operator gets time to look at them.
     let hold_until = metadata.bucket().and_then(|bucket| bucket.hold_until);
-    let is_held = hold_until.is_some_and(|until| broker.clock.now() < until);
+    // A read-only cluster takes its log start offsets from its source.
+    let is_held =
+        metadata.is_read_only() || hold_until.is_some_and(|until| broker.clock.now() < until);
     for topic in metadata.topics().filter(|_| !is_held) {
         let view = broker.view(topic);
         for (index, chain) in topic.partitions() {

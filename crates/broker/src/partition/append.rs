@@ -48,6 +48,8 @@ pub struct Partition {
     me: ReplicaId,
     /// The epoch of the first segment that this value has led.
     pub(super) loaded_in: Epoch,
+    /// All its records come from the bucket of another cluster.
+    is_read_only: bool,
     pub(super) core: Mutex<Core>,
     /// A copy of the high watermark for readers without the lock.
     high_watermark_seen: AtomicI64,
@@ -124,7 +126,7 @@ impl Marks {
 impl Partition {
     /// Leads the empty segment `record`, whose bytes go to `open`.
     pub fn new(
-        (id, me): (TopicPartition, ReplicaId),
+        (id, me, is_read_only): (TopicPartition, ReplicaId, bool),
         (leader, led_since): (PartitionLeader, Epoch),
         (record, open): (&OpenSegment, Arc<Segment>),
         context: Arc<LeaderContext>,
@@ -153,6 +155,7 @@ impl Partition {
             id,
             me,
             loaded_in: record.epoch,
+            is_read_only,
             core: Mutex::new(core),
             high_watermark_seen,
             context,
@@ -184,6 +187,7 @@ impl Partition {
             return Receipt::new(receiver);
         }
         let why_not = match &core.closed {
+            _ if self.is_read_only => Some(AppendFailure::ReadOnly),
             Some(closed) => Some(closed.clone()),
             None => (!self.may_append(core, now)).then_some(AppendFailure::NoLease),
         };

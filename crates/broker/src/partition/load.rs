@@ -19,7 +19,7 @@ use walrus_types::{TimestampMs, TopicPartition};
 
 use super::{Partition, read::segment_id, registry::Unavailable, roll};
 use crate::{
-    broker::{Broker, TopicView},
+    broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
     replica::table::feed,
 };
@@ -92,7 +92,8 @@ pub async fn load(
     let metadata = broker.raft.state();
     let leadership = metadata.partition(id).map(|chain| chain.leadership());
     let led_since = leadership.map_or(record.epoch, |known| known.since.min(record.epoch));
-    Ok(Partition::new((id, me), (leader, led_since), (&record, segment), context))
+    let is_read_only = metadata.is_read_only() && !INTERNAL_TOPICS.contains(&&*topic.topic.name);
+    Ok(Partition::new((id, me, is_read_only), (leader, led_since), (&record, segment), context))
 }
 
 /// Continues after a restart, when this broker has the only replica of the open segment.

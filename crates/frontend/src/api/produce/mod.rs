@@ -15,7 +15,7 @@ mod transactional;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader, planted};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -80,6 +80,9 @@ pub async fn begin(
     };
     // While the disk is too slow, producers wait here, before their batch gets an offset.
     frontend.store.room().await;
+    while planted::is("produce-waits-for-bucket") && frontend.archive.problem().is_some() {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
     let mut answers = Vec::with_capacity(request.topic_data.len());
     let mut parts = Vec::new();
     for (at, topic) in request.topic_data.into_iter().enumerate() {

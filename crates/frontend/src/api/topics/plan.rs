@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use walrus_broker::partition::AppendFailure;
 use walrus_config::topic as topic_config;
 use walrus_metadata::{Feature, Metadata, NodeState};
 use walrus_types::{
@@ -62,6 +63,9 @@ impl<'a> Planner<'a> {
         if self.metadata.topic_named(name).is_some() {
             let message = format!("Topic '{name}' already exists.");
             return Err(Refusal::new(ResponseError::TopicAlreadyExists, message));
+        }
+        if self.metadata.is_read_only() && !names::is_internal(name) {
+            return Err(Refusal::from(&AppendFailure::ReadOnly));
         }
         self.collisions.check(name, self.metadata)?;
         let configs = check_configs(self.metadata, &topic.configs)?;

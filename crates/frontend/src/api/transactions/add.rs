@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use walrus_broker::partition::AppendFailure;
 use walrus_transactions::{NamedPartition, Sender};
 use walrus_types::{PartitionIndex, marker::Producer};
 use walrus_wire::kafka_protocol::{
@@ -84,6 +85,10 @@ fn check(frontend: &Frontend, head: &Head, (topic, index): &NamedPartition) -> R
         ));
     }
     let view = frontend.topic_for(&head.access, topic)?;
+    if frontend.metadata().is_read_only() {
+        // Its marker could never be written.
+        return Err(Refusal::from(&AppendFailure::ReadOnly));
+    }
     view.topic.partition(PartitionIndex(*index)).map(drop).ok_or_else(Refusal::unknown_topic)
 }
 
