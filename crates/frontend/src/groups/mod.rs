@@ -1,12 +1,14 @@
 //! The group coordinator: runs the decisions of `walrus-groups`.
 //!
 //! [`Shard`] is one partition of `__consumer_offsets` with the state of its groups, `records.rs`
-//! encodes its records. The requests of clients are in `api/groups/`.
+//! encodes its records, and `restored.rs` adapts those from before a restore. The requests of
+//! clients are in `api/groups/`.
 //!
 //! When most of a partition's log is outdated, the whole state is written to a new segment and the
 //! older segments are deleted (L7).
 
 mod records;
+mod restored;
 mod shard;
 mod topics;
 
@@ -17,9 +19,7 @@ use tokio::time::sleep;
 use tracing::{debug, info};
 use walrus_broker::{Broker, GROUPS_TOPIC, partition::Partition};
 use walrus_config::Config;
-use walrus_groups::{Loader, records::Record};
-use walrus_metadata::Metadata;
-use walrus_types::{Offset, PartitionIndex, TopicPartition};
+use walrus_groups::Loader;
 
 pub use self::shard::{PendingAnswer, Shard};
 pub use crate::shards::Unready;
@@ -32,17 +32,6 @@ const STOP_LOOK: Duration = Duration::from_millis(10);
 
 /// The groups that this node coordinates.
 pub type Groups = Shards<Shard>;
-
-/// Lowers an offset that was committed before a restore to the restored end of its partition.
-/// Otherwise the group would skip the new records that get these offsets.
-fn lower(metadata: &Metadata, place: (TopicPartition, Offset), record: &mut Record) {
-    if let Record::Offset { key, value: Some(value) } | Record::PendingOffset { key, value, .. } =
-        record
-        && let Some(end) = metadata.commit_max(place, (&key.topic, PartitionIndex(key.partition)))
-    {
-        value.offset = value.offset.min(end.0);
-    }
-}
 
 impl Coordinates for Shard {
     const TOPIC: &str = TOPIC;
@@ -57,9 +46,13 @@ impl Coordinates for Shard {
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
             let (mut loader, metadata) = (Loader::default(), broker.metadata());
+            let now = broker.clock.now();
             let mut replay = |stored: log::Stored<'_>| {
-                if let Some(mut record) = records::decode(stored)? {
-                    lower(&metadata, (partition.id(), stored.header.base_offset), &mut record);
+                let place = (partition.id(), stored.header.base_offset);
+                let record = records::decode(stored)?;
+                if let Some(record) =
+                    record.and_then(|it| restored::adapt(&metadata, place, it, now))
+                {
                     loader.replay(record);
                 }
                 Ok(())

@@ -1,0 +1,36 @@
+//! Adapts the records that were written before a restore, so that groups skip nothing.
+//!
+//! A restore cuts partitions, and new records get the offsets of lost ones. So committed offsets are
+//! lowered to the cut. And groups lose their members: a member that has read beyond the cut must not
+//! commit its position, and finds the lowered offset when it joins again.
+
+use walrus_groups::records::Record;
+use walrus_metadata::Metadata;
+use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, planted};
+
+/// The record at `place` as the coordinator loads it; `None` if it does not count.
+pub(super) fn adapt(
+    metadata: &Metadata,
+    place: (TopicPartition, Offset),
+    mut record: Record,
+    now: TimestampMs,
+) -> Option<Record> {
+    if !metadata.is_before_restore(place) {
+        return Some(record);
+    }
+    match &mut record {
+        Record::Offset { key, value: Some(value) } | Record::PendingOffset { key, value, .. } => {
+            let end = metadata.commit_max(place, (&key.topic, PartitionIndex(key.partition)));
+            let end = end.filter(|_| !planted::is("commit-not-lowered"));
+            value.offset = end.map_or(value.offset, |end| value.offset.min(end.0));
+        }
+        Record::Group { value: Some(group), .. } if !group.members.is_empty() => {
+            group.members.clear();
+            // The offsets of an empty group expire by this time.
+            (group.protocol, group.leader, group.since) = (None, None, now);
+        }
+        Record::Consumer { .. } => return None,
+        Record::Offset { .. } | Record::Group { .. } | Record::Marker { .. } => {}
+    }
+    Some(record)
+}
