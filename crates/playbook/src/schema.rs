@@ -77,6 +77,9 @@ fn value(kind: Kind) -> Value {
         Kind::Durations => pattern(r"^\s*[0-9.]+\s*[A-Za-z]+"),
         Kind::Shift => pattern(r"^\s*[-+]?\s*[0-9.]+\s*[A-Za-z]+"),
         Kind::Acks => json!({ "enum": ["idempotent", "all", 1, 0] }),
+        Kind::RestoreCase => {
+            json!({ "enum": ["latest", "earlier-time", "damaged-segment", "old-cluster"] })
+        }
         Kind::Direction => json!({ "enum": ["both", "in", "out"] }),
         Kind::Codecs => {
             let codec = json!({ "enum": ["none", "gzip", "snappy", "lz4", "zstd", "all"] });

@@ -50,6 +50,20 @@ pub struct Local {
     /// Path of `walrusd`. Default: the one beside `walrusctl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub walrusd: Option<String>,
+    /// The URL of the cluster's bucket, or [`BUCKET_FOLDER`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bucket: Option<String>,
+}
+
+/// In place of a URL: a bucket in the folder of the run.
+pub const BUCKET_FOLDER: &str = "folder";
+
+impl Local {
+    /// So many nodes with the default settings.
+    #[must_use]
+    pub const fn new(nodes: u32) -> Self {
+        Self { nodes, racks: Vec::new(), settings: BTreeMap::new(), walrusd: None, bucket: None }
+    }
 }
 
 /// A running Walrus cluster.
@@ -365,6 +379,22 @@ pub enum Fault {
     MoveLeaders { topic: String },
     /// Lowers `retention.bytes` of a topic until the end.
     Retention { topic: String, bytes: u64 },
+    /// Kills all nodes, and restores the cluster from its bucket on empty ones.
+    Restore { case: RestoreCase },
+}
+
+/// What happens beside a restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RestoreCase {
+    /// Nothing: it takes all that the bucket has.
+    Latest,
+    /// The cluster runs on for the time of the fault, and is restored to the start of that time.
+    EarlierTime,
+    /// An object in the bucket is damaged.
+    DamagedSegment,
+    /// The old nodes start again for the time of the fault, where no client finds them.
+    OldCluster,
 }
 
 /// The blocked directions of a connection.

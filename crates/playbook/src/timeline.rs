@@ -146,7 +146,7 @@ mod tests {
     }
 
     fn playbook(phases: Vec<Phase>) -> Playbook {
-        let local = Local { nodes: 3, racks: vec![], settings: [].into(), walrusd: None };
+        let local = Local::new(3);
         Playbook {
             name: "test".into(),
             about: None,

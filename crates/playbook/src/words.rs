@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::spec::{Direction, Fault};
+use crate::spec::{Direction, Fault, RestoreCase};
 
 impl Fault {
     /// Its name in a playbook: `rolling-restart`.
@@ -32,6 +32,7 @@ impl Fault {
             Self::TransferController => "transfer-controller",
             Self::MoveLeaders { .. } => "move-leaders",
             Self::Retention { .. } => "retention",
+            Self::Restore { .. } => "restore",
         }
     }
 
@@ -85,7 +86,17 @@ impl Fault {
             Self::Retention { topic, bytes: kept } => {
                 format!("keep only {} of each partition of {topic}", bytes(*kept))
             }
+            Self::Restore { case } => format!("lose all nodes, and restore {}", restored(*case)),
         }
+    }
+}
+
+const fn restored(case: RestoreCase) -> &'static str {
+    match case {
+        RestoreCase::Latest => "all that the bucket has",
+        RestoreCase::EarlierTime => "what the bucket had at an earlier time",
+        RestoreCase::DamagedSegment => "from a bucket with a damaged segment",
+        RestoreCase::OldCluster => "all that the bucket has; then start the old nodes again",
     }
 }
 

@@ -23,7 +23,8 @@ use walrus_testing::docs;
 
 /// Names that users of earlier versions know, and those that the manual promises.
 const NAMES: &str = "disk-full failover groups logs membership multi-topic partitions recovery \
-                     resilience rolling-upgrade rollover rollover-storm smoke soak soak-8h stress";
+                     resilience restore rolling-upgrade rollover rollover-storm smoke soak soak-8h \
+                     stress tiering";
 
 fn repository() -> PathBuf {
     docs::package().join("../..")

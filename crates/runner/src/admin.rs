@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use walrus_admin::{
     Code,
+    bucket::{BucketTask, TaskRequest},
     operation::{Operation, OperationState},
     plan::{Danger, Plan, RunRequest, Wanted},
 };
@@ -54,6 +55,23 @@ pub async fn carry_out(
         return Ok(Some(operation));
     }
     Err(Error::failed(format_args!("{what} is {}", operation.state.name()), &operation.now))
+}
+
+/// Runs a task of the bucket on the first node, and waits for its end.
+///
+/// # Errors
+/// The task has failed, or the node has.
+pub async fn bucket_task(client: &Client, request: &TaskRequest) -> Result<BucketTask, Error> {
+    let at = &client.endpoints()[0];
+    let mut task: BucketTask = client.send_at(at, "/v1/bucket/tasks", request).await?;
+    while !task.ended {
+        sleep(POLL_EVERY).await;
+        task = client.get_at(at, &format!("/v1/bucket/tasks/{}", task.id)).await?;
+    }
+    match task.error.take() {
+        Some(why) => Err(Error::failed("cannot use the bucket", why.message)),
+        None => Ok(task),
+    }
 }
 
 /// Whether a new plan may succeed.

@@ -14,10 +14,11 @@ use crate::log::Log;
 const POLL_EVERY: Duration = Duration::from_secs(2);
 
 /// Metrics, and their names in the run log.
-const COUNTERS: [(&str, &str); 3] = [
+const COUNTERS: [(&str, &str); 4] = [
     ("walrus_segments_rolled_total", "segments sealed and replaced"),
     ("walrus_segments_cut_total", "replicas truncated"),
     ("walrus_segments_copied_bytes_total", BYTES_COPIED),
+    ("walrus_bucket_cache_misses_total", "reads that waited for the bucket"),
 ];
 /// The term of the metadata quorum rises with each election.
 const TERM: &str = "raft_term";

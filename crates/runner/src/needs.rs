@@ -1,6 +1,8 @@
 //! Checks before a run that machine and cluster support all faults of the playbook.
 
-use walrus_playbook::spec::{Action, Commands, Does, Fault, Playbook, Target};
+use walrus_playbook::spec::{
+    Action, BUCKET_FOLDER, Commands, Does, Fault, Local, Playbook, RestoreCase, Target,
+};
 
 use crate::{
     error::{Error, Kind},
@@ -45,7 +47,9 @@ pub const fn injector(fault: &Fault) -> Injector {
         Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
             Injector::Hooks
         }
-        Fault::Join | Fault::Replace | Fault::Upgrade { .. } => Injector::Nodes,
+        Fault::Join | Fault::Replace | Fault::Upgrade { .. } | Fault::Restore { .. } => {
+            Injector::Nodes
+        }
         Fault::Drain | Fault::Remove | Fault::Rollover { .. } | Fault::TransferController => {
             Injector::Admin
         }
@@ -56,8 +60,16 @@ pub const fn injector(fault: &Fault) -> Injector {
 /// Why a cluster does not support a fault. `None`: it does.
 pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
     let (commands, is_walrus) = match cluster {
-        Target::Local(_) => {
+        Target::Local(Local { bucket, .. }) => {
             return match fault {
+                Fault::Restore { .. } if bucket.is_none() => {
+                    Some("the playbook needs a bucket, like `cluster: {bucket: folder}`".into())
+                }
+                Fault::Restore { case: RestoreCase::DamagedSegment }
+                    if bucket.as_deref() != Some(BUCKET_FOLDER) =>
+                {
+                    Some("the runner damages only its own bucket: `bucket: folder`".into())
+                }
                 Fault::Upgrade { walrusd } if !std::path::Path::new(walrusd).is_file() => {
                     Some(format!("the file {walrusd} does not exist"))
                 }
@@ -150,15 +162,14 @@ pub fn fit(playbook: &mut Playbook) -> Vec<String> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use walrus_playbook::spec::{Existing, Kafka, Local};
+    use walrus_playbook::spec::{Existing, Kafka};
     use walrus_types::NodeId;
 
     use super::*;
 
     #[test]
     fn what_a_cluster_cannot_do_is_known_before() {
-        let local = Local { nodes: 3, racks: vec![], settings: BTreeMap::new(), walrusd: None };
-        let local = Target::Local(local);
+        let local = Target::Local(Local::new(3));
         let kill =
             Commands { kill: Some("k".into()), start: Some("s".into()), ..Commands::default() };
         let with = |kill: &Commands| BTreeMap::from([(NodeId(1), kill.clone())]);
@@ -168,6 +179,7 @@ mod tests {
         for (fault, cluster, expected) in [
             (Fault::Kill, &local, ""),
             (Fault::Cut, &local, ""),
+            (Fault::Restore { case: RestoreCase::Latest }, &local, "needs a bucket"),
             (upgrade, &local, "the file /nowhere does not exist"),
             (Fault::Kill, &existing(with(&kill)), ""),
             (Fault::Pause, &existing(with(&kill)), "pause and resume"),

@@ -4,7 +4,7 @@ use std::{
     path::{Path, PathBuf},
     process::Child,
     sync::{Arc, atomic::AtomicU32},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 use tokio::{
@@ -25,7 +25,7 @@ use crate::{
     error::{Error, Kind},
     judge::judge,
     local::PORTS,
-    log::Log,
+    log::{Log, now_ms},
     login, needs, programs,
     report::Reporter,
     setup,
@@ -191,11 +191,6 @@ async fn prepare(options: Options, stop: watch::Sender<bool>) -> Result<Ready, E
     let (random, crashes) = (Mutex::new(()), AtomicU32::new(0));
     let run = Arc::new(Run { log, cluster, undos, random, stop, crashes });
     Ok(Ready { run, begun, report, load, cleanup, view })
-}
-
-fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(0)
 }
 
 /// Makes the verdict on the run in this folder, and its report as text.

@@ -3,13 +3,17 @@
 use std::{collections::BTreeMap, ops::RangeInclusive, path::Path, time::Duration};
 
 use futures::future::join_all;
-use walrus_admin::cluster::{ClusterStatus, SelfStatus};
+use walrus_admin::{
+    bucket::TaskRequest,
+    cluster::{ClusterStatus, SelfStatus},
+};
 use walrus_client::Client;
 use walrus_kafka::{Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError};
 use walrus_playbook::spec::{Commands, Existing, Kafka, Local, Playbook, Target, Topic};
 use walrus_types::NodeId;
 
 use crate::{
+    admin,
     cluster::{Cluster, Member},
     error::{Error, Kind},
     local::{Needs, Node, Place, Ports},
@@ -120,15 +124,19 @@ async fn start(local: &Local, folder: &Path, ports: Ports, needs: Needs) -> Resu
     let bootstrap: Vec<String> = places.iter().map(|(_, at)| at.client.to_string()).collect();
     let kafka = kafka(&bootstrap)?;
     let members = nodes.into_iter().map(|node| member(node, &place)).collect();
+    let bucket = place.bucket.clone();
     let cluster = Cluster::new(kafka, bootstrap, Some(admin), Some(place), members);
     joined(cluster.admin()?, places.len()).await?;
     // A small cluster may have permanent health findings.
     drop(cluster.healthy(HEALTHY_MAX).await);
+    if let Some(url) = bucket {
+        admin::bucket_task(cluster.admin()?, &TaskRequest::Add { url }).await?;
+    }
     Ok(cluster)
 }
 
 /// Waits until all nodes have joined the cluster, and all voters are known.
-async fn joined(admin: &Client, nodes: usize) -> Result<(), Error> {
+pub(crate) async fn joined(admin: &Client, nodes: usize) -> Result<(), Error> {
     const VOTERS_MAX: usize = 5;
     const POLL_EVERY: Duration = Duration::from_millis(100);
     let began = std::time::Instant::now();

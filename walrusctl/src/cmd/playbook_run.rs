@@ -159,12 +159,7 @@ fn target(own: Target, given: &PlaybookRun) -> Target {
     }
     match (given.against.as_deref(), own) {
         (None, own) | (Some("local"), own @ Target::Local(_)) => own,
-        (Some("local"), _) => Target::Local(spec::Local {
-            nodes: NODES,
-            racks: Vec::new(),
-            settings: Default::default(),
-            walrusd: None,
-        }),
+        (Some("local"), _) => Target::Local(spec::Local::new(NODES)),
         (Some(context), _) => {
             Target::Existing(spec::Existing { context: Some(context.to_owned()), commands })
         }

@@ -64,7 +64,9 @@ fn stays(every: Duration, number: u32, clients: u32, left: u32) -> Duration {
 
 fn config(work: &Work, consume: &Consume, group: &str) -> Result<ClientConfig> {
     let mut config = work.cluster.with(&consume.client_config).member(group)?;
-    config.set("enable.auto.commit", "false").set("auto.offset.reset", "error");
+    // With another policy librdkafka goes to the end of a truncated log by itself.
+    let reset = consume.client_config.get("auto.offset.reset").map_or("error", String::as_str);
+    config.set("enable.auto.commit", "false").set("auto.offset.reset", reset);
     Ok(config)
 }
 

@@ -113,7 +113,10 @@ fn crashes(story: &Story) -> Option<Finding> {
 /// Records that were deleted although the playbook sets no retention.
 fn pruned(playbook: &Playbook, seen: &Seen) -> Option<Finding> {
     let Target::Local(Local { settings, .. }) = &playbook.cluster else { return None };
-    let deletes = |config: &str| config.contains("retention") || config == "cleanup.policy";
+    let deletes = |config: &str| {
+        (config.contains("retention") && !config.starts_with("local."))
+            || config == "cleanup.policy"
+    };
     let is_asked_for = settings.keys().any(|name| deletes(name))
         || playbook.topics.iter().flat_map(|topic| topic.config.keys()).any(|name| deletes(name))
         || playbook.phases.iter().any(|phase| {

@@ -167,4 +167,15 @@ pub const FAULTS: &[Verb] = &[
         about: "lowers `retention.bytes` of a topic",
         keys: &[FOR, Key::new("to", Kind::Bytes, Refused, "bytes that each partition keeps")],
     },
+    Verb {
+        name: "restore",
+        kind: Kind::RestoreCase,
+        about: "kills all nodes, and restores the cluster from its bucket on empty ones",
+        keys: &[Key::new(
+            "for",
+            Kind::Duration,
+            Else("at once"),
+            "how far `earlier-time` goes back, and how long `old-cluster` runs",
+        )],
+    },
 ];

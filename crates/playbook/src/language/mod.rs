@@ -87,6 +87,8 @@ pub enum Kind {
     Codecs,
     /// `both`, `in` or `out`.
     Direction,
+    /// What happens beside a restore.
+    RestoreCase,
     /// No value.
     Nothing,
     /// One text or a list of them.
@@ -144,6 +146,7 @@ impl Kind {
             Self::Acks => "idempotent, all, 1 or 0",
             Self::Codecs => "none, gzip, snappy, lz4, zstd, a list of these, or all",
             Self::Direction => "both, in or out",
+            Self::RestoreCase => "latest, earlier-time, damaged-segment or old-cluster",
             Self::Nothing => "no value",
             Self::Texts => "a text or a list of texts",
             Self::Phases => "a phase of this playbook or a list of them",

@@ -87,6 +87,12 @@ pub const CLUSTER: &[Key] = &[
         "program of the local nodes",
     ),
     Key::new(
+        "bucket",
+        Kind::Text,
+        Else("no bucket"),
+        "bucket of the local nodes: a URL, or `folder` for one that goes with the run",
+    ),
+    Key::new(
         "context",
         Kind::Text,
         Else("a local cluster"),

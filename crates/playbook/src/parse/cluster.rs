@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Keys of a local cluster.
-const LOCAL: [&str; 4] = ["nodes", "racks", "settings", "walrusd"];
+const LOCAL: [&str; 5] = ["nodes", "racks", "settings", "walrusd", "bucket"];
 
 pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Target> {
     let nothing;
@@ -58,9 +58,10 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let settings = fields.settings(reading, "settings");
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
+    let bucket = fields.value(reading, "bucket", values::text);
     reading.known.nodes = nodes;
     reading.known.racks.clone_from(&racks);
-    Some(Local { nodes: nodes?, racks, settings, walrusd })
+    Some(Local { nodes: nodes?, racks, settings, walrusd, bucket })
 }
 
 /// Converts numbers and booleans.

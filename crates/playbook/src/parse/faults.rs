@@ -162,6 +162,7 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
             let bytes = fields.value(reading, "to", values::bytes);
             Fault::Retention { topic: topic?, bytes: bytes? }
         }
+        "restore" => Fault::Restore { case: fields.value(reading, name, values::restore_case)? },
         _ => return None,
     };
     Some(Action { fault, on, lasts })

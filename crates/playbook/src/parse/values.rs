@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use walrus_types::NodeId;
 
-use crate::spec::{Acks, Codec, Direction, Sizes, Who};
+use crate::spec::{Acks, Codec, Direction, RestoreCase, Sizes, Who};
 
 /// The longest duration: a year.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -170,6 +170,10 @@ pub(super) fn direction(given: &str) -> Option<Direction> {
         "out" => Some(Direction::Out),
         _ => None,
     }
+}
+
+pub(super) fn restore_case(given: &str) -> Option<RestoreCase> {
+    serde_json::from_value(given.trim().to_ascii_lowercase().replace([' ', '_'], "-").into()).ok()
 }
 
 /// A name that Kafka allows for a topic.

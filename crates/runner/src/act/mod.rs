@@ -4,6 +4,7 @@ mod hooks;
 mod membership;
 mod network;
 mod process;
+mod restore;
 
 use std::{sync::Arc, time::Duration};
 
@@ -106,6 +107,7 @@ impl Act<'_> {
             Fault::TransferController => membership::transfer_controller(self).await,
             Fault::MoveLeaders { topic } => membership::move_leaders(self, topic).await,
             Fault::Retention { topic, bytes } => membership::retention(self, topic, *bytes).await,
+            Fault::Restore { case } => Box::pin(restore::carry_out(self, *case)).await,
         }
     }
 

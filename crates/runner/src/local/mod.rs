@@ -2,6 +2,7 @@
 
 pub mod node;
 pub mod ports;
+mod temporary;
 
 use std::{
     collections::BTreeMap,
@@ -12,12 +13,13 @@ use std::{
 };
 
 use serde_json::Value;
-use walrus_playbook::spec::Local;
+use walrus_playbook::spec::{BUCKET_FOLDER, Local};
 use walrus_types::NodeId;
 
 pub use self::{
     node::{Node, Setup, how, last_lines},
     ports::{Addresses, PORTS, PROXIED, Ports},
+    temporary::TemporaryNode,
 };
 use crate::{
     error::{Error, Kind},
@@ -53,6 +55,8 @@ pub struct Place {
     last: NodeId,
     /// Whether nodes have test hooks.
     pub has_hooks: bool,
+    /// The URL of the nodes' bucket.
+    pub bucket: Option<String>,
     config: PathBuf,
 }
 
@@ -77,7 +81,12 @@ impl Place {
         // JSON is valid YAML.
         let text = format!("{:#}\n", nested(&local.settings)?);
         fs::write(&config, text).map_err(failed)?;
+        let bucket = local.bucket.as_ref().map(|given| match given.as_str() {
+            BUCKET_FOLDER => format!("file://{}", bucket_folder(folder).display()),
+            url => url.to_owned(),
+        });
         Ok(Self {
+            bucket,
             folder: folder.to_path_buf(),
             program,
             ports,
@@ -144,6 +153,11 @@ impl Place {
         }
         Ok((self.last, addresses))
     }
+}
+
+/// The bucket that goes with the run in `folder`.
+pub fn bucket_folder(folder: &Path) -> PathBuf {
+    folder.join("data/bucket")
 }
 
 /// Nests settings that have dotted names, and adds the missing ones of [`SMALL`].
