@@ -4,6 +4,7 @@ mod show;
 
 use std::collections::BTreeMap;
 
+use walrus_admin::bucket::BucketStatus;
 use walrus_client::Client;
 use walrus_kafka::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
@@ -65,6 +66,8 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
         }
         Topic::Delete { topics, purge, consent, bootstrap } => {
             let kafka = connect(client, &bootstrap).await?;
+            // Without a bucket the deletion leaves nothing to purge.
+            let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
             delete(&kafka, console, &topics, consent).await?;
             for topic in topics.into_iter().filter(|_| purge && !consent.dry_run) {
                 bucket::purge(client, console, topic).await?;
