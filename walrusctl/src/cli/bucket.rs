@@ -54,6 +54,20 @@ Examples:
         #[arg(long)]
         all: bool,
     },
+    /// Restore on a temporary node on this machine, read samples, and report the time it took
+    ///
+    /// It needs walrusd and the credentials of the bucket here, but no cluster. It writes nothing to
+    /// the bucket.
+    #[command(after_help = "\
+Example:
+  walrusctl bucket drill s3://backups/walrus")]
+    Drill {
+        /// The URL that walrusctl bucket add got, or that of a copy of the bucket
+        url: String,
+        /// The id of the cluster to restore, if the bucket has several
+        #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+        cluster: Option<String>,
+    },
     /// Delete the records of a deleted topic from the bucket now; no undelete is possible then
     #[command(after_help = "\
 Example:

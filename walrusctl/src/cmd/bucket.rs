@@ -12,6 +12,7 @@ use walrus_admin::{
 use walrus_client::Client;
 use walrus_types::time::Utc;
 
+use super::drill;
 use crate::{
     cli::{Bucket, FromBucket, Restore},
     consent::confirm,
@@ -43,6 +44,9 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
         }
         Bucket::Check { url } => (TaskRequest::Check { url }, "The bucket can be used."),
         Bucket::Verify { all } => (TaskRequest::Verify { all }, "A restore would get this back."),
+        Bucket::Drill { url, cluster } => {
+            return drill::run((url, cluster), client.answer_max(), console).await;
+        }
         Bucket::Purge { topic, yes } => {
             confirm(
                 console,
@@ -135,7 +139,7 @@ async fn planned(
 }
 
 /// Starts a task on the first node that responds, and follows it there to its end.
-async fn carry_out(
+pub(super) async fn carry_out(
     client: &Client,
     console: &Console,
     request: &TaskRequest,
@@ -175,7 +179,7 @@ fn task_text(task: &BucketTask, done: &str) -> String {
     text
 }
 
-fn plan_text(plan: &RestorePlan) -> String {
+pub(super) fn plan_text(plan: &RestorePlan) -> String {
     let head = [
         ("TOPIC", Flush::Left),
         ("PARTITIONS", Flush::Right),

@@ -7,6 +7,7 @@ mod cluster;
 pub(crate) mod completions;
 mod consume;
 pub(crate) mod context;
+mod drill;
 mod event;
 mod features;
 mod gc;

@@ -1,0 +1,116 @@
+//! `walrusctl bucket drill`: restores a read-only cluster of one temporary node, and reads from it.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use serde::Serialize;
+use walrus_admin::{
+    Kind,
+    bucket::{RestorePlan, RestoredPartition, TaskRequest},
+    health::count,
+};
+use walrus_kafka::{Client as Kafka, Error, Reader};
+use walrus_runner::local::TemporaryNode;
+use walrus_types::{TimestampMs, time::Span};
+
+use super::{bucket, kafka::connect};
+use crate::{
+    failure::{Exit, Failure},
+    out::Console,
+    progress::Progress,
+};
+
+/// The partitions that are read.
+const SAMPLE_MAX: usize = 16;
+
+/// The result of a drill. Its times count from the start of the node.
+#[derive(Debug, Serialize)]
+struct Drill {
+    plan: RestorePlan,
+    restored_ms: u64,
+    first_read_ms: u64,
+    partitions_read: usize,
+}
+
+impl Kind for Drill {
+    const KIND: &'static str = "Drill";
+}
+
+pub(super) async fn run(
+    (url, cluster): (String, Option<String>),
+    answer_max: Duration,
+    console: &Console,
+) -> Result<(), Failure> {
+    let began = Instant::now();
+    let ms = || u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    let node = TemporaryNode::start().await?;
+    let admin = node.admin(answer_max);
+    let request = TaskRequest::Restore {
+        url,
+        cluster,
+        // All that the bucket has now, and nothing that comes later.
+        at_ms: Some(TimestampMs(i64::MAX)),
+        verify: false,
+        take_over: false,
+        hold_ms: 0,
+        read_only: true,
+        only_plan: false,
+    };
+    let task = bucket::carry_out(&admin, console, &request).await?;
+    task.notes.iter().for_each(|note| console.note(walrus_admin::printable(note)));
+    let (plan, restored_ms) = (task.plan.unwrap_or_default(), ms());
+    let (kafka, sample) = (connect(&admin, &Default::default()).await?, sample(&plan));
+    let (mut progress, mut first_read_ms) =
+        (Progress::new(console, "reading samples", sample.len() as u64), None);
+    for (done, (topic, partition)) in (0..).zip(&sample) {
+        progress.at(done, "");
+        for offset in [partition.start.0, partition.end.0 - 1] {
+            read(&kafka, (topic, partition.partition.0), offset).await.map_err(|why| {
+                let what =
+                    format!("cannot read offset {offset} of {topic}/{}", partition.partition);
+                Failure::new(Exit::Failed, what, format_args!("{why}; {}", node.last_log_lines()))
+                    .next("on the cluster: walrusctl bucket verify --all")
+            })?;
+            first_read_ms.get_or_insert_with(ms);
+        }
+    }
+    drop(progress);
+    let first_read_ms = first_read_ms.ok_or_else(|| {
+        let why = "the bucket has no sealed segment of any topic";
+        Failure::new(Exit::Failed, "the drill has read nothing", why)
+            .next("seal one: walrusctl rollover TOPIC")
+    })?;
+    let partitions_read = sample.len();
+    console.show(&Drill { plan, restored_ms, first_read_ms, partitions_read }, text)
+}
+
+/// Partitions with records, evenly spread over the topics.
+fn sample(plan: &RestorePlan) -> Vec<(&str, &RestoredPartition)> {
+    let all = plan.topics.iter().flat_map(|it| it.partitions.iter().map(|one| (&*it.name, one)));
+    let all: Vec<_> = all.filter(|(_, one)| one.start < one.end).collect();
+    all.iter().copied().step_by(all.len().div_ceil(SAMPLE_MAX).max(1)).collect()
+}
+
+/// Reads the batch at `offset` and decodes its records.
+async fn read(kafka: &Kafka, (topic, index): (&str, i32), offset: i64) -> Result<(), Error> {
+    let (from, until) = (BTreeMap::from([(index, offset)]), BTreeMap::from([(index, offset + 1)]));
+    let mut reader = Reader::new(kafka, topic, &from, Some(&until));
+    while let Some(page) = reader.next().await? {
+        page.visit(|_| true)?;
+    }
+    Ok(())
+}
+
+fn text(drill: &Drill) -> String {
+    format!(
+        "{}\nThe restore took {}, and the first record was read after {}.\n\
+         The oldest and the newest batch of {} are intact. The drill reads only sealed segments: \
+         a real restore adds the newest records.\n",
+        bucket::plan_text(&drill.plan),
+        Span(drill.restored_ms),
+        Span(drill.first_read_ms),
+        count(drill.partitions_read, "partition"),
+    )
+}
