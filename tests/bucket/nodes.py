@@ -21,13 +21,18 @@ def until(what, is_there):
     return found
 
 
+def environment(env):
+    """That of this process, with no variables of a store but those in `env`."""
+    return {**{k: v for k, v in os.environ.items() if not k.startswith(STORES)}, **env}
+
+
 class Nodes:
     """A cluster. Its nodes have no variables of a store but those in `env`."""
 
     def __init__(self, folder, count, env, settings=""):
         self.folder, self.processes = folder, []
         self.ports = [[brokers.free_port() for _ in range(3)] for _ in range(count)]
-        self.env = {**{k: v for k, v in os.environ.items() if not k.startswith(STORES)}, **env}
+        self.env = environment(env)
         self.settings = settings
         self.walrusd, self.walrusctl = (brokers.cargo_program(it) for it in ("walrusd", "walrusctl"))
         self.bootstrap = f"127.0.0.1:{self.ports[0][0]}"

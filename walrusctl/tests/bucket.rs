@@ -6,16 +6,21 @@ mod tool;
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::{SystemTime, UNIX_EPOCH},
+    process::{Command, Output},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use rdkafka::{
+    ClientConfig, Message as _, Offset, TopicPartitionList,
+    consumer::{BaseConsumer, CommitMode, Consumer as _},
+};
 use serde_json::Value;
 use tool::Ran;
 use walrus_tests::{
     Addresses, Cluster, configured, files, folder,
     load::{self, Load, until},
-    reading,
+    program, reading,
     transactions::{RawProducer, fetch},
 };
 use walrus_types::{TimestampMs, time::Utc};
@@ -396,4 +401,127 @@ fn a_compacted_topic_comes_back_and_is_compacted_again() -> Result<()> {
     write(&world, "b:4", "3\n4\n")?;
     world.until_planned("t", 4)?;
     world.ctl("bucket verify --all")?.text().map(drop)
+}
+
+#[test]
+fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_alone() -> Result<()>
+{
+    let source = World::new(1, NO_TAILS)?;
+    for topic in ["t", "gone"] {
+        source.ctl(&format!("topic create {topic} --partitions 1"))?.text()?;
+    }
+    let mut producer =
+        RawProducer::init(source.cluster.node(1).client_address(), ("pay", "t"), (true, 600_000))?;
+    source.feed("produce t", "a")?.text()?;
+    ensure!(producer.send("k", "B")? == 0);
+    source.seal_with("t", "c")?;
+    source.until_planned("t", 3)?;
+
+    let mut cluster = start(&source.folder.path().join("r"), &Addresses::free(3)?, NO_TAILS, true)?;
+    let (admin, client) = (cluster.node(1).admin_address(), cluster.client());
+    let ctl = |line: &str| tool::run(admin, &line.split(' ').collect::<Vec<_>>(), b"x");
+    ctl(&format!("cluster restore {} --read-only --yes", source.url()))?.text()?;
+    assert_eq!(ctl("consume t --group g")?.text()?, "a\nB\nc\n");
+    for line in ["produce t", "topic create own", "topic fork t f --yes"] {
+        fails(&ctl(line)?, "read-only")?;
+    }
+    let consumer: BaseConsumer = ClientConfig::new()
+        .set("bootstrap.servers", &client.bootstrap)
+        .set("group.id", "-")
+        .create()?;
+    let mut from = TopicPartitionList::new();
+    from.add_partition_offset("t", 0, Offset::Beginning)?;
+    consumer.assign(&from)?;
+    let mut read = String::new();
+    let mut until_read = |all: &str| {
+        until(&format!("the committed records {all}"), || {
+            let record = consumer.poll(Duration::from_millis(50)).and_then(Result::ok);
+            read.extend(record.as_ref().and_then(|it| it.payload_view::<str>()?.ok()));
+            read == all
+        })
+    };
+    until_read("a")?;
+
+    // The transaction was open at the end of the segment, and is committed in the next one.
+    ensure!(producer.end(true)? == 0);
+    source.seal_with("t", "d")?;
+    until_read("aBcd")?;
+    cluster.node_mut(2).kill()?;
+    cluster.node_mut(2).restart()?;
+    source.seal_with("t", "e")?;
+    until_read("aBcde")?;
+    assert_eq!(ctl("consume t --group g")?.text()?, "d\ne\n");
+
+    source.ctl("topic delete gone --yes")?.text()?;
+    source.ctl("topic create new --partitions 1")?.text()?;
+    source.ctl("topic add-partitions new --to 2 --yes")?.text()?;
+    source.feed("produce new --partition 1", "n")?.text()?;
+    source.ctl("rollover new --yes --wait")?.text()?;
+    until("the new topic", || ctl("consume new").and_then(Ran::text).is_ok_and(|it| it == "n\n"))?;
+    ensure!(!ctl("topic list")?.text()?.contains("gone"));
+    ctl("cluster health --wait")?.text()?;
+    assert_eq!((fs::read_dir(source.bucket())?.count(), source.objects("claims").len()), (1, 1));
+    Ok(())
+}
+
+#[test]
+fn a_drill_reads_from_a_node_of_its_own_and_fails_on_damage() -> Result<()> {
+    let world = World::new(1, NO_TAILS)?;
+    let temporary = world.folder.path().join("temporary");
+    fs::create_dir(&temporary)?;
+    let drill = || -> Result<Output> {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
+        command.args(["bucket", "drill", &world.url(), "-o", "json", "--answer-timeout", "4s"]);
+        Ok(command.env("WALRUSD", program("walrusd")?).env("TMPDIR", &temporary).output()?)
+    };
+    world.ctl("topic create t --partitions 1")?.text()?;
+    world.seal_with("t", "a")?;
+    world.until_planned("t", 1)?;
+    let drilled = drill()?;
+    let result: Value = serde_json::from_slice(&drilled.stdout).context(format!("{drilled:?}"))?;
+    ensure!(ends(&result, "t") == [1] && result["partitions_read"] == 1, "{result}");
+    flip(&world.objects("seg")[0])?;
+    let drilled = drill()?;
+    ensure!(String::from_utf8_lossy(&drilled.stderr).contains("damaged"), "{drilled:?}");
+    ensure!(!drilled.status.success() && fs::read_dir(&temporary)?.count() == 0);
+    Ok(())
+}
+
+#[test]
+fn members_from_before_a_restore_cannot_commit_what_they_read_beyond_its_cut() -> Result<()> {
+    let mut world = World::new(1, NO_TAILS)?;
+    world.ctl("topic create t --partitions 1")?.text()?;
+    world.seal_with("t", "kept")?;
+    world.feed("produce t", "lost")?.text()?;
+    let mut members = Vec::new();
+    for protocol in ["classic", "consumer"] {
+        let mut config = ClientConfig::new();
+        config.set("bootstrap.servers", world.cluster.node(1).bootstrap());
+        config.set("group.id", protocol).set("group.protocol", protocol);
+        config.set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
+        let member: BaseConsumer = config.create()?;
+        member.subscribe(&["t"])?;
+        let poll = || member.poll(Duration::from_millis(50)).and_then(Result::ok);
+        until("both records", || poll().is_some_and(|record| record.offset() == 1))?;
+        member.commit_consumer_state(CommitMode::Sync)?;
+        members.push((protocol, member));
+    }
+    world.ctl("rollover __consumer_offsets --yes --wait")?.text()?;
+    until("the uploads", || {
+        let status = world.status();
+        let mut exposed = status["exposed"].as_array().into_iter().flatten();
+        status["waiting"]["segments"] == 0 && exposed.all(|one| one["topic"] == "t")
+    })?;
+
+    world.lose_all(NO_TAILS)?;
+    assert_eq!(ends(&world.restore("")?, "t"), [1]);
+    let mut read = TopicPartitionList::new();
+    read.add_partition_offset("t", 0, Offset::Offset(2))?;
+    for (group, member) in &members {
+        // It is not polled, so it still believes in its assignment.
+        ensure!(member.commit(&read, CommitMode::Sync).is_err(), "{group}");
+        let found = world.ctl(&format!("group get {group} -o json"))?.json()?;
+        ensure!(found.to_string().contains("\"committed\":1"), "{found}");
+    }
+    Ok(())
 }

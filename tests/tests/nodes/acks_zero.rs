@@ -64,7 +64,7 @@ fn all_arrive(records: i64, send: fn(&mut RawClient) -> Result<()>) -> Result<()
         sent
     });
     // With small socket buffers the client ends only after the node runs again.
-    let _ = has_closed.recv_timeout(Duration::from_secs(5));
+    let _closed = has_closed.recv_timeout(Duration::from_secs(5));
     node.thaw()?;
     sending.join().expect("the client does not panic")?;
     until("all records", || end(&node) == Some(records))?;
