@@ -109,11 +109,13 @@ def azure(folder):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Passes requests to a store. `faults` is repeated; each request takes the next word of it."""
+    """Passes requests to a store. `faults` is repeated; each request takes the next word of it. With
+    several words no request fails twice in a row, so that its retries never end by chance."""
 
     def __init__(self, port, headers=(), certificate=None):
         super().__init__(("127.0.0.1", 0), Passing)
         self.port, self.headers, self.faults, self.count = port, dict(headers), ["none"], itertools.count()
+        self.failed = set()
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*certificate)
@@ -138,6 +140,12 @@ class Passing(http.server.BaseHTTPRequestHandler):
         faults = self.server.faults
         fault = faults[next(self.server.count) % len(faults)]
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        same = (self.command, self.path, self.headers.get("range"), hash(body))
+        if len(faults) > 1 and same in self.server.failed:
+            self.server.failed.discard(same)
+            fault = "none"
+        elif len(faults) > 1 and fault != "none":
+            self.server.failed.add(same)
         if fault in self.REFUSALS:
             return self.refuses(*self.REFUSALS[fault])
         headers = {name: value for name, value in self.headers.items()

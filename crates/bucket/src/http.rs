@@ -9,7 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::{
     Uri,
     client::conn::http1::{SendRequest, handshake},
@@ -35,6 +35,9 @@ const REQUEST_MAX: Duration = Duration::from_secs(64);
 /// Stores close idle connections after 20 s.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 const IDLE_CONNECTIONS_MAX: usize = 32;
+/// The library repeats every request that fails in this way. After a broken response or a timeout it
+/// would not repeat a POST, such as a deletion; but all requests of Walrus may arrive twice.
+const REPEATED: HttpErrorKind = HttpErrorKind::Request;
 /// Where Linux distributions keep the authorities that the system trusts.
 const AUTHORITIES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
@@ -104,10 +107,12 @@ impl Http {
                 .map_err(|why| failed(HttpErrorKind::Connect, why))?,
         };
         let response = connection.send_request(request).await;
-        let (head, body) =
-            response.map_err(|why| failed(HttpErrorKind::Request, why))?.into_parts();
+        let (head, body) = response.map_err(|why| failed(REPEATED, why))?.into_parts();
         let body = Limited::new(body, READ_BYTES_MAX).collect().await;
-        let body = body.map_err(|why| failed(HttpErrorKind::Interrupted, why))?.to_bytes();
+        let body = body.map_err(|why| {
+            failed(if why.is::<LengthLimitError>() { HttpErrorKind::Decode } else { REPEATED }, why)
+        });
+        let body = body?.to_bytes();
         let mut idle = self.idle.lock();
         if idle.len() < IDLE_CONNECTIONS_MAX {
             idle.push((origin, Instant::now(), connection));
@@ -139,7 +144,7 @@ fn failed(
 impl HttpService for Http {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let exchanged = timeout(REQUEST_MAX, self.exchange(request)).await;
-        exchanged.unwrap_or_else(|elapsed| Err(failed(HttpErrorKind::Timeout, elapsed)))
+        exchanged.unwrap_or_else(|elapsed| Err(failed(REPEATED, elapsed)))
     }
 }
 
