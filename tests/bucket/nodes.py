@@ -38,7 +38,11 @@ class Nodes:
         self.bootstrap = f"127.0.0.1:{self.ports[0][0]}"
 
     def __enter__(self):
-        return self.start()
+        try:
+            return self.start()
+        except BaseException as failure:
+            self.__exit__(failure)
+            raise
 
     def __exit__(self, failure, *_):
         self.kill()

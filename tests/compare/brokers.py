@@ -5,6 +5,8 @@ Each broker is one process on loopback with a data folder of its own, ended by i
 by nothing else. Kafka runs as its own scripts would run it: KRaft, 1 GiB heap, G1.
 """
 
+import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -55,10 +57,20 @@ def kafka_version():
     return text.split("<kafka.version>")[1].split("<")[0]
 
 
+#: The system gives ports from 32768 on to whoever connects, also between this look and the start of
+#: a broker, or while one is down. Programs that run side by side begin at different places.
+PORTS = range(22_000, 32_000)
+_port_numbers = itertools.count(os.getpid() * 331)
+
+
 def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
+    """A port that this process has not given out before."""
+    for _ in PORTS:
+        port = PORTS[next(_port_numbers) % len(PORTS)]
+        with socket.socket() as listener, contextlib.suppress(OSError):
+            listener.bind(("127.0.0.1", port))
+            return port
+    raise RuntimeError(f"no port of {PORTS} is free")
 
 
 def kafka_jars():
