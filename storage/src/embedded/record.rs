@@ -12,13 +12,15 @@ use bytes::Bytes;
 /// Appends one record without key and headers. Its timestamp is the batch's.
 pub(super) fn encode(delta: i32, value: &[u8], into: &mut Vec<u8>) {
     let length = i64::try_from(value.len()).expect("a slice's length fits");
-    let mut head = vec![0, 0];
-    put_varint(i64::from(delta), &mut head);
-    put_varint(-1, &mut head);
-    put_varint(length, &mut head);
-    let total = i64::try_from(head.len()).expect("a head is short") + length + 1;
-    put_varint(total, into);
-    into.extend_from_slice(&head);
+    let start = into.len();
+    into.extend_from_slice(&[0, 0]);
+    put_varint(i64::from(delta), into);
+    put_varint(-1, into);
+    put_varint(length, into);
+    // The record's length stands before this head.
+    let head_bytes = into.len() - start;
+    put_varint(i64::try_from(head_bytes).expect("a head is short") + length + 1, into);
+    into[start..].rotate_left(head_bytes);
     into.extend_from_slice(value);
     into.push(0);
 }

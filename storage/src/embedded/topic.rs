@@ -137,23 +137,25 @@ impl Topic {
         Ok(base.0.unsigned_abs())
     }
 
+    /// Returns no outcome if no append ever waits for one. A failed flush then fails later appends.
     fn append_batch(
         &self,
         segment: &Arc<Segment>,
         end: Offset,
         batch: Vec<u8>,
-    ) -> Result<Outcome, WalrusError> {
+    ) -> Result<Option<Outcome>, WalrusError> {
         let batch = Bytes::from(batch);
         let started = Instant::now();
         loop {
-            let (sender, outcome) = mpsc::sync_channel(1);
+            let is_awaited = self.options.schedule != FsyncSchedule::NoFsync;
+            let (sender, outcome) = is_awaited.then(|| mpsc::sync_channel(1)).unzip();
             let durable_end = Arc::clone(&self.durable_end);
             let done: Done = Box::new(move |result| {
                 if result.is_ok() {
                     durable_end.fetch_max(end.0, Ordering::Release);
                 }
-                // The receiver is gone when the schedule does not wait for the flush.
-                let _sent = sender.send(result);
+                // The receiver is gone when the log was dropped before the flush.
+                let _sent = sender.map(|sender| sender.send(result));
             });
             match segment.append(batch.clone(), done) {
                 Ok(_end) => return Ok(outcome),
@@ -170,14 +172,11 @@ impl Topic {
     fn schedule(
         &self,
         writing: &mut Writing,
-        outcome: Outcome,
+        outcome: Option<Outcome>,
     ) -> Result<Option<Outcome>, WalrusError> {
-        let age_max = match self.options.schedule {
-            FsyncSchedule::SyncEach => return Ok(Some(outcome)),
-            FsyncSchedule::Milliseconds(ms) => Duration::from_millis(ms),
-            FsyncSchedule::NoFsync => Duration::MAX,
-        };
-        writing.in_flight.push_back((Instant::now(), outcome));
+        let FsyncSchedule::Milliseconds(ms) = self.options.schedule else { return Ok(outcome) };
+        let age_max = Duration::from_millis(ms);
+        writing.in_flight.extend(outcome.map(|outcome| (Instant::now(), outcome)));
         while let Some((since, outcome)) = writing.in_flight.front() {
             match outcome.try_recv() {
                 Ok(result) => drop(result?),
