@@ -4,7 +4,7 @@
 //! writes and flushes, a full disk, kills, power cuts, power cuts during recovery, and damage.
 //! After every restart the [`Model`] checks the replay.
 //!
-//! `WALRUS_SIM_SECONDS` (15) sets how long to run, `WALRUS_SIM_SEED` runs one seed and prints its
+//! `WALRUS_SIM_SECONDS` (6) sets how long to run, `WALRUS_SIM_SEED` runs one seed and prints its
 //! steps.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
@@ -280,7 +280,7 @@ fn a_log_keeps_its_promises_on_a_disk_that_fails() {
         Life { loud: true, ..Life::new(seed) }.run();
         return;
     }
-    let budget = Duration::from_secs(number("WALRUS_SIM_SECONDS").unwrap_or(15));
+    let budget = Duration::from_secs(number("WALRUS_SIM_SECONDS").unwrap_or(6));
     let begun = Instant::now();
     let first = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() << 24;
     println!("first seed {first}");

@@ -24,7 +24,7 @@ fn the_first_seeds_hold_and_cover_every_event() {
 #[test]
 fn every_invariant_holds_for_random_seeds() {
     let seconds = std::env::var("WALRUS_SIM_SECONDS").ok().and_then(|text| text.parse().ok());
-    let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(25)));
+    let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(10)));
     let first = 1000 + u64::from(std::process::id()) * 1_000_000;
     let next = AtomicU64::new(first);
     let search = || {

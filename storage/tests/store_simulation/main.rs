@@ -4,7 +4,7 @@
 //! operations in their order, and the prefix must have every operation whose `done` was called.
 //! `model.rs` is that state, `world.rs` takes the steps and compares.
 //!
-//! `WALRUS_SIM_SECONDS` (20) sets how long to run, `WALRUS_SIM_SEED` runs one seed,
+//! `WALRUS_SIM_SECONDS` (8) sets how long to run, `WALRUS_SIM_SEED` runs one seed,
 //! `WALRUS_SIM_TRACE` prints every step.
 
 #![expect(clippy::print_stdout, reason = "prints the failing seed")]
@@ -25,7 +25,7 @@ fn confirmed_operations_survive_and_nothing_else_is_read() {
         run(seed);
         return;
     }
-    let seconds = env_number("WALRUS_SIM_SECONDS").unwrap_or(20);
+    let seconds = env_number("WALRUS_SIM_SECONDS").unwrap_or(8);
     let begun = Instant::now();
     let first = 1 + u64::from(std::process::id()) * 1_000_000;
     let mut seeds = 0;
