@@ -1,7 +1,10 @@
 //! Aborts the transactions that were open where a restore or a fork has cut a partition. No
 //! coordinator knows them, so they would hold back `read_committed` consumers for ever.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use futures::future::join_all;
 use tracing::{debug, info};
@@ -14,6 +17,9 @@ use walrus_types::{
 use crate::operator::Operator;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// With many partitions the pause is this many times as long as a look at all of them takes.
+const PAUSE_FACTOR: u32 = 500;
+const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Runs until the node stops.
 pub(crate) async fn run(operator: Arc<Operator>) {
@@ -21,8 +27,11 @@ pub(crate) async fn run(operator: Arc<Operator>) {
         drop(operator.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await);
         // In a read-only cluster the markers come with later segments.
         while !operator.metadata().is_read_only() {
-            join_all(open(&operator).into_iter().map(|one| abort(&operator, one))).await;
-            tokio::time::sleep(LOOK_EVERY).await;
+            let began = Instant::now();
+            let open = open(&operator);
+            let pause = (began.elapsed() * PAUSE_FACTOR).clamp(LOOK_EVERY, PAUSE_MAX);
+            join_all(open.into_iter().map(|one| abort(&operator, one))).await;
+            tokio::time::sleep(pause).await;
         }
     };
     tokio::select! {
