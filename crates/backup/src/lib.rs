@@ -3,7 +3,8 @@
 //!
 //! [`names`] has the layout of the bucket, [`object`] and [`tail`] the formats. [`upload`] decides
 //! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back,
-//! [`follow`] what a read-only cluster takes over, and [`exposure`] how old the records are that only nodes have.
+//! [`follow`] what a read-only cluster takes over, and [`exposure`] how old the records are that only
+//! nodes have.
 
 pub mod exposure;
 pub mod follow;

@@ -117,8 +117,8 @@ impl Metadata {
         let first_epoch = self.topic(id.topic).ok_or(BucketRefusal::Gone)?.first_epoch;
         let partition = self.partition_mut(*id).ok_or(BucketRefusal::Gone)?;
         let (before, open) = (partition.clone(), partition.open.key);
-        if chain.open.0 < open.base {
-            return Err(not("the end of a partition would go back"));
+        if chain.open.0 < open.base || chain.log_start < before.log_start {
+            return Err(not("the offsets of a partition would go back"));
         }
         partition.adopt(chain, open.epoch.next());
         if chain.open.0 == open.base {
@@ -132,9 +132,6 @@ impl Metadata {
         }
         for (key, sealed) in &added {
             partition.sealed.insert(*key, sealed.clone());
-        }
-        if chain.log_start < before.log_start {
-            return Err(not("the log start offset would go back"));
         }
         partition.losses = crate::map::Map::default();
         partition.check_adopted(folders, first_epoch)
