@@ -9,7 +9,7 @@ import brokers
 from nodes import Nodes, until
 
 ROUNDS = 3
-SETTINGS = "bucket: { cache-bytes: 256MiB }\nsegments: { check-ms: 1000 }\n"
+SETTINGS = "bucket: { cache-bytes: 256MiB, snapshot-ms: 2000 }\nsegments: { check-ms: 1000 }\n"
 STEADY = "produce -t steady -p 6 -s 1024 --acks all --rate 5000 --linger-ms 0 --warmup 1 --seconds 4"
 
 
@@ -41,6 +41,17 @@ def requests(nodes):
     return nodes.status()["nodes"][0]["view"]["requests"]
 
 
+def restore(nodes, url):
+    """Loses the node. Returns the time from the restore to the first record."""
+    until("a current snapshot", lambda: not nodes.status()["nodes"][0]["view"].get("snapshot_lag_ms", 1))
+    nodes.kill()
+    nodes.start("--await-restore")
+    began = time.monotonic()
+    nodes.ctl(f"cluster restore {url} --take-over --yes")
+    assert nodes.run("consume wide --count 1 --format json").stdout
+    return time.monotonic() - began
+
+
 def measure(folder, url, env):
     with Nodes(folder / "nodes", 1, env, SETTINGS) as nodes:
         nodes.ctl(f"bucket add {url}")
@@ -55,25 +66,25 @@ def measure(folder, url, env):
         show("p99 of 5,000 records/s", quiet, "ms")
         show("... during uploads", busy, "ms")
 
-        fill(nodes, "old", 1000)
-        before = requests(nodes)
-        upload(nodes, "old")
-        print(f"requests to write 1 GiB: {requests(nodes) - before}")
+    with Nodes(folder / "nodes", 1, env, SETTINGS) as nodes:
+        url += "-restored"
+        nodes.ctl(f"bucket add {url}")
         nodes.ctl("topic create wide --partitions 1000")
         load(nodes, "produce -t wide -p 1000 -s 100 --acks all --records 1000000")
         nodes.ctl("rollover wide --rate 2000/s --yes --wait")
         until("all uploads", lambda: not nodes.status()["exposed"] and not nodes.status()["waiting"]["segments"])
+        show("restore of 1,000 partitions to the first record", [restore(nodes, url) for _ in range(ROUNDS)], "s")
+
+        fill(nodes, "old", 1000)
+        before = requests(nodes)
+        upload(nodes, "old")
+        print(f"requests to write 1 GiB: {requests(nodes) - before}")
         times, rates = [], []
         for _ in range(ROUNDS):
-            nodes.kill()
-            nodes.start("--await-restore")
-            began = time.monotonic()
-            nodes.ctl(f"cluster restore {url} --take-over --yes")
-            assert nodes.run("consume wide --count 1 --format json").stdout
-            times.append(time.monotonic() - began)
+            times.append(restore(nodes, url))
             before, began = requests(nodes), time.monotonic()
             load(nodes, "consume -t old -p 1")
             rates.append(1024 / (time.monotonic() - began))
             print(f"requests to read 1 GiB: {requests(nodes) - before}")
-        show("restore of 1,000 partitions to the first record", times, "s")
+        show("... with ten times the bytes", times, "s")
         show("cold read of one partition", rates, "MB/s")
