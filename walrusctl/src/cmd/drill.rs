@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde::Serialize;
+use tokio::signal::unix::{SignalKind, signal};
 use walrus_admin::{
     Kind,
     bucket::{RestorePlan, RestoredPartition, TaskRequest},
@@ -38,7 +39,21 @@ impl Kind for Drill {
     const KIND: &'static str = "Drill";
 }
 
+/// SIGTERM, like Ctrl+C, drops the drill and so ends its node.
 pub(super) async fn run(
+    bucket: (String, Option<String>),
+    answer_max: Duration,
+    console: &Console,
+) -> Result<(), Failure> {
+    let mut terminate = signal(SignalKind::terminate())
+        .map_err(|why| Failure::new(Exit::Failed, "cannot receive signals", why))?;
+    tokio::select! {
+        drilled = Box::pin(drill(bucket, answer_max, console)) => drilled,
+        _ = terminate.recv() => Err(Failure::interrupted(None)),
+    }
+}
+
+async fn drill(
     (url, cluster): (String, Option<String>),
     answer_max: Duration,
     console: &Console,
