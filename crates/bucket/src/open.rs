@@ -99,6 +99,10 @@ impl Access {
         let store: Arc<dyn ObjectStore> = match url.scheme {
             Scheme::Folder => {
                 let path = Path::new("/").join(&url.prefix);
+                if let Err(why) = std::fs::read_dir(&path) {
+                    let what = format!("the folder {} cannot be read: {why}", path.display());
+                    return Err(BucketError::Setup(what));
+                }
                 let folder = LocalFileSystem::new_with_prefix(path).map_err(invalid)?;
                 return Ok(Arc::new(folder.with_fsync(true).with_automatic_cleanup(false)));
             }

@@ -213,7 +213,10 @@ fn status_text(status: &BucketStatus) -> String {
     let Some(url) = &status.url else {
         return "The cluster has no bucket. To add one: walrusctl bucket add URL\n".into();
     };
-    let amount = |of: Amount| format!("{} segments, {}", of.segments, bytes(of.bytes));
+    let amount = |of: Amount| {
+        let segments = count(usize::try_from(of.segments).unwrap_or(usize::MAX), "segment");
+        format!("{segments}, {}", bytes(of.bytes))
+    };
     let mut text = format!(
         "bucket      {}\nuploaded    {}\nonly there  {}\nwaiting     {}\n",
         printable(url),
