@@ -525,3 +525,23 @@ fn members_from_before_a_restore_cannot_commit_what_they_read_beyond_its_cut() -
     }
     Ok(())
 }
+
+#[test]
+fn a_read_only_cluster_follows_compaction_and_retention() -> Result<()> {
+    let source = World::new(1, NO_TAILS)?;
+    source.ctl("topic create t --partitions 1 --set min.cleanable.dirty.ratio=0")?.text()?;
+    source.feed("produce t --key-separator :", "a:1\nb:2\na:3")?.text()?;
+    source.ctl("rollover t --yes --wait")?.text()?;
+    source.until_planned("t", 3)?;
+    let reader = start(&source.folder.path().join("r"), &Addresses::free(1)?, NO_TAILS, true)?;
+    let ctl = |line: &str| {
+        tool::run(reader.node(1).admin_address(), &line.split(' ').collect::<Vec<_>>(), b"")?.text()
+    };
+    ctl(&format!("cluster restore {} --read-only --yes", source.url()))?;
+    assert_eq!(ctl("consume t")?, "1\n2\n3\n");
+    for (configs, left) in [("compact", "2\n3\n"), ("delete --set retention.ms=1", "")] {
+        source.ctl(&format!("topic alter t --yes --set cleanup.policy={configs}"))?.text()?;
+        until(&format!("the effect of {configs}"), || ctl("consume t").is_ok_and(|it| it == left))?;
+    }
+    Ok(())
+}
