@@ -454,7 +454,10 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
 
     source.ctl("topic delete gone --yes")?.text()?;
     source.ctl("topic create new --partitions 1")?.text()?;
+    let is_served = |line| until(line, || ctl(line).and_then(Ran::text).is_ok());
+    is_served("consume new --partition 0")?;
     source.ctl("topic add-partitions new --to 2 --yes")?.text()?;
+    is_served("consume new --partition 1")?;
     source.feed("produce new --partition 1", "n")?.text()?;
     source.ctl("rollover new --yes --wait")?.text()?;
     until("the new topic", || ctl("consume new").and_then(Ran::text).is_ok_and(|it| it == "n\n"))?;

@@ -109,7 +109,10 @@ impl Metadata {
         placements: &[Placement],
         at: TimestampMs,
     ) -> Result<(), (u32, PlacementRefusal)> {
-        let key = SegmentKey::original(Offset::ZERO, topic.first_epoch);
+        // In a read-only cluster the source's first segment has that key, and comes later.
+        let is_followed = self.is_read_only() && !topic.partitions.is_empty();
+        let epoch = if is_followed { topic.epoch_after() } else { topic.first_epoch };
+        let key = SegmentKey::original(Offset::ZERO, epoch);
         let mut replicas = None;
         for placement in placements {
             let number = u32::try_from(topic.partitions.len()).expect("few partitions");
