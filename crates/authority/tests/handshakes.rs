@@ -1,14 +1,19 @@
-//! Handshakes between an [`Acceptor`] and a [`Connector`] on loopback, with certificates in real
-//! files.
+//! Handshakes and reads between an [`Acceptor`] and a [`Connector`] on loopback, with certificates in
+//! real files.
 
-use std::{fs, io, net::Ipv4Addr, path::Path};
+use std::{fs, io, net::Ipv4Addr, path::Path, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
+    time::timeout,
 };
 use walrus_authority::{Authority, Purpose, Wanted, client_files, hosts_of, make_authorities};
-use walrus_tls::{Acceptor, Certificate, Clients, Connector, Files, Stream, folder};
+use walrus_tls::{
+    Acceptor, Certificate, Clients, Connector, Files, ReadHalf, Stream, WriteHalf, folder,
+};
+
+const PATIENCE: Duration = Duration::from_secs(30);
 
 fn issue(authority: &Authority, files: &Files, name: &str, purpose: Purpose, days: u64) {
     let hosts = hosts_of(&[name.to_owned()]);
@@ -163,5 +168,77 @@ fn files_are_read_as_editors_save_them() {
         assert_eq!(read.unwrap().subject, "CN=node1", "{what}");
         assert!(Acceptor::load(files.clone(), Clients::MayShow).is_ok(), "{what}");
         fs::write(&files.certificate, whole).unwrap();
+    }
+}
+
+/// A connection from a client to the two halves of a server.
+async fn connected(is_encrypted: bool) -> io::Result<(Stream, ReadHalf, WriteHalf)> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    let client = TcpStream::connect(listener.local_addr()?).await?;
+    let server = listener.accept().await?.0;
+    client.set_nodelay(true)?;
+    let (client, server) = if is_encrypted {
+        let dir = new_folder();
+        let acceptor = Acceptor::load(folder::server(dir.path()), Clients::MayShow).expect("files");
+        let connector = Connector::trusting(&dir.path().join(folder::CA)).expect("an authority");
+        let both = tokio::try_join!(connector.connect("node1", client), acceptor.accept(server))?;
+        (both.0, both.1.0)
+    } else {
+        (client.into(), server.into())
+    };
+    let (read, write) = server.into_split();
+    Ok((client, read, write))
+}
+
+#[tokio::test]
+async fn a_reader_that_expects_much_is_not_woken_for_little_until_it_expects_nothing() {
+    for is_encrypted in [false, true] {
+        let (mut client, mut read, mut write) = connected(is_encrypted).await.unwrap();
+        let (mut byte, mut other) = ([0], [0]);
+        assert!(read.expect(1 << 20));
+        let little = async {
+            client.write_all(b"a").await?;
+            // Two turns of the runtime, in which the reader would be woken.
+            for _ in 0..2 {
+                tokio::try_join!(biased; client.read_exact(&mut other), write.write_all(b"x"))?;
+            }
+            io::Result::Ok(())
+        };
+        tokio::select! {
+            biased;
+            _ = read.read(&mut byte) => panic!("woken for one byte; TLS: {is_encrypted}"),
+            sent = little => sent.unwrap(),
+        }
+        assert!(!read.expect(0));
+        timeout(PATIENCE, read.read_exact(&mut byte)).await.unwrap().unwrap();
+        assert_eq!(&byte, b"a");
+    }
+}
+
+#[tokio::test]
+async fn a_reader_that_expects_the_rest_of_a_message_gets_its_last_byte() {
+    for is_encrypted in [false, true] {
+        let (mut client, mut read, _write) = connected(is_encrypted).await.unwrap();
+        for (length, piece) in [(1, 1), (40_000, 1000), (140_000, 9001), (1_000_000, 200_000)] {
+            let sent: Vec<u8> = (0..251).cycle().take(length).collect();
+            let send = async {
+                for piece in sent.chunks(piece) {
+                    client.write_all(piece).await?;
+                    client.flush().await?;
+                    tokio::task::yield_now().await;
+                }
+                io::Result::Ok(())
+            };
+            let mut received = Vec::with_capacity(length);
+            let receive = async {
+                while received.len() < length {
+                    read.expect(length - received.len());
+                    assert_ne!(read.read_buf(&mut received).await?, 0);
+                }
+                Ok(())
+            };
+            let both = timeout(PATIENCE, async { tokio::try_join!(send, receive) }).await;
+            assert!(matches!(both, Ok(Ok(_))) && received == sent, "{length}; TLS: {is_encrypted}");
+        }
     }
 }

@@ -24,6 +24,8 @@ const OWNED_BYTES_MIN: usize = 32 << 10;
 /// A frame that has begun must make progress: a client may not hold its part of the budget for
 /// ever.
 const FRAME_STALL_MAX: Duration = Duration::from_secs(30);
+/// The longest wait for a large piece of a frame. After it any byte counts as progress.
+const PIECE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Why a connection is closed.
 #[derive(Debug, thiserror::Error)]
@@ -178,6 +180,13 @@ impl FrameReader {
             }
             self.buffer.reserve(growth);
         }
+        if self.half.expect(missing) {
+            let read = tokio::time::timeout(PIECE_WAIT_MAX, self.half.read_buf(&mut self.buffer));
+            if let Ok(read) = read.await {
+                return Ok(read? > 0);
+            }
+            self.half.expect(0);
+        }
         let between_frames = self.buffer.is_empty();
         let patience = if between_frames { self.idle_max } else { FRAME_STALL_MAX };
         let read = tokio::time::timeout(patience, self.half.read_buf(&mut self.buffer)).await;
@@ -186,5 +195,28 @@ impl FrameReader {
             Err(_elapsed) if between_frames => Err(FrameError::Idle(patience)),
             Err(_elapsed) => Err(FrameError::Stalled(patience)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::AsyncWriteExt as _,
+        net::{TcpListener, TcpStream},
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_few_bytes_of_a_large_frame_count_as_progress() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (half, _write) = listener.accept().await.unwrap().0.into_split();
+        let mut reader = FrameReader::new(half, Arc::new(Semaphore::new(1 << 20)), FRAME_STALL_MAX);
+        let mut charge = None;
+        let (read, sent) =
+            tokio::join!(biased; reader.read_more(1 << 20, &mut charge), client.write_all(b"slow"));
+        assert!(sent.is_ok() && read.unwrap());
+        assert_eq!(&reader.buffer[..], b"slow");
     }
 }

@@ -12,6 +12,7 @@ mod connector;
 mod error;
 mod files;
 pub mod folder;
+mod low_watermark;
 mod socket;
 mod stream;
 

@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_rustls::TlsStream;
 
-use crate::Socket;
+use crate::{Socket, low_watermark::LowWatermark};
 
 /// A connection.
 #[derive(Debug)]
@@ -43,7 +43,15 @@ pub async fn close(mut stream: TcpStream) {
 
 /// The receiving side of a [`Stream`].
 #[derive(Debug)]
-pub enum ReadHalf {
+pub struct ReadHalf {
+    half: Half,
+    low_watermark: LowWatermark,
+    /// The bytes that the sender has promised and the next read may wait for.
+    expected: usize,
+}
+
+#[derive(Debug)]
+enum Half {
     Plain(OwnedReadHalf),
     Tls(tokio::io::ReadHalf<Box<TlsStream<Socket>>>),
 }
@@ -70,7 +78,8 @@ impl From<TlsStream<Socket>> for Stream {
 
 impl From<OwnedReadHalf> for ReadHalf {
     fn from(half: OwnedReadHalf) -> Self {
-        Self::Plain(half)
+        let low_watermark = LowWatermark::of(half.as_ref(), false);
+        Self { half: Half::Plain(half), low_watermark, expected: 0 }
     }
 }
 
@@ -99,13 +108,44 @@ impl Stream {
         match self {
             Self::Plain(stream) => {
                 let (read, write) = stream.into_split();
-                (ReadHalf::Plain(read), WriteHalf::Plain(write))
+                (read.into(), WriteHalf::Plain(write))
             }
             Self::Tls(stream) => {
+                let low_watermark = LowWatermark::of(&stream.get_ref().0.tcp, true);
                 let (read, write) = tokio::io::split(stream);
-                (ReadHalf::Tls(read), WriteHalf::Tls(write))
+                (
+                    ReadHalf { half: Half::Tls(read), low_watermark, expected: 0 },
+                    WriteHalf::Tls(write),
+                )
             }
         }
+    }
+}
+
+impl ReadHalf {
+    /// Tells the next read that the sender owes at least `bytes` more. Returns whether that read then
+    /// waits for a large piece of them. If the sender may be slow, give the read a time limit, and
+    /// call this with 0 after it.
+    pub fn expect(&mut self, bytes: usize) -> bool {
+        self.expected = bytes;
+        self.low_watermark.collects(bytes)
+    }
+}
+
+impl AsyncRead for ReadHalf {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let Self { half, low_watermark, expected } = self.get_mut();
+        let polled = Pin::new(half).poll_read(context, buffer);
+        if polled.is_pending() {
+            low_watermark.wait_for(*expected)?;
+        } else {
+            *expected = 0;
+        }
+        polled
     }
 }
 
@@ -175,5 +215,5 @@ macro_rules! writes {
 
 reads!(Stream);
 writes!(Stream);
-reads!(ReadHalf);
+reads!(Half);
 writes!(WriteHalf);
