@@ -59,6 +59,7 @@ fn read(operator: &Operator) -> NodeFacts {
         transactions: Some(transactions::view(operator)),
         compaction: Some(operator.compactions.view()),
         direct: Some(stats.direct),
+        read_ahead_bytes: Some(stats.read_ahead_bytes),
         scrub: Some(operator.scrubs.view()),
         bucket: operator.archive.view(),
         throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),

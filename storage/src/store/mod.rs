@@ -6,12 +6,13 @@
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
 //! behind it. Large batches skip the WAL (`direct/`). `recovery.rs` replays the WAL at a start.
 //! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
-//! `control.rs` stores small control records.
+//! `being_read.rs` and `read_ahead/` serve readers that lag. `control.rs` stores small control records.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
 //!
 //! The store does not know leaders or quorums: any caller with a segment's handle may append to it.
 
+mod being_read;
 mod budget;
 mod buffers;
 mod config;
@@ -24,6 +25,7 @@ mod open;
 mod pages;
 mod progress;
 mod pruned;
+mod read_ahead;
 mod recovery;
 mod removal;
 mod remove;
@@ -214,6 +216,7 @@ impl Store {
         StoreStats {
             wal,
             direct: shared.direct.stats(),
+            read_ahead_bytes: shared.read_ahead.bytes(),
             tail_bytes: shared.budget.held(),
             unwritten_bytes: shared.budget.unwritten(),
             open_files: shared.files.count(),
@@ -285,5 +288,6 @@ impl Drop for Inner {
             self.shared.wal.clone().close();
         }
         self.shared.progress.forget_all();
+        self.shared.being_read.close();
     }
 }

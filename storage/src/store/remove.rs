@@ -168,6 +168,7 @@ impl Shared {
             segment.mark_pruned();
             self.forget_pruned(segment);
         }
+        self.being_read.release(|segment| which(&segment.id()));
         let mut logs = self.files.forget_where(&which);
         // Waits until the writers have finished a file that they may be writing.
         drop(self.writing.lock());

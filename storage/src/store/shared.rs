@@ -16,6 +16,7 @@ use walrus_types::{SegmentId, TopicId};
 
 use super::{
     StoreConfig,
+    being_read::BeingRead,
     budget::Budget,
     buffers::ReadBuffers,
     control::Controls,
@@ -23,6 +24,7 @@ use super::{
     files::OpenFiles,
     progress::Progress,
     pruned::Deletions,
+    read_ahead::ReadAhead,
     reserve::Reserve,
     retained::Retained,
     segment::{CutError, Segment, StoreFailed, sizes::in_memory, state::State},
@@ -45,6 +47,8 @@ pub(crate) struct Shared {
     pub(crate) direct: Arc<DirectQueue<Arc<Segment>>>,
     pub(crate) files: OpenFiles,
     pub(crate) buffers: ReadBuffers,
+    pub(crate) being_read: BeingRead,
+    pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) budget: Budget,
     pub(crate) reserve: Reserve,
     /// Topics that may use a part of the reserve.
@@ -92,6 +96,8 @@ impl Shared {
             direct,
             files,
             buffers: ReadBuffers::default(),
+            being_read: BeingRead::new(config.tail_bytes_max),
+            read_ahead: ReadAhead::new(config.tail_bytes_max),
             budget: Budget::new(config.tail_bytes_max),
             reserve: Reserve::new(),
             internal: RwLock::default(),

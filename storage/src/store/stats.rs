@@ -10,6 +10,8 @@ pub struct StoreStats {
     pub wal: WalStats,
     /// Batches that were written straight to their files.
     pub direct: DirectStats,
+    /// The bytes that were read past the page cache for readers that are far behind.
+    pub read_ahead_bytes: u64,
     /// The bytes of all batches in memory.
     pub tail_bytes: u64,
     /// The bytes of batches in memory that are not in a segment file yet. Too many of them delay

@@ -339,6 +339,7 @@ impl Writer {
             }
         }
         self.loaded.extend(still);
+        self.shared.being_read.release(|segment| !segment.is_in_memory());
         self.evictable.retain(|(segment, to)| segment.has_tail_before(*to));
         Ok(())
     }

@@ -59,6 +59,7 @@ pub struct NodeFacts {
     pub transactions: Option<TransactionsView>,
     pub compaction: Option<CompactionView>,
     pub direct: Option<DirectStats>,
+    pub read_ahead_bytes: Option<u64>,
     pub scrub: Option<ScrubView>,
     pub bucket: Option<BucketView>,
     /// How often each quota was exceeded, by its name.

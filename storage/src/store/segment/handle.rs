@@ -197,6 +197,11 @@ impl Segment {
         size_of::<Self>() + work
     }
 
+    /// Whether the index or batches are in memory: until the segment is unused or pruned.
+    pub(crate) fn is_in_memory(&self) -> bool {
+        self.state.lock().work.is_some()
+    }
+
     /// The segment's data in memory, created if there is none. Only for a segment whose extent is
     /// known.
     pub(super) fn work<'a>(&self, state: &'a mut MutexGuard<'_, State>) -> &'a mut Work {

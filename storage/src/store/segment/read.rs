@@ -3,7 +3,9 @@
 //! A chunk takes one `pread`. The index gives a boundary at or before the wanted batch, and the
 //! headers in the buffer lead to the others. Each batch is checked before it is returned: its CRC,
 //! and the 17 bytes that the CRC does not cover against the expected offset and epoch. The batches
-//! of a chunk share one buffer.
+//! of a chunk share one buffer. `lagging.rs` serves readers that are far behind.
+
+use std::io;
 
 use bytes::Bytes;
 use walrus_types::{Offset, batch::HEADER_BYTES};
@@ -44,27 +46,31 @@ enum Plan {
 
 /// A part of the file that can be read.
 #[derive(Debug, Clone, Copy)]
-struct FilePart {
-    start: Spot,
+pub(super) struct FilePart {
+    pub(super) start: Spot,
     /// The file has the log up to this position.
-    limit: u64,
+    pub(super) limit: u64,
     /// The offset at `limit`, where it is known.
     end: Option<Offset>,
     /// The number of cuts so far: another value later means that the part may have changed.
-    cuts: u32,
+    pub(super) cuts: u32,
 }
 
 /// The arguments of a read.
 #[derive(Debug, Clone, Copy)]
-struct Wanted {
+pub(super) struct Wanted {
     from: Offset,
     /// Exclusive.
     end: Offset,
     bytes_max: usize,
 }
 
+/// Fills a buffer from a position of the file. Returns the number of bytes, or `None` instead of
+/// waiting for the disk.
+type ReadAt<'a> = dyn FnMut(&mut [u8], u64) -> io::Result<Option<usize>> + 'a;
+
 /// The result of reading the file.
-enum FromFile {
+pub(super) enum FromFile {
     Read(Chunk, Spot),
     /// The read would have to wait for the disk.
     WouldBlock,
@@ -94,7 +100,7 @@ impl Segment {
             Plan::NotLoaded => Ok(None),
             Plan::File(part) => match self.read_file(&wanted, &part, true)? {
                 FromFile::Read(chunk, ended) => {
-                    self.remember(from, ended, part.cuts);
+                    self.remember(from, ended, &part);
                     Ok(Some(chunk))
                 }
                 FromFile::WouldBlock | FromFile::Bad(_) => Ok(None),
@@ -122,7 +128,7 @@ impl Segment {
             part.start = behind_damage.take().unwrap_or(part.start);
             match self.read_file(&wanted, &part, false)? {
                 FromFile::Read(chunk, ended) => {
-                    self.remember(from, ended, part.cuts);
+                    self.remember(from, ended, &part);
                     return Ok(chunk);
                 }
                 FromFile::WouldBlock => {}
@@ -198,12 +204,19 @@ impl Segment {
         Ok(Plan::File(FilePart { start, limit, end, cuts }))
     }
 
-    fn remember(&self, from: Offset, ended: Spot, cuts: u32) {
+    /// Prepares for the read that continues at `ended`.
+    fn remember(&self, from: Offset, ended: Spot, part: &FilePart) {
         let mut state = self.state.lock();
-        if state.cuts == cuts
-            && let Some(work) = state.work.as_mut()
-        {
-            work.remember(from, ended);
+        let is_uncut = state.cuts == part.cuts;
+        let Some(work) = state.work.as_mut().filter(|_| is_uncut) else { return };
+        work.remember(from, ended);
+        // The index of a short segment is loaded in no time.
+        let goes_on = ended.position < part.limit && part.limit > in_file(CHUNK_BYTES_MAX);
+        if goes_on && !std::mem::replace(&mut work.is_kept, true) {
+            drop(state);
+            if let Some(segment) = self.shared.segment_in_use(self.id) {
+                self.shared.being_read.keep(segment);
+            }
         }
     }
 
@@ -219,10 +232,32 @@ impl Segment {
         part: &FilePart,
         cached: bool,
     ) -> Result<FromFile, ReadError> {
+        if let Some(read) = self.read_ahead(wanted, part, !cached) {
+            return Ok(read);
+        }
         let opened = if cached { self.shared.files.get_open(self.id) } else { self.open_log()? };
         let Some(file) = opened else {
             return Ok(if cached { FromFile::WouldBlock } else { FromFile::Bad(part.start) });
         };
+        self.look_ahead(&*file, part);
+        let read = self.read_with(wanted, part, cached, &mut |target, at| {
+            if cached {
+                file.read_at_cached(target, at)
+            } else {
+                file.read_at(target, at).map(Some)
+            }
+        });
+        read.map_err(|source| self.io_error(source))
+    }
+
+    /// Reads the wanted batches with `read_at`.
+    pub(super) fn read_with(
+        &self,
+        wanted: &Wanted,
+        part: &FilePart,
+        cached: bool,
+        read_at: &mut ReadAt<'_>,
+    ) -> io::Result<FromFile> {
         let mut start = part.start;
         let mut least = READ_BYTES_MIN;
         loop {
@@ -231,13 +266,7 @@ impl Segment {
             let room = in_memory(part.limit - start.position);
             let length = (wanted.bytes_max + skipped).max(least).min(room);
             let mut buffer = self.shared.buffers.take(length);
-            let target = &mut buffer.as_mut()[..length];
-            let read = if cached {
-                file.read_at_cached(target, start.position)
-            } else {
-                file.read_at(target, start.position).map(Some)
-            };
-            let Some(read) = read.map_err(|source| self.io_error(source))? else {
+            let Some(read) = read_at(&mut buffer.as_mut()[..length], start.position)? else {
                 return Ok(FromFile::WouldBlock);
             };
             let bytes = &buffer.as_ref()[..read];

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use twox_hash::XxHash3_128;
 use walrus_types::{Offset, TimestampMs};
 
-use super::{index::Index, index::Spot, sizes::in_file};
+use super::{index::Index, index::Spot, lagging::Ahead, sizes::in_file};
 
 /// A segment's extent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,6 +104,9 @@ pub(crate) struct Work {
     pub(crate) touched: bool,
     /// Where the last reads from the file ended: a consumer continues there.
     pub(crate) hints: [Option<Spot>; 2],
+    pub(crate) ahead: Ahead,
+    /// The store was asked to keep the handle for the next read.
+    pub(crate) is_kept: bool,
 }
 
 impl Work {
@@ -128,6 +131,8 @@ impl Work {
             dirty: false,
             touched: true,
             hints: [None; 2],
+            ahead: Ahead::None,
+            is_kept: false,
         }
     }
 
@@ -163,6 +168,7 @@ impl Work {
         if self.digest.as_ref().is_some_and(|digest| digest.position > at) {
             self.digest = None;
         }
+        self.ahead = Ahead::None;
         for hint in &mut self.hints {
             *hint = hint.filter(|spot| spot.position <= at);
         }

@@ -154,6 +154,11 @@ pub(super) const STORAGE: &[Family] = &[
         |node, out| out.known(node.facts.direct.map(|direct| direct.flushes)),
     ),
     Family::counter(
+        "walrus_read_ahead_bytes_total",
+        "Bytes of segment files that were read past the page cache for readers that lag",
+        |node, out| out.known(node.facts.read_ahead_bytes),
+    ),
+    Family::counter(
         "walrus_scrub_read_bytes_total",
         "Bytes of sealed segments that the scrubber has checked",
         |node, out| out.known(node.facts.scrub.map(|scrub| scrub.checked_bytes)),

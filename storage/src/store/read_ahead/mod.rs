@@ -1,0 +1,116 @@
+//! Read-ahead for readers that are far behind: large reads past the page cache, while the reader
+//! works on the piece before.
+//!
+//! Through the cache every byte takes a new page and displaces one that other readers need. A quick
+//! disk is then slower than it could be. `stream.rs` reads one file, and `pace.rs` decides whether
+//! the disk is quick enough to do without the cache.
+//!
+//! Read-ahead only saves time. After any failure the reader goes on through the cache, and finds the
+//! error or the damage there.
+
+mod pace;
+mod stream;
+
+use std::{
+    io,
+    ops::Range,
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+
+use self::pace::Pace;
+pub(crate) use self::stream::{PIECE_BYTES, Stream};
+use crate::disk::Disk;
+
+/// The number of files that are read ahead at once. Each takes a thread and 6 MiB.
+const STREAMS_MAX: u64 = 8;
+/// A store with a smaller hot tail has less memory: it gets one stream for this many bytes of it.
+const TAIL_BYTES_PER_STREAM: u64 = 8 << 20;
+
+/// What the streams of a store share.
+#[derive(Debug)]
+pub(crate) struct ReadAhead {
+    began: Instant,
+    counts: Mutex<Counts>,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    /// The number of streams that may still begin.
+    places: u64,
+    bytes: u64,
+    pace: Pace,
+}
+
+impl Counts {
+    fn has_place(&self, now: Duration) -> bool {
+        self.places > 0 && self.pace.is_quick(now)
+    }
+}
+
+/// The right to one stream. The stream and its thread share it.
+#[derive(Debug)]
+struct Place(Arc<ReadAhead>);
+
+impl ReadAhead {
+    pub(crate) fn new(tail_bytes_max: u64) -> Arc<Self> {
+        let places = (tail_bytes_max / TAIL_BYTES_PER_STREAM).min(STREAMS_MAX);
+        let counts = Mutex::new(Counts { places, ..Counts::default() });
+        Arc::new(Self { began: Instant::now(), counts })
+    }
+
+    /// Whether a stream could begin now.
+    pub(crate) fn has_place(&self) -> bool {
+        self.counts.lock().has_place(self.began.elapsed())
+    }
+
+    /// Begins to read `range` of a file. Returns `None` if the reader should use the page cache.
+    pub(crate) fn begin(
+        self: &Arc<Self>,
+        disk: &dyn Disk,
+        path: &Path,
+        range: Range<u64>,
+    ) -> io::Result<Option<Stream>> {
+        let mut counts = self.counts.lock();
+        if !counts.has_place(self.began.elapsed()) {
+            return Ok(None);
+        }
+        counts.places -= 1;
+        drop(counts);
+        let place = Place(Arc::clone(self));
+        Stream::begin(disk.open_direct(path)?, range, place).map(Some)
+    }
+
+    /// The bytes that were read ahead since the store was opened.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.counts.lock().bytes
+    }
+}
+
+impl Place {
+    /// Runs and measures a read of the disk. Returns `None` instead if the disk is too slow.
+    fn measured(&self, read: impl FnOnce() -> io::Result<usize>) -> Option<io::Result<usize>> {
+        let (mut counts, now) = self.counts();
+        counts.pace.is_quick(now).then(|| counts.pace.read_begins(now))?;
+        drop(counts);
+        let read = read();
+        let bytes = read.as_ref().map_or(0, |bytes| *bytes as u64);
+        let (mut counts, now) = self.counts();
+        counts.pace.read_ends(bytes, now);
+        counts.bytes += bytes;
+        Some(read)
+    }
+
+    fn counts(&self) -> (parking_lot::MutexGuard<'_, Counts>, Duration) {
+        (self.0.counts.lock(), self.0.began.elapsed())
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        self.0.counts.lock().places += 1;
+    }
+}
