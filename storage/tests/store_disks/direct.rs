@@ -7,12 +7,15 @@ use std::{
 
 use twox_hash::XxHash3_128;
 use walrus_storage::{
-    disk::{Backend, RealDisk},
+    disk::{Backend, Disk, RealDisk},
     store::{DirectWrites, Store, StoreConfig},
 };
 use walrus_types::Offset;
 
-use crate::store_support::*;
+use crate::{
+    failing::{Counter, Failing},
+    store_support::*,
+};
 
 #[test]
 fn large_batches_are_written_once_and_all_are_acknowledged_in_order() {
@@ -67,4 +70,18 @@ fn a_direct_batch_that_its_file_has_lost_is_reported_at_the_start() {
     let damage: Vec<_> = opened.damage.iter().map(|one| (one.from.0, one.to.0)).collect();
     assert_eq!((damage, store.take_damaged()), (vec![(1, 2)], vec![id]));
     assert_eq!(store.segment(id).end().unwrap(), Offset(3));
+}
+
+#[test]
+fn after_a_panic_of_the_direct_writer_its_batch_is_durable_and_close_returns_an_error() {
+    let (dir, id) = (tempfile::tempdir().unwrap(), id(0, 0, 1));
+    let panics_in = Some("walrus-direct");
+    let counter = Arc::new(Counter { operations: 0.into(), fails_at: 0, errno: 0, panics_in });
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(Backend::Blocking));
+    let (store, _) = Store::open(Arc::new(Failing(disk, counter)), dir.path(), config()).unwrap();
+    store.set_direct_writes(DirectWrites::From(0));
+    let batch = batch_of(id, 0, 1, 100_000, 0);
+    append(&store.segment(id), batch.clone());
+    store.close().unwrap_err();
+    assert!(read_all(&open(dir.path()).segment(id), Offset(0), 1000) == batch);
 }

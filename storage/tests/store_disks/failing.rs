@@ -19,6 +19,8 @@ pub(crate) struct Counter {
     pub(crate) operations: AtomicU64,
     pub(crate) fails_at: u64,
     pub(crate) errno: i32,
+    /// Every operation of the thread with this name panics.
+    pub(crate) panics_in: Option<&'static str>,
 }
 
 /// A disk, a file or a writer, with the counter of its disk.
@@ -27,7 +29,9 @@ pub(crate) struct Failing<T>(pub(crate) T, pub(crate) Arc<Counter>);
 
 impl<T> Failing<T> {
     fn next(&self) -> io::Result<&T> {
-        let Counter { operations, fails_at, errno } = &*self.1;
+        let Counter { operations, fails_at, errno, panics_in } = &*self.1;
+        let is_broken = panics_in.is_some_and(|name| std::thread::current().name() == Some(name));
+        assert!(!is_broken, "as the test wants it");
         let fails = operations.fetch_add(1, Ordering::Relaxed) + 1 == *fails_at;
         if fails { Err(io::Error::from_raw_os_error(*errno)) } else { Ok(&self.0) }
     }

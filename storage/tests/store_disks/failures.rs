@@ -99,7 +99,7 @@ fn run(
     (fails_at, errno): (u64, i32),
     restarted: impl FnOnce() -> Arc<dyn Disk>,
 ) -> bool {
-    let counter = Arc::new(Counter { operations: 0.into(), fails_at, errno });
+    let counter = Arc::new(Counter { operations: 0.into(), fails_at, errno, panics_in: None });
     let (failing, mut appended) = (Arc::new(Failing(disk, Arc::clone(&counter))), Appended::new());
     let lived = live(&(failing as Arc<dyn Disk>), dir, &mut appended);
     let is_clean = counter.operations.load(Ordering::Relaxed) < fails_at;

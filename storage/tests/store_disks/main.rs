@@ -6,6 +6,7 @@ mod direct;
 mod failing;
 mod failures;
 mod healing;
+mod lagging;
 #[expect(dead_code, reason = "shared with other tests")]
 #[path = "../store_support/mod.rs"]
 mod store_support;
