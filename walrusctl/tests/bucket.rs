@@ -50,7 +50,8 @@ fn start(folder: &Path, addresses: &[Addresses], bucket: &str, awaits: bool) -> 
     }
     let cluster = Cluster::spawn_at(folder, addresses.to_vec(), &settings)?;
     let health = ["cluster", "health", "--wait", "--nodes", &count.to_string()];
-    tool::run(cluster.node(1).admin_address(), &health, b"")?.text()?;
+    let health = tool::run(cluster.node(1).admin_address(), &health, b"")?.text()?;
+    ensure!(health.contains("--await-restore"), "{health}");
     Ok(cluster)
 }
 

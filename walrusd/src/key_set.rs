@@ -38,7 +38,7 @@ pub(crate) async fn start(config: &OauthConfig) -> Result<Arc<Provider>> {
     let provider = Arc::new(Provider::new(config.clone()));
     let Some(source) = config.key_set.clone() else { return Ok(provider) };
     let config = config.clone();
-    let mut reader = Reader { source, config, provider: Arc::clone(&provider), problem: None };
+    let reader = Reader { source, config, provider: Arc::clone(&provider) };
     let usable = match &reader.source {
         KeySetSource::File(_) => reader.read().await.map(drop),
         KeySetSource::Https { .. } => reader.connector().map(drop),
@@ -53,16 +53,14 @@ struct Reader {
     source: KeySetSource,
     config: OauthConfig,
     provider: Arc<Provider>,
-    /// Why the last read failed.
-    problem: Option<String>,
 }
 
 impl Reader {
-    async fn follow(mut self) {
+    async fn follow(self) {
         let interval = Duration::from_millis(self.config.refresh_ms).saturating_sub(PAUSE);
         loop {
             sleep(PAUSE).await;
-            if self.problem.is_none() {
+            if self.provider.problem().is_none() {
                 let _requested_or_due = timeout(interval, self.provider.refresh_requested()).await;
             }
             self.refresh().await;
@@ -70,25 +68,21 @@ impl Reader {
     }
 
     /// Reads the keys, and logs what has changed.
-    async fn refresh(&mut self) {
-        let (read, source, earlier) = (self.read().await, &self.source, self.problem.take());
+    async fn refresh(&self) {
+        let (read, source) = (self.read().await.map_err(|why| format!("{why:#}")), &self.source);
+        let earlier = self.provider.set_problem(read.as_ref().err().cloned());
         match read {
             Ok(keys) => {
                 if self.provider.set_keys(&keys) || earlier.is_some() {
                     info!(%source, keys = ?keys.ids(), "read the keys of the identity provider");
                 }
             }
-            Err(why) => {
-                let why = format!("{why:#}");
-                if earlier.as_ref() != Some(&why) {
-                    warn!(
-                        %source, why,
-                        "cannot read oauth.key-set: the node accepts only keys that it has read \
-                         before, and tries again every {PAUSE:?}"
-                    );
-                }
-                self.problem = Some(why);
-            }
+            Err(why) if earlier.as_ref() == Some(&why) => {}
+            Err(why) => warn!(
+                %source, why,
+                "cannot read oauth.key-set: the node accepts only keys that it has read before, and \
+                 tries again every {PAUSE:?}"
+            ),
         }
     }
 

@@ -20,7 +20,7 @@ use walrus_frontend::{
     net::{listener, local_endpoint::ListenerId},
     text::Queues,
 };
-use walrus_metadata::{Metadata, NodeState};
+use walrus_metadata::NodeState;
 
 use crate::{
     admin::{AdminServer, Health},
@@ -233,10 +233,9 @@ type ClientPort = (ListenerId, TcpListener);
 
 /// Accepts clients on all listeners, with common limits.
 async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks) {
-    let is_restored = |it: &Arc<Metadata>| it.topics_total() > 0 || it.bucket().is_some();
-    if frontend.config.cluster.await_restore && !is_restored(&frontend.metadata()) {
+    if frontend.awaits_restore(&frontend.metadata()) {
         info!("clients wait for walrusctl cluster restore");
-        drop(frontend.raft.watch().wait_for(is_restored).await);
+        drop(frontend.raft.watch().wait_for(|metadata| !frontend.awaits_restore(metadata)).await);
     }
     let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
     join_all(clients.iter().map(|port| accept_at(port, &admission, (frontend, tasks)))).await;

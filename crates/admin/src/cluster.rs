@@ -47,6 +47,12 @@ pub struct SelfStatus {
     /// Why the node cannot write to the bucket now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket_problem: Option<String>,
+    /// Why the node cannot read `oauth.key-set` now; the keys that it has read stay in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_set_problem: Option<String>,
+    /// The node serves no clients until `walrusctl cluster restore`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restore: bool,
 }
 
 impl Kind for SelfStatus {

@@ -117,7 +117,8 @@ pub struct Frontend {
     pub producer_ids: ProducerIds,
     /// Searches by timestamp that can still start.
     pub searches: Semaphore,
-    provider: Arc<Provider>,
+    /// The identity provider of logins with a token.
+    pub provider: Arc<Provider>,
     fetch_budget: Arc<Semaphore>,
     request_bytes_max: usize,
     /// Indexed by [`ListenerId`].
@@ -352,6 +353,13 @@ impl Frontend {
     pub fn further_listener(&self, local: LocalEndpoint) -> Option<&str> {
         let is_further = local.listener != ListenerId::default();
         is_further.then(|| self.listeners[local.listener.0].name.as_str())
+    }
+
+    /// Whether the node serves no clients, because it waits for `walrusctl cluster restore`.
+    pub fn awaits_restore(&self, metadata: &walrus_metadata::Metadata) -> bool {
+        self.config.cluster.await_restore
+            && metadata.topics_total() == 0
+            && metadata.bucket().is_none()
     }
 
     /// The users, for a login.

@@ -67,8 +67,11 @@ fn a_new_key_is_read_without_a_restart_and_a_broken_key_set_changes_nothing() ->
     ensure!(!accepts(2));
     until("the warning", || secured.node.log().contains("cannot read oauth.key-set"))?;
     ensure!(accepts(1));
+    let health = || secured.admin.run("cluster health", "");
+    ensure!(String::from_utf8(health()?.stdout)?.contains("cannot read oauth.key-set"));
     fs::write(&secured.key_set, key_set(2))?;
     until("the new key", || accepts(2))?;
+    ensure!(!String::from_utf8(health()?.stdout)?.contains("oauth.key-set"));
     ensure!(!accepts(1), "a withdrawn key is accepted");
     Ok(())
 }

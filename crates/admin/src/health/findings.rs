@@ -118,6 +118,8 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(hanging(id, &answer.hanging));
     found.extend(damaged(id, &answer.damaged));
     found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
+    found.extend(answer.key_set_problem.as_ref().map(|why| no_keys(id, why)));
+    found.extend(answer.awaits_restore.then(|| not_restored(id)));
     found
 }
 
@@ -221,6 +223,19 @@ fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
 fn no_uploads(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use the bucket: {why}");
     warning("bucket_failing", id, what).next("see what is at risk: walrusctl bucket status")
+}
+
+/// Only a note: `cluster health --wait` tells a script that the restore can begin.
+fn not_restored(id: NodeId) -> Finding {
+    let what = format!("{id} was started with --await-restore and serves no clients yet");
+    note("awaits_restore", id, what).next("restore it from its bucket: walrusctl cluster restore")
+}
+
+/// Logins fail as soon as the identity provider signs with a new key.
+fn no_keys(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot read oauth.key-set and refuses tokens with a new key: {why}");
+    warning("key_set_unreadable", id, what)
+        .next("check the file or the identity provider; the node tries again by itself")
 }
 
 /// A certificate that expires soon: nobody can connect to the node after that.

@@ -57,6 +57,8 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         hanging: Vec::new(),
         damaged: Vec::new(),
         bucket_problem: None,
+        key_set_problem: None,
+        awaits_restore: false,
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }
@@ -360,5 +362,19 @@ fn certificates_that_end_or_do_not_fit_are_reported_before_clients_notice() {
         answer.certificate_days = days;
         answer.certificate_problem = problem.map(str::to_owned);
         check(&cluster(3), vec![node], verdict, codes);
+    }
+}
+
+#[test]
+fn an_unreadable_key_set_degrades_and_a_wait_for_a_restore_is_a_note() {
+    for (problem, awaits_restore, verdict, code) in [
+        (Some("timed out"), false, Verdict::Degraded, "key_set_unreadable"),
+        (None, true, Verdict::Ok, "awaits_restore"),
+    ] {
+        let mut node = answered(2, "ready");
+        let answer = node.answer.as_mut().unwrap();
+        answer.key_set_problem = problem.map(str::to_owned);
+        answer.awaits_restore = awaits_restore;
+        check(&cluster(3), vec![node], verdict, &[code]);
     }
 }

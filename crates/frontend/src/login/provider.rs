@@ -13,18 +13,29 @@ use walrus_types::TimestampMs;
 pub struct Provider {
     config: OauthConfig,
     keys: RwLock<KeySet>,
+    problem: RwLock<Option<String>>,
     refresh: Notify,
 }
 
 impl Provider {
     /// Without keys: it accepts no token yet.
     pub fn new(config: OauthConfig) -> Self {
-        Self { config, keys: RwLock::default(), refresh: Notify::new() }
+        Self { config, keys: RwLock::default(), problem: RwLock::default(), refresh: Notify::new() }
     }
 
     /// Replaces the keys. Returns whether they have changed.
     pub fn set_keys(&self, keys: &KeySet) -> bool {
         std::mem::replace(&mut *self.keys.write(), keys.clone()) != *keys
+    }
+
+    /// Why the last read of the keys has failed.
+    pub fn problem(&self) -> Option<String> {
+        self.problem.read().clone()
+    }
+
+    /// Reports the outcome of a read of the keys. Returns the problem of the one before.
+    pub fn set_problem(&self, problem: Option<String>) -> Option<String> {
+        std::mem::replace(&mut self.problem.write(), problem)
     }
 
     /// Asks for the keys to be read again soon.

@@ -53,6 +53,9 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         hanging: operator.map(transactions::hanging).unwrap_or_default(),
         damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
         bucket_problem: operator.and_then(|operator| operator.archive.problem()),
+        key_set_problem: operator.and_then(|operator| operator.provider.problem()),
+        awaits_restore: operator
+            .is_some_and(|operator| operator.awaits_restore(&operator.metadata())),
     }
 }
 
