@@ -47,7 +47,7 @@ pub(crate) struct Shared {
     pub(crate) direct: Arc<DirectQueue<Arc<Segment>>>,
     pub(crate) files: OpenFiles,
     pub(crate) buffers: ReadBuffers,
-    pub(crate) being_read: BeingRead,
+    pub(crate) being_read: BeingRead<Arc<Segment>>,
     pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) budget: Budget,
     pub(crate) reserve: Reserve,

@@ -3,6 +3,7 @@
 use std::{
     path::Path,
     sync::{Arc, atomic::Ordering},
+    time::{Duration, Instant},
 };
 
 use walrus_storage::{
@@ -44,8 +45,16 @@ fn written(is_sealed: bool, cold_reads: f64) -> (SimDisk, SegmentId, Vec<u8>) {
 }
 
 fn open_on(disk: Arc<dyn Disk>) -> Store {
-    let config = StoreConfig { tail_bytes_max: 8 << 20, ..config() };
+    let config = StoreConfig { tail_bytes_max: 16 << 20, ..config() };
     Store::open(disk, Path::new(DIR), config).unwrap().0
+}
+
+fn until_written(store: &Store) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while store.stats().unwritten_bytes > 0 {
+        assert!(Instant::now() < deadline, "the background writer does not write");
+        std::thread::sleep(Duration::from_millis(2));
+    }
 }
 
 /// Reads one batch as a Fetch does: with a handle of its own, and first without waiting.
@@ -75,6 +84,21 @@ fn only_a_reader_that_goes_on_in_a_cold_file_is_read_ahead_for() {
         }
         assert_eq!(store.stats().read_ahead_bytes > 0, is_read_ahead, "{what}");
     }
+}
+
+#[test]
+fn a_reader_that_reaches_the_hot_tail_leaves_the_read_ahead_to_the_next_one() {
+    let (disk, id, log) = written(false, 1.0);
+    let store = open_on(Arc::new(disk));
+    let segment = store.segment(id);
+    for offset in BATCHES..BATCHES + 3 {
+        append(&segment, batch(id, offset, 0));
+    }
+    until_written(&store);
+    for _ in 0..2 {
+        read_all(&segment, Offset(0), CHUNK_BYTES_MAX);
+    }
+    assert!(store.stats().read_ahead_bytes > 3 * log.len() as u64 / 2);
 }
 
 #[test]
@@ -114,6 +138,7 @@ fn batches_that_were_read_ahead_and_then_truncated_are_not_returned() {
     for offset in 2..BATCHES {
         append(&segment, batch(id, offset, 7));
     }
+    until_written(&store);
     assert!(fetch(&store, id, 2).unwrap() == batch(id, 2, 7));
 }
 

@@ -21,14 +21,46 @@ use std::{
 
 use parking_lot::Mutex;
 
-use self::pace::Pace;
-pub(crate) use self::stream::{PIECE_BYTES, Stream};
-use crate::disk::Disk;
+pub(crate) use self::stream::Stream;
+use self::{pace::Pace, stream::PIECE_BYTES};
+use crate::{disk::Disk, store::segment::sizes::in_file};
 
 /// The number of files that are read ahead at once. Each takes a thread and 6 MiB.
 const STREAMS_MAX: u64 = 8;
 /// A store with a smaller hot tail has less memory: it gets one stream for this many bytes of it.
 const TAIL_BYTES_PER_STREAM: u64 = 8 << 20;
+
+/// The state of a segment's read-ahead.
+#[derive(Debug, Default)]
+pub(crate) enum Ahead {
+    #[default]
+    None,
+    /// The page cache lacks what follows a read at this position.
+    Missed(u64),
+    Running(Box<Stream>),
+    /// A reader has the stream, or begins one.
+    InUse,
+}
+
+impl Ahead {
+    /// Ends a stream that was not read since the last call.
+    pub(crate) fn sweep(&mut self) {
+        if let Self::Running(stream) = self
+            && !std::mem::take(&mut stream.is_used)
+        {
+            *self = Self::None;
+        }
+    }
+
+    /// Whether a read at `at` continues the reader for which this was noted.
+    pub(crate) fn is_for(&self, at: u64) -> bool {
+        match self {
+            Self::Missed(missed) => *missed < at && at - missed <= in_file(PIECE_BYTES),
+            Self::Running(stream) => stream.is_next(at),
+            Self::None | Self::InUse => false,
+        }
+    }
+}
 
 /// What the streams of a store share.
 #[derive(Debug)]

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The size of one read of the disk.
-pub(crate) const PIECE_BYTES: usize = 2 << 20;
+pub(super) const PIECE_BYTES: usize = 2 << 20;
 /// The reader may need two at once, while the disk fills the third.
 const PIECES: usize = 3;
 
@@ -39,6 +39,8 @@ pub(crate) struct Stream {
     range: Range<u64>,
     /// Consecutive pieces from the start of `range` on.
     arrived: VecDeque<Piece>,
+    /// It was read since the last sweep.
+    pub(super) is_used: bool,
     full: Receiver<Piece>,
     empty: SyncSender<AlignedBuffer>,
     _place: Arc<Place>,
@@ -60,11 +62,11 @@ impl Stream {
                 tracing::debug!(%error, "a read ahead failed; the reader uses the page cache");
             }
         })?;
-        Ok(Self { range, arrived: VecDeque::new(), full, empty, _place: place })
+        Ok(Self { range, arrived: VecDeque::new(), is_used: true, full, empty, _place: place })
     }
 
     /// Whether a read at this position is the next one, or skips little.
-    pub(crate) fn is_next(&self, at: u64) -> bool {
+    pub(super) fn is_next(&self, at: u64) -> bool {
         self.range.contains(&at) && at - self.range.start <= in_file(PIECE_BYTES)
     }
 
@@ -85,6 +87,7 @@ impl Stream {
         {
             return Err(io::ErrorKind::InvalidInput.into());
         }
+        self.is_used = true;
         self.advance(at);
         while self.arrived.back().is_none_or(|last| last.range.end < end) {
             let next = match self.full.try_recv() {
@@ -112,8 +115,9 @@ impl Stream {
         }
     }
 
-    pub(crate) const fn is_at_end(&self) -> bool {
-        self.range.start >= self.range.end
+    /// Whether the reader needs more of it, if other bytes are at hand from `until` on.
+    pub(crate) fn is_needed(&self, until: u64) -> bool {
+        self.range.start < self.range.end.min(until)
     }
 }
 
@@ -150,7 +154,7 @@ mod tests {
     use super::*;
     use crate::{
         disk::{Backend, Disk as _, OpenMode, RealDisk},
-        store::read_ahead::ReadAhead,
+        store::read_ahead::{Ahead, ReadAhead},
     };
 
     static DISK: RealDisk = RealDisk::new(Backend::Blocking);
@@ -196,6 +200,21 @@ mod tests {
             let mut stream = ReadAhead::new(u64::MAX).begin(&DISK, &path, range).unwrap().unwrap();
             assert!(stream.read_at(&mut vec![0; bytes], at, true).is_err(), "{why}");
         }
+    }
+
+    #[test]
+    fn a_stream_ends_when_it_is_not_read_between_two_sweeps() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, _) = file_of(10, dir.path());
+        let stream = ReadAhead::new(u64::MAX).begin(&DISK, &path, 0..10).unwrap().unwrap();
+        let mut ahead = Ahead::Running(Box::new(stream));
+        for is_read in [true, true, false] {
+            ahead.sweep();
+            let Ahead::Running(stream) = &mut ahead else { panic!("it has ended too early") };
+            assert!(!is_read || stream.read_at(&mut [0], 0, true).unwrap());
+        }
+        ahead.sweep();
+        assert!(matches!(ahead, Ahead::None));
     }
 
     #[test]

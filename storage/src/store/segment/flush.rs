@@ -244,6 +244,7 @@ impl Segment {
         let Some(work) = state.work.as_mut() else {
             return Swept::Idle;
         };
+        work.ahead.sweep();
         if std::mem::replace(&mut work.touched, false) || !work.is_at_rest(end) {
             return Swept::Busy;
         }

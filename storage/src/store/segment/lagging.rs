@@ -7,38 +7,14 @@ use super::{
     Segment,
     path::{self, FileKind},
     read::{FilePart, FromFile, Wanted},
-    sizes::in_file,
 };
 use crate::{
     disk::DiskFile,
-    store::read_ahead::{PIECE_BYTES, Stream},
+    store::read_ahead::{Ahead, Stream},
 };
 
 /// A reader with less of the file before it is not far behind. The kernel reads ahead less than this.
 const BEHIND_BYTES_MIN: u64 = 8 << 20;
-
-/// The state of a segment's read-ahead.
-#[derive(Debug, Default)]
-pub(crate) enum Ahead {
-    #[default]
-    None,
-    /// The page cache lacks what follows a read at this position.
-    Missed(u64),
-    Running(Box<Stream>),
-    /// A reader has the stream, or begins one.
-    InUse,
-}
-
-impl Ahead {
-    /// Whether a read at `at` continues the reader for which this was noted.
-    fn is_for(&self, at: u64) -> bool {
-        match self {
-            Self::Missed(missed) => *missed < at && at - missed <= in_file(PIECE_BYTES),
-            Self::Running(stream) => stream.is_next(at),
-            Self::None | Self::InUse => false,
-        }
-    }
-}
 
 impl Segment {
     /// Before a read of `part` through the page cache: notes whether the reader should go on without it.
@@ -86,12 +62,13 @@ impl Segment {
         };
         let read =
             stream.as_mut().and_then(|stream| self.read_stream(stream, wanted, part, may_wait));
-        let stream = stream.filter(|stream| read.is_some() && !stream.is_at_end());
         let mut state = self.state.lock();
         // A cut has dropped the read-ahead already, and its bytes may be old.
         if state.cuts == part.cuts
             && let Some(work) = state.work.as_mut()
         {
+            let hot_tail = work.tail.front().map_or(u64::MAX, |batch| batch.spot.position);
+            let stream = stream.filter(|stream| read.is_some() && stream.is_needed(hot_tail));
             work.ahead = stream.map_or(Ahead::None, Ahead::Running);
         }
         read

@@ -215,7 +215,7 @@ impl Segment {
         if goes_on && !std::mem::replace(&mut work.is_kept, true) {
             drop(state);
             if let Some(segment) = self.shared.segment_in_use(self.id) {
-                self.shared.being_read.keep(segment);
+                self.shared.being_read.keep(self.id, segment, in_file(self.memory_bytes()));
             }
         }
     }

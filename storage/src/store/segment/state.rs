@@ -15,7 +15,8 @@ use bytes::Bytes;
 use twox_hash::XxHash3_128;
 use walrus_types::{Offset, TimestampMs};
 
-use super::{index::Index, index::Spot, lagging::Ahead, sizes::in_file};
+use super::{index::Index, index::Spot, sizes::in_file};
+use crate::store::read_ahead::Ahead;
 
 /// A segment's extent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
