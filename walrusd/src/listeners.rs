@@ -5,6 +5,7 @@ use std::{io, net::SocketAddr};
 
 use tokio::net::TcpListener;
 use tracing::warn;
+use walrus_broker::tasks;
 use walrus_config::{CLIENT, Config, HostPort, Source};
 use walrus_frontend::net::{listener, local_endpoint::ListenerId};
 use walrus_metadata::{Address, Addresses};
@@ -165,7 +166,7 @@ fn warn_of_hosts(config: &Config) {
 
 async fn resolve(at: &HostPort) -> io::Result<SocketAddr> {
     let address = at.clone();
-    let found = tokio::task::spawn_blocking(move || address.resolve()).await?;
+    let found = tasks::spawn_blocking(move || address.resolve()).await?;
     found.map_err(|error| io::Error::new(error.kind(), format!("cannot resolve {at}: {error}")))
 }
 

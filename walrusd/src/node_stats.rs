@@ -23,7 +23,7 @@ use walrus_admin::{
         WalView, WritesView,
     },
 };
-use walrus_broker::{disk, gc, process::ProcessFacts, rpc::NodeRequest};
+use walrus_broker::{disk, gc, process::ProcessFacts, rpc::NodeRequest, tasks};
 use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,
@@ -306,7 +306,7 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
     let response = match serde_json::from_slice(question) {
         Ok(Question::NodeStats) => {
             let operator = Arc::clone(operator);
-            let look = tokio::task::spawn_blocking(move || of_self(&operator)).await;
+            let look = tasks::spawn_blocking(move || of_self(&operator)).await;
             look.ok().and_then(|vitals| serde_json::to_vec(&vitals).ok())
         }
         Ok(Question::Clients { after, limit }) => {

@@ -13,7 +13,7 @@ use tracing::{error, info, warn};
 use walrus_broker::{
     Broker, controller,
     partition::{follower_events::probe, hand_over::hand_over, resume::resume},
-    tasks::Tasks,
+    tasks::{self, Tasks},
 };
 use walrus_frontend::{
     Frontend, connection,
@@ -67,8 +67,8 @@ impl Running {
         start_tasks(&tasks, &operator);
         // Not one of the stoppable tasks: appends that wait for a new segment while the node drains
         // need it.
-        let rolls = tokio::spawn(scheduled.rolls.run(Arc::clone(&operator.broker)));
-        let ticks = tokio::spawn(scheduled.ticks.run(operator.clock));
+        let rolls = tasks::spawn(scheduled.rolls.run(Arc::clone(&operator.broker)));
+        let ticks = tasks::spawn(scheduled.ticks.run(operator.clock));
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
@@ -221,7 +221,7 @@ fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
     let sweeper = Arc::clone(broker);
     tasks.spawn("delete leftover files", async move {
         let swept =
-            tokio::task::spawn_blocking(move || controller::apply_metadata::sweep(&sweeper)).await;
+            tasks::spawn_blocking(move || controller::apply_metadata::sweep(&sweeper)).await;
         if let Err(why) = swept {
             warn!(%why, "the search for leftover files on disk was aborted");
         }

@@ -6,7 +6,10 @@
 use std::{io, sync::Arc};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use walrus_broker::process::{self, Hangup};
+use walrus_broker::{
+    process::{self, Hangup},
+    tasks,
+};
 
 use crate::reload::Reloader;
 
@@ -82,7 +85,7 @@ impl Signals {
     /// terminal sends several.
     pub fn exit_on_next(mut self) {
         self.hangup = None;
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let signal = self.next().await;
             tracing::warn!(
                 signal,

@@ -20,7 +20,7 @@ use walrus_broker::{
     disk::DISK_FAULTS,
     peer::{Links, PeerIdentity, PeerTls, server},
     peer_node::PeerNode,
-    tasks::Tasks,
+    tasks::{self, Tasks},
 };
 use walrus_config::{Config, StorageConfig};
 use walrus_metadata::{NodeState, Register, RegisterRefusal};
@@ -284,7 +284,7 @@ impl Opened {
 /// # Errors
 /// They were not written.
 pub async fn close_store(store: Store) -> Result<()> {
-    tokio::task::spawn_blocking(move || store.close()).await?.context("cannot close the log")
+    tasks::spawn_blocking(move || store.close()).await?.context("cannot close the log")
 }
 
 async fn open_store(
@@ -294,7 +294,7 @@ async fn open_store(
 ) -> Result<(Store, &'static str)> {
     let settings = store_settings(&config.storage);
     let dir = dir.to_owned();
-    let opened = tokio::task::spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
+    let opened = tasks::spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
     let (store, opened) = opened.context("cannot open the log")?;
     log_opened(&opened);
     Ok((store, opened.wal.backend))

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::{
     net::TcpStream,
     sync::mpsc,
@@ -42,7 +43,17 @@ const LOGIN_BYTES_MAX: usize = 64 << 10;
 const LAST_REPLY_MAX: Duration = Duration::from_secs(1);
 
 /// Serves `stream` until the client disconnects, sends something invalid, or the node shuts down.
-pub async fn serve(
+///
+/// The future is boxed so that it is compiled, and optimised, in this crate and not in the caller's.
+pub fn serve(
+    frontend: Arc<Frontend>,
+    listener: ListenerId,
+    client: (TcpStream, SocketAddr),
+) -> BoxFuture<'static, ()> {
+    Box::pin(serve_until_closed(frontend, listener, client))
+}
+
+async fn serve_until_closed(
     frontend: Arc<Frontend>,
     listener: ListenerId,
     (stream, peer): (TcpStream, SocketAddr),

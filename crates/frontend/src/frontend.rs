@@ -182,13 +182,13 @@ impl Frontend {
     }
 
     /// Runs the group coordinators until the node shuts down.
-    pub async fn run_groups(self: Arc<Self>) {
-        self.groups.run(&self.broker, || self.queues.has_stopped()).await;
+    pub fn run_groups(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move { self.groups.run(&self.broker, || self.queues.has_stopped()).await })
     }
 
     /// Runs the transaction coordinators until the node shuts down.
-    pub async fn run_transactions(self: Arc<Self>) {
-        self.transactions.run(&self.broker, &self.groups).await;
+    pub fn run_transactions(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move { self.transactions.run(&self.broker, &self.groups).await })
     }
 
     /// What the client may do with a request of this API. `None` if its user was deleted.

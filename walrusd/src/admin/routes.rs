@@ -12,6 +12,7 @@ use axum::{
 };
 use serde_json::json;
 use walrus_admin::{ApiError, Code};
+use walrus_broker::tasks;
 
 use super::{
     Hooks, State,
@@ -82,7 +83,7 @@ async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Resp
         Some(operator) => lag::scraped(&operator).await,
         None => None,
     };
-    let page = tokio::task::spawn_blocking(move || {
+    let page = tasks::spawn_blocking(move || {
         let facts = sources.facts.get().map_or_else(NodeFacts::default, |facts| facts.read());
         let facts = NodeFacts { lags, ..facts };
         metrics::render(&sources.metrics.read(), &facts, &sources.health, format)

@@ -23,7 +23,7 @@ pub use self::{
     log::{EVENTS_MAX, Log},
     ring::Page,
 };
-use walrus_broker::controller::monitor;
+use walrus_broker::{controller::monitor, tasks};
 
 use crate::operator::Operator;
 
@@ -40,7 +40,7 @@ pub async fn run(operator: Arc<Operator>) {
     let mut known = Arc::clone(&views.borrow_and_update());
     let began = Arc::clone(&known);
     let now = operator.clock.now();
-    let past = tokio::task::spawn_blocking(move || derive::past(&began, now)).await;
+    let past = tasks::spawn_blocking(move || derive::past(&began, now)).await;
     operator.events.begin(past.unwrap_or_default(), &known);
     let mut term = leadership.borrow_and_update().term;
     let mut elects = None;
@@ -91,7 +91,7 @@ async fn differences(
         let keeps = |topic: &Arc<Topic>| keeps(&operator, topic);
         derive::between((&old, &new), differences, seen, &keeps)
     };
-    tokio::task::spawn_blocking(look).await.ok()
+    tasks::spawn_blocking(look).await.ok()
 }
 
 /// The leader of the metadata quorum in a term, if this node has applied an entry of that term. So

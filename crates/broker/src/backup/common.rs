@@ -11,6 +11,7 @@ use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 use crate::{
     archive::{ArchiveError, claims},
     broker::Broker,
+    tasks,
 };
 
 /// The longest time for which a broker trusts that its cluster has the highest claim.
@@ -86,6 +87,6 @@ pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), Archiv
 pub async fn blocking<T: Send + 'static, E: std::fmt::Display + Send + 'static>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, ArchiveError> {
-    let ended = tokio::task::spawn_blocking(work).await;
+    let ended = tasks::spawn_blocking(work).await;
     ended.map_err(ArchiveError::local)?.map_err(ArchiveError::local)
 }

@@ -17,6 +17,7 @@ use crate::{
     broker::{Broker, TopicView},
     controller::monitor,
     partition::Partition,
+    tasks,
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -39,7 +40,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
     let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
     loop {
         let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
-        let look = tokio::task::spawn_blocking(move || look(&looks, exposures, &sent, is_first));
+        let look = tasks::spawn_blocking(move || look(&looks, exposures, &sent, is_first));
         let Ok(Look { exposures: next, drops, prunes, to_load }) = look.await else { return };
         (exposures, is_first) = (next, false);
         for (topic, index) in to_load {

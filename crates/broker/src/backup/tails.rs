@@ -14,7 +14,7 @@ use walrus_storage::segment::{CHUNK_BYTES_MAX, ReadError, Segment};
 use walrus_types::{NodeId, Offset};
 
 use super::common::{Backup, Sent};
-use crate::{archive::ArchiveError, broker::Broker};
+use crate::{archive::ArchiveError, broker::Broker, tasks};
 
 /// The records of an open segment that no tail has.
 struct Unsent {
@@ -43,7 +43,7 @@ async fn upload(backup: &Backup<'_>) -> Result<(), ArchiveError> {
         return Ok(());
     }
     let (bucket, node) = (backup.owned().await?, identity.node);
-    let read = tokio::task::spawn_blocking(move || read_all(&unsent, node)).await;
+    let read = tasks::spawn_blocking(move || read_all(&unsent, node)).await;
     let (mut bytes, pieces, sent) = read.map_err(ArchiveError::local)?;
     if pieces.is_empty() {
         return Ok(());

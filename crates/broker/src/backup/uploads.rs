@@ -20,7 +20,7 @@ use super::{
     common::{Backup, blocking, propose},
     writer::ObjectWriter,
 };
-use crate::{archive::ArchiveError, broker::Broker, replica::Pace};
+use crate::{archive::ArchiveError, broker::Broker, replica::Pace, tasks};
 
 /// The segments that a broker keeps in view; the others follow when these are uploaded.
 const DUE_MAX: usize = 4_096;
@@ -47,7 +47,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
     let mut stored = (Instant::now(), stored_bytes(broker));
     loop {
         let (searcher, now) = (Arc::clone(broker), Instant::now());
-        let Ok(due) = tokio::task::spawn_blocking(move || search(&searcher)).await else { return };
+        let Ok(due) = tasks::spawn_blocking(move || search(&searcher)).await else { return };
         let known = |id| waiting.get(id).copied().unwrap_or(Waiting { seen: now, again: now });
         waiting = due.iter().map(|(_, id)| (*id, known(id))).collect();
         let is_ready = |(turn, id): &&(u32, SegmentId)| {

@@ -18,6 +18,7 @@ use crate::{
     broker::{Broker, INTERNAL_TOPICS},
     gc, nodes,
     partition::{follower_events, roll},
+    tasks,
 };
 
 /// Runs until the broker stops.
@@ -82,7 +83,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
                 let epoch = partition.marks().epoch;
                 if chain.open().key.epoch > epoch {
                     let broker = Arc::clone(broker);
-                    tokio::spawn(async move { roll::settle(&broker, &partition, epoch).await });
+                    tasks::spawn(async move {
+                        roll::settle(&broker, &partition, epoch).await;
+                    });
                 }
             }
             let Some(old) = old.partition(id) else { return };
@@ -107,7 +110,7 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             }
             if chain.compaction_run() != old.compaction_run() {
                 let broker = Arc::clone(broker);
-                tokio::task::spawn_blocking(move || remove_unused_revisions(&broker, id));
+                tasks::spawn_blocking(move || remove_unused_revisions(&broker, id));
             }
         }
         Difference::TopicAdded(_)
@@ -214,7 +217,7 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
     broker.forget_topic(topic);
     broker.replicas.forget_topic(topic.id);
     let (store, id) = (broker.store.clone(), topic.id);
-    tokio::task::spawn_blocking(move || {
+    tasks::spawn_blocking(move || {
         if let Err(why) = store.remove_topic(id) {
             warn!(%id, %why, "cannot remove the files of a deleted topic now; will retry");
         }
@@ -223,7 +226,7 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
 
 fn prune(broker: &Arc<Broker>, segments: Vec<(SegmentId, Gone)>) {
     let broker = Arc::clone(broker);
-    tokio::task::spawn_blocking(move || {
+    tasks::spawn_blocking(move || {
         let keeps = gc::keeps_pruned(&broker);
         for (segment, how) in segments {
             // This broker may have become a replica of it again.

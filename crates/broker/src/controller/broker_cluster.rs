@@ -28,6 +28,7 @@ use crate::{
     replica::messages::{
         self as members, CopyOrder, CopyReply, FenceReply, FenceRequest, RepairOrder, RepairReply,
     },
+    tasks,
 };
 
 /// Timeout of a heartbeat. The task that sends them gives up earlier.
@@ -309,7 +310,7 @@ impl node::RollRequests for RollHandler {
                 (Some(broker), Ok(orders)) => {
                     // Partitions may have to be loaded first; the controller does not wait for
                     // that.
-                    tokio::spawn(async move { carry_out(&broker, orders).await });
+                    tasks::spawn(async move { carry_out(&broker, orders).await });
                     messages::encode(&true)
                 }
                 (_, Err(why)) => {

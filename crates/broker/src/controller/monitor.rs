@@ -23,6 +23,7 @@ use crate::{
     controller::apply_metadata,
     gc, node_events,
     partition::Partition,
+    tasks,
 };
 
 /// Runs until the broker stops.
@@ -86,7 +87,7 @@ async fn look(broker: &Arc<Broker>) {
         }
     }
     let again = Arc::clone(broker);
-    let looked = tokio::task::spawn_blocking(move || {
+    let looked = tasks::spawn_blocking(move || {
         apply_metadata::remove_leftovers(&again);
         gc::spare(&again);
         if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {

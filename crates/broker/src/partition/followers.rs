@@ -20,9 +20,12 @@ use super::{
     append::Core,
     leader_context::{LeaderContext, SENDER_LIMITS},
 };
-use crate::peer::{
-    PeerIdentity,
-    append::{AppendAnswer, AppendMessage},
+use crate::{
+    peer::{
+        PeerIdentity,
+        append::{AppendAnswer, AppendMessage},
+    },
+    tasks,
 };
 
 #[derive(Debug)]
@@ -323,7 +326,7 @@ async fn read_for(
         return Ok(chunk);
     }
     let id = segment.id();
-    let read = tokio::task::spawn_blocking(move || segment.read(from, end, bytes_max)).await;
+    let read = tasks::spawn_blocking(move || segment.read(from, end, bytes_max)).await;
     // Aborted only when the runtime shuts down.
     read.unwrap_or(Err(ReadError::Pruned(id)))
 }

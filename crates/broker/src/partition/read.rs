@@ -10,6 +10,7 @@ use walrus_storage::{
 use walrus_types::{Epoch, Offset, SegmentId, TopicPartition};
 
 use super::{Marks, registry::Unavailable};
+use crate::tasks;
 
 /// Why a fetch returns no records of a partition.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -123,7 +124,7 @@ impl ReadSource {
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, FetchFailure> + Send + 'static,
 ) -> Result<T, FetchFailure> {
-    match tokio::task::spawn_blocking(work).await {
+    match tasks::spawn_blocking(work).await {
         Ok(outcome) => outcome,
         Err(stopped) => Err(FetchFailure::Storage(stopped.to_string().into())),
     }

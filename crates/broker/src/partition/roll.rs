@@ -25,7 +25,7 @@ use super::{
     logged_rolls::LoggedRolls,
     roll_queue::{self, Decided, Order},
 };
-use crate::{broker::Broker, nodes};
+use crate::{broker::Broker, nodes, tasks};
 
 pub use super::roll_queue::RollQueue;
 
@@ -227,7 +227,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         }
         // No append waits for these files. An empty segment has none.
         if end > sealed.id().base {
-            tokio::task::spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
+            tasks::spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
         }
     }
     true
@@ -241,7 +241,7 @@ async fn carried(partition: &Partition, end: Offset) -> Result<Vec<Bytes>, ReadE
         return Ok(Vec::new());
     }
     let gone = segment.id();
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = tasks::spawn_blocking(move || {
         let (mut from, mut batches) = (end, Vec::new());
         while from < log_end {
             let chunk = segment.read(from, log_end, CARRIED_AT_ONCE_BYTES)?;

@@ -11,7 +11,7 @@ use tokio::{
 };
 use tracing::error;
 
-use crate::peer::PeerError;
+use crate::{peer::PeerError, tasks};
 
 /// Concurrent tasks that use this disk.
 const TURNS: usize = 8;
@@ -79,5 +79,5 @@ impl Jobs {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PeerError> {
-    tokio::task::spawn_blocking(work).await.map_err(PeerError::failed)
+    tasks::spawn_blocking(work).await.map_err(PeerError::failed)
 }

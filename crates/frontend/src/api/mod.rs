@@ -101,7 +101,8 @@ fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply 
     }
 }
 
-fn audit_change(frontend: &Frontend, client: &Client, api: Api, resource: &str) {
+fn audit_change(frontend: &Frontend, client: &Client, api: Api, body: &Body) {
+    let Some(resource) = &changes::subjects(body) else { return };
     let event = Event {
         event: "request",
         result: "ok",
@@ -114,6 +115,7 @@ fn audit_change(frontend: &Frontend, client: &Client, api: Api, resource: &str) 
     frontend.audit.record(frontend.clock.now(), event);
 }
 
+/// The handlers are boxed, because one function with all of them in it takes seconds to compile.
 async fn dispatch(
     frontend: &Arc<Frontend>,
     client: &mut Client,
@@ -125,58 +127,65 @@ async fn dispatch(
         return Reply::Close;
     };
     let head = Head { api, version, correlation_id, access, throttle };
-    if let Some(resource) = changes::subjects(&body) {
-        audit_change(frontend, client, api, &resource);
-    }
-    match body {
-        Body::Produce(body) => produce::begin(frontend, client, head, body).await,
-        Body::Fetch(body) => fetch::begin(frontend, client, head, body),
-        Body::ListOffsets(body) => list_offsets::begin(frontend, head, body),
-        Body::Metadata(body) => metadata::begin(frontend, client, head, body).await,
-        Body::FindCoordinator(body) => find_coordinator::begin(frontend, client, head, body),
-        Body::OffsetCommit(body) => groups::commit(frontend, head, body).await,
-        Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).await,
+    audit_change(frontend, client, api, &body);
+    let handler = match body {
+        Body::Produce(body) => return produce::begin(frontend, client, head, body).await,
+        Body::Fetch(body) => return fetch::begin(frontend, client, head, body),
+        Body::ListOffsets(body) => return list_offsets::begin(frontend, head, body),
+        Body::Metadata(body) => metadata::begin(frontend, client, head, body).boxed(),
+        Body::FindCoordinator(body) => {
+            return find_coordinator::begin(frontend, client, head, body);
+        }
+        Body::OffsetCommit(body) => groups::commit(frontend, head, body).boxed(),
+        Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).boxed(),
         Body::JoinGroup(body) => {
-            groups::join(frontend, (client, client_id.as_deref()), head, body).await
+            groups::join(frontend, (client, client_id.as_deref()), head, body).boxed()
         }
-        Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
+        Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).boxed(),
         Body::ConsumerGroupHeartbeat(body) => {
-            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).await
+            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).boxed()
         }
-        Body::ConsumerGroupDescribe(body) => groups::consumer_describe(frontend, head, body).await,
-        Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
-        Body::SyncGroup(body) => groups::sync(frontend, head, body).await,
-        Body::DescribeGroups(body) => groups::describe(frontend, head, body).await,
-        Body::ListGroups(body) => groups::list(frontend, head, body).await,
-        Body::DeleteGroups(body) => groups::delete(frontend, head, body).await,
-        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).await,
-        Body::SaslHandshake(body) => sasl::handshake(client, &head, &body),
-        Body::SaslAuthenticate(body) => sasl::authenticate(frontend, client, &head, &body).await,
+        Body::ConsumerGroupDescribe(body) => {
+            groups::consumer_describe(frontend, head, body).boxed()
+        }
+        Body::LeaveGroup(body) => groups::leave(frontend, head, body).boxed(),
+        Body::SyncGroup(body) => groups::sync(frontend, head, body).boxed(),
+        Body::DescribeGroups(body) => groups::describe(frontend, head, body).boxed(),
+        Body::ListGroups(body) => groups::list(frontend, head, body).boxed(),
+        Body::DeleteGroups(body) => groups::delete(frontend, head, body).boxed(),
+        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).boxed(),
+        Body::SaslHandshake(body) => return sasl::handshake(client, &head, &body),
+        Body::SaslAuthenticate(body) => {
+            async move { sasl::authenticate(frontend, client, &head, &body).await }.boxed()
+        }
         Body::ApiVersions(body) => {
-            versions::begin(frontend, (client, client_id.as_deref()), head, &body)
+            return versions::begin(frontend, (client, client_id.as_deref()), head, &body);
         }
-        Body::CreateTopics(body) => topics::create(frontend, head, body).await,
-        Body::DeleteTopics(body) => topics::delete(frontend, head, body).await,
-        Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).await,
-        Body::DeleteRecords(body) => delete_records::begin(frontend, head, body).await,
-        Body::InitProducerId(body) => transactions::init(frontend, client, head, body).await,
+        Body::CreateTopics(body) => topics::create(frontend, head, body).boxed(),
+        Body::DeleteTopics(body) => topics::delete(frontend, head, body).boxed(),
+        Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).boxed(),
+        Body::DeleteRecords(body) => delete_records::begin(frontend, head, body).boxed(),
+        Body::InitProducerId(body) => transactions::init(frontend, client, head, body).boxed(),
         Body::AddPartitionsToTxn(body) => {
-            transactions::add_partitions(frontend, client, head, body).await
+            transactions::add_partitions(frontend, client, head, body).boxed()
         }
         Body::AddOffsetsToTxn(body) => {
-            transactions::add_offsets(frontend, client, head, body).await
+            transactions::add_offsets(frontend, client, head, body).boxed()
         }
-        Body::EndTxn(body) => transactions::end(frontend, client, head, body).await,
-        Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).await,
+        Body::EndTxn(body) => transactions::end(frontend, client, head, body).boxed(),
+        Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).boxed(),
         Body::OffsetForLeaderEpoch(body) => {
-            offset_for_leader_epoch::begin(frontend, head, body).await
+            offset_for_leader_epoch::begin(frontend, head, body).boxed()
         }
-        Body::DescribeConfigs(body) => configs::describe(frontend, head, body),
-        Body::AlterConfigs(body) => configs::alter(frontend, head, body).await,
+        Body::DescribeConfigs(body) => return configs::describe(frontend, head, body),
+        Body::AlterConfigs(body) => configs::alter(frontend, head, body).boxed(),
         Body::IncrementalAlterConfigs(body) => {
-            configs::alter_incrementally(frontend, head, body).await
+            configs::alter_incrementally(frontend, head, body).boxed()
         }
-        Body::DescribeCluster(body) => describe_cluster::begin(frontend, client, head, &body),
-        Body::Admin(body) => tools::begin(frontend, client.local, head, body).await,
-    }
+        Body::DescribeCluster(body) => {
+            return describe_cluster::begin(frontend, client, head, &body);
+        }
+        Body::Admin(body) => tools::begin(frontend, client.local, head, body).boxed(),
+    };
+    handler.await
 }

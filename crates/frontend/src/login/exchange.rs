@@ -1,6 +1,7 @@
 //! The messages of one login.
 
 use tokio::sync::Semaphore;
+use walrus_broker::tasks;
 use walrus_login::{
     Mechanism, Secret, credential,
     oauth::{Bearer, TokenError},
@@ -172,9 +173,8 @@ pub async fn check_password(users: &Users, user: &str, password: Secret) -> Resu
         (mechanism, credential::of_nobody(mechanism, user, secret.as_bytes()))
     });
     let _turn = CHECKS.acquire().await.expect("the semaphore is never closed");
-    let matches = tokio::task::spawn_blocking(move || {
-        credential::matches(mechanism, &stored, password.expose())
-    });
+    let matches =
+        tasks::spawn_blocking(move || credential::matches(mechanism, &stored, password.expose()));
     let why = match matches.await {
         Ok(true) if is_known => return Ok(()),
         Ok(_) if is_known => "the password is wrong".to_owned(),

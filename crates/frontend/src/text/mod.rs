@@ -29,6 +29,7 @@ use walrus_broker::{
     TopicView,
     nodes::is_alone,
     rpc::{self, Answer, NodeRequest, RequestError},
+    tasks,
 };
 
 use walrus_quotas::Kind;
@@ -234,7 +235,7 @@ async fn get_once(
         (Answer::Entry { partition, offset }, entry) => {
             let settle = NodeRequest::Settle { topic: topic.id(), partition, offset };
             let frontend = Arc::clone(frontend);
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 // Without this confirmation the coordinator returns the entry again. None is
                 // skipped.
                 let settled = rpc::ask(&frontend, coordinator, &settle, &[], LENT_MAX).await;

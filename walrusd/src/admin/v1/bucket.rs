@@ -8,6 +8,7 @@ use walrus_admin::{
     ApiError, Code,
     bucket::{BucketStatus, BucketTask, TaskRequest},
 };
+use walrus_broker::tasks;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
 use crate::{bucket, node_stats, operations::refusal::broken_off};
@@ -15,7 +16,7 @@ use crate::{bucket, node_stats, operations::refusal::broken_off};
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<BucketStatus> {
     parameters(&uri, &[])?;
     node_stats::gather(&operator).await;
-    let status = tokio::task::spawn_blocking(move || bucket::status::of(&operator));
+    let status = tasks::spawn_blocking(move || bucket::status::of(&operator));
     Ok(Reply(status.await.map_err(|why| broken_off(&why))?))
 }
 

@@ -12,7 +12,7 @@ use walrus_admin::{
     features::{ClusterFeatures, FinishRequest},
     health::{ClusterHealth, NodeCheck, judge},
 };
-use walrus_broker::gc;
+use walrus_broker::{gc, tasks};
 use walrus_config::HostPort;
 use walrus_metadata::FeatureLevel;
 
@@ -86,7 +86,7 @@ pub(super) async fn health(
 
 /// Runs on a thread of its own, because large clusters have many segments to count.
 async fn look(sources: Sources, operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
-    let counted = tokio::task::spawn_blocking(move || of_cluster(&sources, &operator)).await;
+    let counted = tasks::spawn_blocking(move || of_cluster(&sources, &operator)).await;
     counted.map_err(|why| broken_off(&why))
 }
 

@@ -7,7 +7,7 @@ use walrus_admin::{
     gc::{GcStatus, NodeGc, ResumeRequest, Resumed},
     snapshot::NodeStats,
 };
-use walrus_broker::{gc, node_events};
+use walrus_broker::{gc, node_events, tasks};
 use walrus_metadata::NodeState;
 use walrus_types::NodeId;
 
@@ -18,7 +18,7 @@ pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
     node_stats::gather(&operator).await;
     // Reads the free space of this node's disk, which may block.
-    let look = tokio::task::spawn_blocking(move || {
+    let look = tasks::spawn_blocking(move || {
         let metadata = operator.metadata();
         let known = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         GcStatus {

@@ -11,7 +11,7 @@ use walrus_admin::{
         Snapshot, TopicEntry,
     },
 };
-use walrus_broker::controller::monitor;
+use walrus_broker::{controller::monitor, tasks};
 use walrus_controller::retention;
 use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};
@@ -31,7 +31,7 @@ use crate::{
 
 pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> {
     parameters(&uri, &[])?;
-    let look = tokio::task::spawn_blocking(move || node_stats::of_self(&operator)).await;
+    let look = tasks::spawn_blocking(move || node_stats::of_self(&operator)).await;
     Ok(Reply(look.map_err(|why| broken_off(&why))?))
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn snapshot(
     let given = parameters(&uri, &["since"])?;
     let known: Option<u64> = parameter(&given, "since")?;
     node_stats::gather(&operator).await;
-    let look = tokio::task::spawn_blocking(move || {
+    let look = tasks::spawn_blocking(move || {
         let look = Look::take(&sources, &operator, operator.metadata());
         let known = known.and_then(|version| look.known(&operator, version));
         operator.events.views.sent(&look.metadata);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
+use walrus_broker::tasks;
 use walrus_config::topic::{TimestampType, TopicConfig};
 use walrus_types::{
     Offset, TimestampMs,
@@ -76,7 +77,7 @@ pub(super) async fn judge(
     let failed = |why: String| Refusal::new(ResponseError::UnknownServerError, why);
     let _permit = LOOKS.acquire().await.map_err(|closed| failed(closed.to_string()))?;
     let (bytes, config) = (bytes.clone(), Arc::clone(config));
-    let look = tokio::task::spawn_blocking(move || check(&bytes, version, &config, now));
+    let look = tasks::spawn_blocking(move || check(&bytes, version, &config, now));
     look.await.map_err(|panicked| failed(panicked.to_string()))?
 }
 

@@ -21,6 +21,7 @@ mod users;
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use walrus_wire::AdminBody;
 
 use super::{Head, metadata};
@@ -41,27 +42,34 @@ pub async fn begin(
     {
         return reply;
     }
+    // Boxed, because one function with all handlers in it takes seconds to compile.
     match body {
         AdminBody::DescribeAcls(body) => acls::describe(frontend, &head, &body),
-        AdminBody::CreateAcls(body) => acls::create(frontend, &head, &body).await,
-        AdminBody::DeleteAcls(body) => acls::delete(frontend, &head, &body).await,
+        AdminBody::CreateAcls(body) => acls::create(frontend, &head, &body).boxed().await,
+        AdminBody::DeleteAcls(body) => acls::delete(frontend, &head, &body).boxed().await,
         AdminBody::DescribeClientQuotas(body) => quotas::describe(frontend, &head, &body),
-        AdminBody::AlterClientQuotas(body) => quotas::alter(frontend, &head, &body).await,
-        AdminBody::DescribeLogDirs(body) => log_dirs::begin(frontend, head, body).await,
-        AdminBody::ElectLeaders(body) => elect::begin(frontend, head, body).await,
+        AdminBody::AlterClientQuotas(body) => quotas::alter(frontend, &head, &body).boxed().await,
+        AdminBody::DescribeLogDirs(body) => log_dirs::begin(frontend, head, body).boxed().await,
+        AdminBody::ElectLeaders(body) => elect::begin(frontend, head, body).boxed().await,
         AdminBody::AlterPartitionReassignments(body) => {
-            reassign::alter(frontend, head, &body).await
+            reassign::alter(frontend, head, &body).boxed().await
         }
         AdminBody::ListPartitionReassignments(body) => reassign::list(frontend, head, &body),
         AdminBody::DescribeUserScramCredentials(body) => users::describe(frontend, &head, &body),
-        AdminBody::AlterUserScramCredentials(body) => users::alter(frontend, &head, &body).await,
-        AdminBody::DescribeQuorum(body) => quorum::begin(frontend, head, &body).await,
-        AdminBody::UpdateFeatures(body) => features::begin(frontend, head, &body).await,
-        AdminBody::DescribeProducers(body) => producers::begin(frontend, head, body).await,
-        AdminBody::UnregisterBroker(body) => unregister::begin(frontend, head, &body).await,
-        AdminBody::DescribeTransactions(body) => transactions::describe(frontend, head, body).await,
-        AdminBody::ListTransactions(body) => transactions::list(frontend, head, &body).await,
-        AdminBody::WriteTxnMarkers(body) => markers::begin(frontend, head, &body).await,
+        AdminBody::AlterUserScramCredentials(body) => {
+            users::alter(frontend, &head, &body).boxed().await
+        }
+        AdminBody::DescribeQuorum(body) => quorum::begin(frontend, head, &body).boxed().await,
+        AdminBody::UpdateFeatures(body) => features::begin(frontend, head, &body).boxed().await,
+        AdminBody::DescribeProducers(body) => producers::begin(frontend, head, body).boxed().await,
+        AdminBody::UnregisterBroker(body) => unregister::begin(frontend, head, &body).boxed().await,
+        AdminBody::DescribeTransactions(body) => {
+            transactions::describe(frontend, head, body).boxed().await
+        }
+        AdminBody::ListTransactions(body) => {
+            transactions::list(frontend, head, &body).boxed().await
+        }
+        AdminBody::WriteTxnMarkers(body) => markers::begin(frontend, head, &body).boxed().await,
         AdminBody::GetTelemetrySubscriptions(body) => telemetry::subscriptions(head, &body),
         AdminBody::PushTelemetry(body) => telemetry::push(head, &body),
         AdminBody::ListConfigResources(body) => config_resources::begin(frontend, head, &body),

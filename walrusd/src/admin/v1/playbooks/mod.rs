@@ -20,7 +20,7 @@ use walrus_admin::{
     event::{Seen, playbook::reported},
     playbook::{PlaybookList, PlaybookRun, StopRequest, StopWanted},
 };
-use walrus_broker::node_events;
+use walrus_broker::{node_events, tasks};
 
 use self::{file::RunsFile, runs::Runs};
 use super::answer::{Answer, Live, Reply, Sent, parameters};
@@ -44,7 +44,7 @@ impl Playbooks {
             let dir = data_dir::folder_of(&operator.config.node.data_dir, operator.identity.node);
             let file = Arc::new(RunsFile::in_dir(&dir));
             let reads = Arc::clone(&file);
-            let known = tokio::task::spawn_blocking(move || reads.read()).await;
+            let known = tasks::spawn_blocking(move || reads.read()).await;
             let runs = Runs::known(known.unwrap_or_default(), operator.clock.uptime());
             Kept { runs: Mutex::new(runs), file }
         };
@@ -57,7 +57,7 @@ impl Kept {
     /// again.
     fn save(&self) {
         let (runs, file) = (self.runs.lock().all(), Arc::clone(&self.file));
-        drop(tokio::task::spawn_blocking(move || file.write(&runs)));
+        drop(tasks::spawn_blocking(move || file.write(&runs)));
     }
 }
 
