@@ -112,6 +112,19 @@ def consume_2gb(bench):
     return {"warm": warm, "after_restart": restarted}
 
 
+def consume_cold(bench):
+    """A sealed segment of 1 GiB in the Java client's batches is read from the disk."""
+    records = bench.quicker(1_000_000, 100_000)
+    bench.create("load", 1)
+    bench.fill("load", 1, KIB, records + records // 10, "--batch-bytes", SMALL_BATCH_BYTES)
+    time.sleep(0.5)  # Walrus writes the last batches to their segments after the acks.
+    os.sync()
+    for log in bench.broker.folder.rglob("0*.log"):
+        with log.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    return bench.load("consume", "-t", "load", "-p", 1, "--records", records, *bench.meters())
+
+
 #: A segment of this size holds 1,000 records of 1 KiB. Kafka takes no smaller ones.
 SHORT_SEGMENT_BYTES = 1 << 20
 
@@ -225,6 +238,7 @@ LINES = {
     "roundtrip": (roundtrip, WRITERS),
     "steady-5000": (steady_5000, WRITERS),
     "consume-2gb": (consume_2gb, PEERS),
+    "consume-cold": (consume_cold, PEERS),
     "rolls": (rolls, PEERS),
     "ready-empty": (ready_empty, PEERS),
     "ready-after-kill": (ready_after_kill, PEERS),

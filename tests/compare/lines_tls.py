@@ -124,6 +124,7 @@ def storm(bench):
 BROKERS = {kind.name: kind for kind in (brokers.Walrus, WalrusTls, brokers.Kafka, KafkaTls)}
 LINES = {
     "throughput-1k": (lines.throughput_1k, BROKERS),
+    "throughput-100": (lines.throughput_100, BROKERS),
     "steady-5000": (lines.steady_5000, BROKERS),
     "connections": (connections, [WalrusTls.name]),
     "storm": (storm, [WalrusTls.name]),
