@@ -1,8 +1,7 @@
 //! The long-lived tasks of a broker. They run in [`Tasks`], so that none outlives the broker and no
 //! panic goes unnoticed.
 //!
-//! Every task is boxed before tokio gets it, so that all share one compiled copy of tokio's task code.
-//! Separate copies take a tenth of a crate's build time.
+//! The functions here box their tasks, so that these share one compiled copy of tokio's task code.
 
 use std::{
     any::Any,

@@ -1,4 +1,4 @@
-//! The handles of segments in which a reader is under way.
+//! Keeps the handles of segments that consumers are reading.
 //!
 //! A consumer holds a sealed segment for one fetch only. Without another handle each fetch would load
 //! the whole index again, and lose its read-ahead.
@@ -22,7 +22,7 @@ struct Handles<S> {
 }
 
 impl<S> BeingRead<S> {
-    /// Their indexes may take half as much memory as the hot tail.
+    /// The indexes of the kept segments may take half of `tail_bytes_max`.
     pub(super) fn new(tail_bytes_max: u64) -> Self {
         Self(Mutex::new(Handles {
             segments: HashMap::new(),

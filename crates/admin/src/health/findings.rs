@@ -225,7 +225,7 @@ fn no_uploads(id: NodeId, why: &str) -> Finding {
     warning("bucket_failing", id, what).next("see what is at risk: walrusctl bucket status")
 }
 
-/// Only a note: `cluster health --wait` tells a script that the restore can begin.
+/// The severity is a note, because scripts start the restore when `cluster health --wait` returns OK.
 fn not_restored(id: NodeId) -> Finding {
     let what = format!("{id} was started with --await-restore and serves no clients yet");
     note("awaits_restore", id, what).next("restore it from its bucket: walrusctl cluster restore")

@@ -72,31 +72,31 @@ pub(crate) struct ReadAhead {
 #[derive(Debug, Default)]
 struct Counts {
     /// The number of streams that may still begin.
-    places: u64,
+    permits: u64,
     bytes: u64,
     pace: Pace,
 }
 
 impl Counts {
-    fn has_place(&self, now: Duration) -> bool {
-        self.places > 0 && self.pace.is_quick(now)
+    fn has_permit(&self, now: Duration) -> bool {
+        self.permits > 0 && self.pace.is_quick(now)
     }
 }
 
 /// The right to one stream. The stream and its thread share it.
 #[derive(Debug)]
-struct Place(Arc<ReadAhead>);
+struct Permit(Arc<ReadAhead>);
 
 impl ReadAhead {
     pub(crate) fn new(tail_bytes_max: u64) -> Arc<Self> {
-        let places = (tail_bytes_max / TAIL_BYTES_PER_STREAM).min(STREAMS_MAX);
-        let counts = Mutex::new(Counts { places, ..Counts::default() });
+        let permits = (tail_bytes_max / TAIL_BYTES_PER_STREAM).min(STREAMS_MAX);
+        let counts = Mutex::new(Counts { permits, ..Counts::default() });
         Arc::new(Self { began: Instant::now(), counts })
     }
 
     /// Whether a stream could begin now.
-    pub(crate) fn has_place(&self) -> bool {
-        self.counts.lock().has_place(self.began.elapsed())
+    pub(crate) fn has_permit(&self) -> bool {
+        self.counts.lock().has_permit(self.began.elapsed())
     }
 
     /// Begins to read `range` of a file. Returns `None` if the reader should use the page cache.
@@ -107,13 +107,13 @@ impl ReadAhead {
         range: Range<u64>,
     ) -> io::Result<Option<Stream>> {
         let mut counts = self.counts.lock();
-        if !counts.has_place(self.began.elapsed()) {
+        if !counts.has_permit(self.began.elapsed()) {
             return Ok(None);
         }
-        counts.places -= 1;
+        counts.permits -= 1;
         drop(counts);
-        let place = Place(Arc::clone(self));
-        Stream::begin(disk.open_direct(path)?, range, place).map(Some)
+        let permit = Permit(Arc::clone(self));
+        Stream::begin(disk.open_direct(path)?, range, permit).map(Some)
     }
 
     /// The bytes that were read ahead since the store was opened.
@@ -122,7 +122,7 @@ impl ReadAhead {
     }
 }
 
-impl Place {
+impl Permit {
     /// Runs and measures a read of the disk. Returns `None` instead if the disk is too slow.
     fn measured(&self, read: impl FnOnce() -> io::Result<usize>) -> Option<io::Result<usize>> {
         let (mut counts, now) = self.counts();
@@ -141,8 +141,8 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
-        self.0.counts.lock().places += 1;
+        self.0.counts.lock().permits += 1;
     }
 }

@@ -14,7 +14,7 @@ use std::{
     thread,
 };
 
-use super::Place;
+use super::Permit;
 use crate::{
     disk::{ALIGN_BYTES, AlignedBuffer, DiskFile},
     store::segment::sizes::{in_file, in_memory},
@@ -43,26 +43,26 @@ pub(crate) struct Stream {
     pub(super) is_used: bool,
     full: Receiver<Piece>,
     empty: SyncSender<AlignedBuffer>,
-    _place: Arc<Place>,
+    _permit: Arc<Permit>,
 }
 
 impl Stream {
     pub(super) fn begin(
         file: Arc<dyn DiskFile>,
         range: Range<u64>,
-        place: Place,
+        permit: Permit,
     ) -> io::Result<Self> {
         let ((empty, to_fill), (filled, full)) = (sync_channel(PIECES), sync_channel(PIECES));
-        let place = Arc::new(place);
+        let permit = Arc::new(permit);
         let (pages, own) =
-            (range.start - range.start % in_file(ALIGN_BYTES)..range.end, Arc::clone(&place));
+            (range.start - range.start % in_file(ALIGN_BYTES)..range.end, Arc::clone(&permit));
         thread::Builder::new().name("walrus-read".into()).spawn(move || {
             let new = std::iter::repeat_with(|| AlignedBuffer::huge(PIECE_BYTES)).take(PIECES);
             if let Err(error) = fill(&*file, pages, &own, new.chain(to_fill), &filled) {
                 tracing::debug!(%error, "a read ahead failed; the reader uses the page cache");
             }
         })?;
-        Ok(Self { range, arrived: VecDeque::new(), is_used: true, full, empty, _place: place })
+        Ok(Self { range, arrived: VecDeque::new(), is_used: true, full, empty, _permit: permit })
     }
 
     /// Whether a read at this position is the next one, or skips little.
@@ -125,7 +125,7 @@ impl Stream {
 fn fill(
     file: &dyn DiskFile,
     mut range: Range<u64>,
-    place: &Place,
+    permit: &Permit,
     buffers: impl Iterator<Item = AlignedBuffer>,
     filled: &SyncSender<Piece>,
 ) -> io::Result<()> {
@@ -133,7 +133,7 @@ fn fill(
         let at = range.start;
         let wanted = in_memory(in_file(PIECE_BYTES).min(range.end - at));
         let pages = &mut buffer[..wanted.next_multiple_of(ALIGN_BYTES)];
-        let Some(read) = place.measured(|| file.read_at(pages, at)) else { break };
+        let Some(read) = permit.measured(|| file.read_at(pages, at)) else { break };
         if read? < wanted {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hot_tail_limits_the_number_of_streams_and_a_failed_start_takes_no_place() {
+    fn the_hot_tail_limits_the_number_of_streams_and_a_failed_start_takes_no_permit() {
         let dir = tempfile::tempdir().unwrap();
         let (path, _) = file_of(10, dir.path());
         for (tail_mib, expected) in [(4, 0), (22, 2), (64, 8), (1024, 8)] {

@@ -1,7 +1,7 @@
 //! Gives a segment's read-ahead to a reader that is far behind.
 //!
 //! It begins when a reader continues in a part that the page cache does not have. A segment has one
-//! stream at most. Other readers of it use the cache, so many of them do not multiply the disk's work.
+//! stream at most. All other readers of that segment share the page cache.
 
 use super::{
     Segment,
@@ -22,7 +22,7 @@ impl Segment {
         let at = part.start.position;
         if self.shared.inline
             || part.limit - at < BEHIND_BYTES_MIN
-            || !self.shared.read_ahead.has_place()
+            || !self.shared.read_ahead.has_permit()
         {
             return;
         }
