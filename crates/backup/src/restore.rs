@@ -3,12 +3,10 @@
 //! The chain begins with the segments of a snapshot, goes on with objects that were uploaded after
 //! it, and ends with what the tails have of the next segment. It ends before the first gap.
 
-use std::collections::BTreeMap;
-
 use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
 };
-use walrus_types::{ClusterId, Epoch, Offset, SegmentId, TopicPartition, planted};
+use walrus_types::{ClusterId, Epoch, Offset, SegmentId, SortedMap, TopicPartition, planted};
 
 use crate::{
     names::{Object, ObjectName},
@@ -24,11 +22,11 @@ pub const PRODUCER_JUMP: i64 = 1_000_000_000_000;
 #[derive(Debug, Default)]
 pub struct Holdings {
     /// All objects of segments, with their sizes.
-    pub objects: BTreeMap<ObjectName, u64>,
+    pub objects: SortedMap<ObjectName, u64>,
     /// The footers of those that [`Holdings::unknown`] lists.
-    pub described: BTreeMap<ObjectName, Archived>,
+    pub described: SortedMap<ObjectName, Archived>,
     /// The pieces of each partition, with the number of their tail.
-    pub pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
+    pub pieces: SortedMap<TopicPartition, Vec<(usize, Piece)>>,
 }
 
 /// What a partition gets back.

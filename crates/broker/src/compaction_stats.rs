@@ -1,11 +1,11 @@
 //! What the compaction of this broker has done, does now, and waits for.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use walrus_admin::compaction::{CompactionView, PENDING_MAX, PendingCompaction};
-use walrus_types::TopicPartition;
+use walrus_types::{SortedMap, TopicPartition};
 
 /// The first pause after a failed run; it doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -21,7 +21,7 @@ struct State {
     read_bytes: u64,
     saved_bytes: u64,
     /// The partitions that this broker leads and that are due.
-    due: BTreeMap<TopicPartition, Due>,
+    due: SortedMap<TopicPartition, Due>,
     /// The partition of the current run, the bytes that it reads at most, and those so far.
     running: Option<(TopicPartition, u64, u64)>,
 }

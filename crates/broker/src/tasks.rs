@@ -5,10 +5,12 @@
 
 use std::{
     any::Any,
-    collections::BTreeMap,
     marker::PhantomData,
     pin::Pin,
-    sync::{Arc, atomic::AtomicU64, atomic::Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -19,6 +21,7 @@ use tokio::{
     sync::watch,
     task::{AbortHandle, JoinError, JoinHandle, JoinSet},
 };
+use walrus_types::SortedMap;
 
 /// An aborted task ends at its next await, which all of them reach soon.
 const BROKEN_OFF_MAX: Duration = Duration::from_secs(2);
@@ -64,7 +67,7 @@ pub struct Tasks(Arc<Scope>);
 #[derive(Debug)]
 struct Scope {
     next: AtomicU64,
-    running: Mutex<BTreeMap<u64, Running>>,
+    running: Mutex<SortedMap<u64, Running>>,
     /// Running tasks; [`Tasks::stop`] waits for zero.
     count: watch::Sender<usize>,
     stopping: watch::Sender<bool>,

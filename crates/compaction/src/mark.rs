@@ -4,13 +4,12 @@
 //! two keys of which one would delete the other.
 
 use std::{
-    collections::BTreeMap,
     hash::{BuildHasher as _, Hasher as _, RandomState},
     ops::Range,
 };
 
 use walrus_types::{
-    Offset, ProducerId,
+    Offset, ProducerId, SortedMap,
     batch::{self, BatchHeader},
     limits::INFLATED_BYTES_MAX,
     planted,
@@ -60,7 +59,7 @@ pub struct Marking {
     sorter: Sorter,
     segments: Vec<Counted>,
     /// The aborted transactions of the current segment: the marker by producer and first offset.
-    aborted: BTreeMap<(ProducerId, Offset), Offset>,
+    aborted: SortedMap<(ProducerId, Offset), Offset>,
 }
 
 impl Marking {
@@ -74,7 +73,7 @@ impl Marking {
             hashers: [RandomState::new(), RandomState::new()],
             sorter: Sorter::new(memory_bytes, new_scratch),
             segments: Vec::new(),
-            aborted: BTreeMap::new(),
+            aborted: SortedMap::new(),
         }
     }
 

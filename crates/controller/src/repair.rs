@@ -16,10 +16,8 @@
 //! share of disks and network. The broker's `controller/repair.rs` has the copies made, and the
 //! metadata checks each change of a replica set.
 
-use std::collections::BTreeMap;
-
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::{NodeId, SegmentId};
+use walrus_types::{NodeId, SegmentId, SortedMap};
 
 use crate::placement::{Availability, Node, Nodes};
 
@@ -176,16 +174,21 @@ struct Failed {
 #[derive(Debug)]
 pub struct Repairs {
     limits: Limits,
-    making: BTreeMap<SegmentId, Making>,
+    making: SortedMap<SegmentId, Making>,
     /// When a node's previous copies are finished at its average rate.
-    paid_at: BTreeMap<NodeId, UptimeMs>,
-    failed: BTreeMap<SegmentId, Failed>,
+    paid_at: SortedMap<NodeId, UptimeMs>,
+    failed: SortedMap<SegmentId, Failed>,
 }
 
 impl Repairs {
     #[must_use]
     pub const fn new(limits: Limits) -> Self {
-        Self { limits, making: BTreeMap::new(), paid_at: BTreeMap::new(), failed: BTreeMap::new() }
+        Self {
+            limits,
+            making: SortedMap::new(),
+            paid_at: SortedMap::new(),
+            failed: SortedMap::new(),
+        }
     }
 
     /// Number of copies in progress.

@@ -33,13 +33,12 @@
 mod effects;
 mod segment;
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, btree_map::Entry},
-};
+use std::cmp::Reverse;
 
 use walrus_replication::{Held, UptimeMs, Writer};
-use walrus_types::{NodeId, Offset, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{
+    NodeId, Offset, SegmentId, SortedMap, SortedSet, limits::CHANGES_PER_COMMAND_MAX, sorted::Entry,
+};
 
 pub use effects::{
     Blocked, Effect, Outcome, Problem, Report, SealDecision, UnsafePlan, UnsafeRefusal,
@@ -79,10 +78,10 @@ pub const BLOCKED_AFTER_MS: u64 = 2_000;
 #[derive(Debug, Clone)]
 pub struct ForcedSeal {
     fenced: Writer,
-    segments: BTreeMap<SegmentId, SegmentSeal>,
+    segments: SortedMap<SegmentId, SegmentSeal>,
     /// Busiest first. May still contain finished ones.
     order: Vec<SegmentId>,
-    asked: BTreeMap<NodeId, Asked>,
+    asked: SortedMap<NodeId, Asked>,
     is_done: bool,
 }
 
@@ -106,9 +105,9 @@ impl ForcedSeal {
     ) -> (Self, Vec<Effect>) {
         let mut seal = Self {
             fenced,
-            segments: BTreeMap::new(),
+            segments: SortedMap::new(),
             order: Vec::new(),
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             is_done: false,
         };
         let effects = seal.add(unsealed_segments, now);
@@ -121,7 +120,7 @@ impl ForcedSeal {
     /// # Panics
     /// As [`ForcedSeal::begin`].
     pub fn add(&mut self, unsealed_segments: Vec<UnsealedSegment>, now: UptimeMs) -> Vec<Effect> {
-        let mut nodes = BTreeSet::new();
+        let mut nodes = SortedSet::new();
         for unsealed in unsealed_segments {
             if let Entry::Vacant(place) = self.segments.entry(unsealed.id) {
                 nodes.extend(unsealed.replicas.iter().map(|replica| replica.node));
@@ -181,7 +180,7 @@ impl ForcedSeal {
         if let Some(segment) = self.segments.get_mut(&id) {
             segment.copied(to, result, now);
         }
-        self.step(Some(&BTreeSet::from([id])), now)
+        self.step(Some(&SortedSet::from([id])), now)
     }
 
     /// The result of a proposal. Every segment of it must be reported eventually. Segments that the
@@ -203,7 +202,7 @@ impl ForcedSeal {
     /// `node` is reachable again and gets its request at once.
     pub fn reached(&mut self, node: NodeId, now: UptimeMs) -> Vec<Effect> {
         self.asked.remove(&node);
-        self.ask(&BTreeSet::from([node]), now)
+        self.ask(&SortedSet::from([node]), now)
     }
 
     /// Repeats what is due.
@@ -253,11 +252,11 @@ impl ForcedSeal {
         if let Some(segment) = self.segments.get_mut(&id) {
             segment.go_on_by_hand();
         }
-        Ok(self.step(Some(&BTreeSet::from([id])), now))
+        Ok(self.step(Some(&SortedSet::from([id])), now))
     }
 
     /// Advances all segments, or those in `only`, as far as possible.
-    fn step(&mut self, only: Option<&BTreeSet<SegmentId>>, now: UptimeMs) -> Vec<Effect> {
+    fn step(&mut self, only: Option<&SortedSet<SegmentId>>, now: UptimeMs) -> Vec<Effect> {
         let (mut effects, mut ready) = (Vec::new(), Vec::new());
         for id in self.order.iter().filter(|id| only.is_none_or(|only| only.contains(id))) {
             if let Some(segment) = self.segments.get_mut(id) {
@@ -272,7 +271,7 @@ impl ForcedSeal {
     }
 
     /// Sends fence requests to `nodes` for the segments that need their reports.
-    fn ask(&mut self, nodes: &BTreeSet<NodeId>, now: UptimeMs) -> Vec<Effect> {
+    fn ask(&mut self, nodes: &SortedSet<NodeId>, now: UptimeMs) -> Vec<Effect> {
         let mut effects = Vec::new();
         for &node in nodes {
             let waiting = |id: &&SegmentId| {

@@ -43,13 +43,12 @@ impl ProducerIds {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        collections::BTreeSet,
-        sync::{
-            Arc,
-            atomic::{AtomicI64, Ordering},
-        },
+    use std::sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering},
     };
+
+    use walrus_types::SortedSet;
 
     use super::*;
 
@@ -72,7 +71,7 @@ mod tests {
                 })
             })
             .collect();
-        let mut given = BTreeSet::new();
+        let mut given = SortedSet::new();
         for request in requests {
             assert!(given.insert(request.await.unwrap()), "an id was given twice");
         }

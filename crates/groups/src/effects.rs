@@ -1,9 +1,7 @@
 //! What the caller has to do: append records, and send responses to clients.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
-use walrus_types::TopicPartition;
+use walrus_types::{SortedSet, TopicPartition};
 
 use crate::{
     errors::{GroupError, OffsetError},
@@ -71,7 +69,7 @@ pub struct Reconciled {
     /// When to send the next heartbeat.
     pub interval_ms: u32,
     /// The partitions that the member may read; `None` if it knows them.
-    pub assignment: Option<BTreeSet<TopicPartition>>,
+    pub assignment: Option<SortedSet<TopicPartition>>,
 }
 
 /// The member belongs to the next generation.

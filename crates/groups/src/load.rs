@@ -1,8 +1,6 @@
 //! Builds a coordinator from the records of its partition.
 
-use std::collections::BTreeMap;
-
-use walrus_types::TimestampMs;
+use walrus_types::{SortedMap, TimestampMs};
 
 use crate::{
     consumer::Consumers,
@@ -18,7 +16,7 @@ use crate::{
 /// The state after the records that were read so far.
 #[derive(Debug, Default)]
 pub struct Loader {
-    groups: BTreeMap<String, Loaded>,
+    groups: SortedMap<String, Loaded>,
     in_transactions: GroupsInTransactions,
 }
 

@@ -1,9 +1,7 @@
 //! A member of a group.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
-use walrus_types::UptimeMs;
+use walrus_types::{SortedMap, UptimeMs};
 
 use crate::{
     effects::Waiter, limits::NEW_MEMBER_MS, protocol::Protocol, records::MemberValue,
@@ -111,7 +109,7 @@ impl Member {
     pub(crate) fn value(
         &self,
         protocol: &str,
-        assignments: Option<&BTreeMap<String, Bytes>>,
+        assignments: Option<&SortedMap<String, Bytes>>,
     ) -> MemberValue {
         let assignment = match assignments {
             Some(all) => all.get(&self.id).cloned().unwrap_or_default(),

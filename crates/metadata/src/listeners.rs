@@ -44,10 +44,8 @@ impl Node {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use uuid::Uuid;
-    use walrus_types::StorageId;
+    use walrus_types::{SortedMap, StorageId};
 
     use super::*;
     use crate::node::{Addresses, Fences, NodeState};
@@ -67,7 +65,7 @@ mod tests {
             state: NodeState::Active,
             rack: None,
             addresses,
-            configs: BTreeMap::from([(LISTENERS_CONFIG.to_owned(), text)]),
+            configs: SortedMap::from([(LISTENERS_CONFIG.to_owned(), text)]),
             drains: false,
             fences: Fences::default(),
         };

@@ -14,14 +14,14 @@
 //! It stores each list of replicas once, because thousands of segments share the same one. A sealed
 //! segment takes about 30 bytes, and 16 more with its digest.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
-    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, StorageId,
-    TimestampMs, TopicId, TopicPartition, batch,
+    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, SortedMap,
+    StorageId, TimestampMs, TopicId, TopicPartition, batch,
 };
 
 use crate::{
@@ -81,7 +81,7 @@ struct Image {
     next_producer: ProducerId,
     nodes: Vec<(NodeId, Node)>,
     spent: Vec<(StorageId, NodeId)>,
-    cluster_configs: BTreeMap<String, String>,
+    cluster_configs: SortedMap<String, String>,
     tombstones: Vec<(String, Epoch)>,
     replicas: Vec<Vec<ReplicaId>>,
     topics: Vec<TopicImage>,
@@ -94,7 +94,7 @@ struct TopicImage {
     name: String,
     replicas_target: u8,
     first_epoch: Epoch,
-    configs: BTreeMap<String, String>,
+    configs: SortedMap<String, String>,
     partitions: Vec<PartitionImage>,
 }
 
@@ -218,7 +218,7 @@ impl Metadata {
 #[derive(Default)]
 struct ReplicaTable {
     lists: Vec<Vec<ReplicaId>>,
-    numbers: BTreeMap<Arc<[ReplicaId]>, u32>,
+    numbers: SortedMap<Arc<[ReplicaId]>, u32>,
     /// The last list and its number: neighbouring segments mostly have the same one.
     last: Option<(Arc<[ReplicaId]>, u32)>,
 }

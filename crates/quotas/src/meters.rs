@@ -3,9 +3,9 @@
 //! Each meter is the time at which its use so far is paid for at the quota's rate. A client waits
 //! until then. Time without use is saved up to a limit, so that a short burst does not wait.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
-use walrus_types::UptimeMs;
+use walrus_types::{SortedMap, UptimeMs};
 
 use crate::table::{Applied, Entity, Kind, Rate};
 
@@ -20,7 +20,7 @@ struct Meter {
 
 #[derive(Debug, Default)]
 pub struct Meters {
-    meters: BTreeMap<(Kind, Entity), Meter>,
+    meters: SortedMap<(Kind, Entity), Meter>,
     swept_at: UptimeMs,
 }
 

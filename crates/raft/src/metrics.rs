@@ -1,10 +1,8 @@
 //! openraft's metrics as JSON, with its own names but with node ids instead of storage ids.
 
-use std::collections::BTreeMap;
-
 use openraft::RaftMetrics;
 use serde_json::{Map, Value};
-use walrus_types::NodeId;
+use walrus_types::{NodeId, SortedMap};
 
 use crate::types::TypeConfig;
 
@@ -17,7 +15,7 @@ pub(crate) fn to_json(metrics: &RaftMetrics<TypeConfig>) -> Value {
     }
 }
 
-fn translate(value: Value, names: &BTreeMap<String, NodeId>) -> Value {
+fn translate(value: Value, names: &SortedMap<String, NodeId>) -> Value {
     match value {
         Value::String(text) => match names.get(&text) {
             Some(node) => node.0.into(),

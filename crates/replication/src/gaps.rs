@@ -13,9 +13,10 @@
 //! So the broker refuses the following batches for the same reason until the producer sends the
 //! refused one again.
 
-use std::collections::{BTreeMap, btree_map::Entry};
-
-use walrus_types::{ProducerEpoch, ProducerId, Sequence, UptimeMs, batch::BatchHeader, planted};
+use walrus_types::{
+    ProducerEpoch, ProducerId, Sequence, SortedMap, UptimeMs, batch::BatchHeader, planted,
+    sorted::Entry,
+};
 
 use crate::{AppendFailure, Stored};
 
@@ -28,7 +29,7 @@ const REFUSED_MAX: usize = 10_000;
 /// Per partition and producer, the first refused batch that was not sent again yet.
 #[derive(Debug)]
 pub struct Gaps<K> {
-    refused: BTreeMap<(K, ProducerId), Refused>,
+    refused: SortedMap<(K, ProducerId), Refused>,
 }
 
 #[derive(Debug)]
@@ -41,7 +42,7 @@ struct Refused {
 
 impl<K> Default for Gaps<K> {
     fn default() -> Self {
-        Self { refused: BTreeMap::new() }
+        Self { refused: SortedMap::new() }
     }
 }
 

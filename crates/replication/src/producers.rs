@@ -14,10 +14,8 @@ mod format;
 mod transactions;
 mod window;
 
-use std::collections::BTreeMap;
-
 use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, batch::BatchHeader,
+    Offset, ProducerEpoch, ProducerId, Sequence, SortedMap, TimestampMs, batch::BatchHeader,
     limits::PRODUCERS_PER_PARTITION_MAX,
 };
 
@@ -68,7 +66,7 @@ pub enum SequenceError {
 /// [`PRODUCERS_PER_PARTITION_MAX`] producers. Without producers it uses no heap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerTable {
-    producers: BTreeMap<ProducerId, Window>,
+    producers: SortedMap<ProducerId, Window>,
     transactions: Transactions,
     /// The log end: all batches below it were added.
     end: Offset,
@@ -88,7 +86,7 @@ impl ProducerTable {
     /// An empty table for a log of which everything before `end` is committed.
     #[must_use]
     pub const fn starting_at(end: Offset) -> Self {
-        let producers = BTreeMap::new();
+        let producers = SortedMap::new();
         let transactions = Transactions::none();
         Self { producers, transactions, end, high_watermark: end, clock: TimestampMs::NONE }
     }

@@ -4,11 +4,9 @@
 //! denial wins over a matching permission; without either, the request is denied, unless no rule of
 //! anybody protects the resource and the cluster is set to allow that.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{net::IpAddr, sync::Arc};
+
+use walrus_types::{SortedMap, SortedSet};
 
 use crate::rule::{ANYONE, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD};
 
@@ -42,21 +40,21 @@ pub struct Decision {
 /// The rules in an index. It is built once for each version of the rules, and never changes.
 #[derive(Debug, Default)]
 pub struct Rights {
-    super_users: BTreeSet<String>,
+    super_users: SortedSet<String>,
     allows_unprotected: bool,
-    rules: BTreeMap<ResourceType, Index>,
+    rules: SortedMap<ResourceType, Index>,
 }
 
 /// The rules for one name or prefix, by principal.
-type Entries = BTreeMap<String, Vec<Entry>>;
+type Entries = SortedMap<String, Vec<Entry>>;
 
 #[derive(Debug, Default)]
 struct Index {
-    literal: BTreeMap<String, Entries>,
+    literal: SortedMap<String, Entries>,
     wildcard: Entries,
-    prefixed: BTreeMap<String, Entries>,
+    prefixed: SortedMap<String, Entries>,
     /// The lengths of the prefixes: only these beginnings of a name can be in `prefixed`.
-    lengths: BTreeSet<usize>,
+    lengths: SortedSet<usize>,
 }
 
 #[derive(Debug)]
@@ -109,7 +107,7 @@ impl Rights {
         allows_unprotected: bool,
     ) -> Self {
         let super_users = super_users.into_iter().collect();
-        let mut rights = Self { super_users, allows_unprotected, rules: BTreeMap::new() };
+        let mut rights = Self { super_users, allows_unprotected, rules: SortedMap::new() };
         for rule in rules {
             let host = match rule.host.as_str() {
                 WILDCARD => None,

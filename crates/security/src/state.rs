@@ -1,13 +1,9 @@
 //! The users, rules and tokens of a cluster: a part of the metadata.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    net::IpAddr,
-};
+use std::{fmt, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::TimestampMs;
+use walrus_types::{SortedMap, SortedSet, TimestampMs};
 
 use crate::{
     limits::{NAME_BYTES_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
@@ -112,7 +108,7 @@ pub struct UnknownRole;
 /// with a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct User {
-    pub credentials: BTreeMap<Mechanism, Credential>,
+    pub credentials: SortedMap<Mechanism, Credential>,
     pub role: Option<Role>,
 }
 
@@ -188,21 +184,21 @@ pub enum Refusal {
 /// All users, rules and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Security {
-    users: BTreeMap<String, User>,
-    rules: BTreeSet<Rule>,
-    tokens: BTreeMap<String, Token>,
+    users: SortedMap<String, User>,
+    rules: SortedSet<Rule>,
+    tokens: SortedMap<String, Token>,
 }
 
 impl Security {
-    pub fn users(&self) -> &BTreeMap<String, User> {
+    pub fn users(&self) -> &SortedMap<String, User> {
         &self.users
     }
 
-    pub fn rules(&self) -> &BTreeSet<Rule> {
+    pub fn rules(&self) -> &SortedSet<Rule> {
         &self.rules
     }
 
-    pub fn tokens(&self) -> &BTreeMap<String, Token> {
+    pub fn tokens(&self) -> &SortedMap<String, Token> {
         &self.tokens
     }
 

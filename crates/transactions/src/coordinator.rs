@@ -5,10 +5,10 @@
 //! appends and markers when they are committed. And it calls [`Coordinator::tick`] at
 //! [`Coordinator::deadline`].
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use walrus_types::{
-    ProducerId, TimestampMs, UptimeMs,
+    ProducerId, SortedMap, SortedSet, TimestampMs, UptimeMs,
     marker::{Ending, Producer},
     planted,
 };
@@ -77,8 +77,8 @@ struct Entry {
 #[derive(Debug)]
 pub struct Coordinator {
     timeout_ms_max: u32,
-    ids: BTreeMap<String, Entry>,
-    deadlines: BTreeSet<(UptimeMs, String)>,
+    ids: SortedMap<String, Entry>,
+    deadlines: SortedSet<(UptimeMs, String)>,
     next_append: u64,
     /// Appends that are not committed yet, with the markers that follow them.
     in_flight: VecDeque<(AppendId, Option<Markers>)>,
@@ -86,7 +86,7 @@ pub struct Coordinator {
 
 /// The state after the records that were read so far.
 #[derive(Debug, Default)]
-pub struct Loader(BTreeMap<String, Transaction>);
+pub struct Loader(SortedMap<String, Transaction>);
 
 impl Loader {
     /// Applies the next record of the log.
@@ -103,8 +103,8 @@ impl Loader {
     pub fn finish(self, timeout_ms_max: u32, at: At, out: &mut Vec<Effect>) -> Coordinator {
         let mut coordinator = Coordinator {
             timeout_ms_max,
-            ids: BTreeMap::new(),
-            deadlines: BTreeSet::new(),
+            ids: SortedMap::new(),
+            deadlines: SortedSet::new(),
             next_append: 0,
             in_flight: VecDeque::new(),
         };

@@ -11,10 +11,8 @@
 //! Versions 0 and 1 are read, 1 is written. A record without a value deletes the id. Source:
 //! `TransactionLogKey` and `TransactionLogValue`.
 
-use std::collections::BTreeSet;
-
 use walrus_types::{
-    ProducerEpoch, ProducerId, TimestampMs,
+    ProducerEpoch, ProducerId, SortedSet, TimestampMs,
     fields::{DecodeError, Reader, Writer, put_text},
     marker::Producer,
 };
@@ -96,7 +94,7 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
     let timeout_ms = u32::try_from(rest.i32()?).unwrap_or(0);
     let [state] = rest.fixed()?;
     let state = *State::ALL.get(usize::from(state)).ok_or(rest.cut())?;
-    let mut partitions = BTreeSet::new();
+    let mut partitions = SortedSet::new();
     rest.array(|rest| {
         let topic = rest.text()?;
         partitions.extend(rest.array(Reader::i32)?.into_iter().map(|index| (topic.clone(), index)));

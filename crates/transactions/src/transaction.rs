@@ -2,10 +2,8 @@
 //!
 //! Each rule returns the next state and changes nothing, so a refusal leaves no trace.
 
-use std::collections::BTreeSet;
-
 use walrus_types::{
-    ProducerEpoch, ProducerId, TimestampMs,
+    ProducerEpoch, ProducerId, SortedSet, TimestampMs,
     marker::{Ending, Producer},
     planted,
 };
@@ -88,7 +86,7 @@ pub struct Transaction {
     pub next_id: Option<ProducerId>,
     pub timeout_ms: u32,
     pub state: State,
-    pub partitions: BTreeSet<NamedPartition>,
+    pub partitions: SortedSet<NamedPartition>,
     pub updated_at: TimestampMs,
     /// When the last transaction began. It rises with each one, so it is also its number.
     pub started_at: TimestampMs,
@@ -107,7 +105,7 @@ impl Transaction {
             next_id: None,
             timeout_ms,
             state: State::Empty,
-            partitions: BTreeSet::new(),
+            partitions: SortedSet::new(),
             updated_at: TimestampMs::NONE,
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
@@ -253,7 +251,7 @@ impl Transaction {
             producer: self.next_producer(),
             next_id: None,
             state: State::Complete(ending),
-            partitions: BTreeSet::new(),
+            partitions: SortedSet::new(),
             ..*self
         }
     }

@@ -12,14 +12,13 @@
 mod writer;
 
 use std::{
-    collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use parking_lot::Mutex;
-use walrus_types::chance::Chance;
+use walrus_types::{SortedMap, chance::Chance};
 
 use self::writer::SimWriter;
 use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode, sim_file::SimFile};
@@ -55,11 +54,11 @@ struct State {
     writes: u64,
     bytes_written: u64,
     syncs: u64,
-    dirs: BTreeMap<PathBuf, ()>,
+    dirs: SortedMap<PathBuf, ()>,
     /// The files that the running system sees.
-    names: BTreeMap<PathBuf, usize>,
+    names: SortedMap<PathBuf, usize>,
     /// The files that certainly exist after a power cut.
-    names_durable: BTreeMap<PathBuf, usize>,
+    names_durable: SortedMap<PathBuf, usize>,
     /// Creations, renames and removals that were not synced, oldest first.
     changes: Vec<Change>,
     files: Vec<SimFile>,
@@ -82,7 +81,7 @@ impl Change {
         }
     }
 
-    fn apply(self, names: &mut BTreeMap<PathBuf, usize>) {
+    fn apply(self, names: &mut SortedMap<PathBuf, usize>) {
         match self {
             Self::Link(path, file) => drop(names.insert(path, file)),
             Self::Unlink(path) => drop(names.remove(&path)),
@@ -104,9 +103,9 @@ impl SimDisk {
             writes: 0,
             bytes_written: 0,
             syncs: 0,
-            dirs: BTreeMap::new(),
-            names: BTreeMap::new(),
-            names_durable: BTreeMap::new(),
+            dirs: SortedMap::new(),
+            names: SortedMap::new(),
+            names_durable: SortedMap::new(),
             changes: Vec::new(),
             files: Vec::new(),
         };

@@ -1,7 +1,6 @@
 //! The status of deletions: what was freed, what is still in use, and what could not be deleted.
 
 use std::{
-    collections::BTreeMap,
     sync::{
         Arc, Weak,
         atomic::{AtomicU64, Ordering},
@@ -10,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, SortedMap};
 
 use super::{
     removal::Removal,
@@ -70,7 +69,7 @@ pub(crate) struct Deletions {
     segments: AtomicU64,
     bytes: AtomicU64,
     pruned: Mutex<Vec<Pruned>>,
-    leftovers: Mutex<BTreeMap<Removal, (Instant, String)>>,
+    leftovers: Mutex<SortedMap<Removal, (Instant, String)>>,
 }
 
 /// A segment that was marked as pruned.

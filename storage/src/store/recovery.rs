@@ -10,14 +10,13 @@
 //! offsets, and reads of them fail. The store starts all the same.
 
 use std::{
-    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use bytes::Bytes;
-use walrus_types::{Offset, SegmentId, batch::BatchHeader};
+use walrus_types::{Offset, SegmentId, SortedMap, batch::BatchHeader};
 
 use super::{
     StoreConfig,
@@ -62,10 +61,10 @@ pub(super) struct Replay<'a> {
     dir: &'a Path,
     config: &'a StoreConfig,
     files: &'a OpenFiles,
-    segments: BTreeMap<SegmentId, Recovering>,
+    segments: SortedMap<SegmentId, Recovering>,
     controls: Saved,
     /// The newest state of each segment that has one in the WAL.
-    states: BTreeMap<SegmentId, Bytes>,
+    states: SortedMap<SegmentId, Bytes>,
     unsynced: Unsynced,
     last: Lsn,
     /// The last group that has truncated or deleted something.
@@ -123,9 +122,9 @@ impl<'a> Replay<'a> {
             dir,
             config,
             files,
-            segments: BTreeMap::new(),
+            segments: SortedMap::new(),
             controls,
-            states: BTreeMap::new(),
+            states: SortedMap::new(),
             unsynced: Unsynced::default(),
             last: Lsn::ZERO,
             last_removal: Lsn::ZERO,
@@ -450,7 +449,7 @@ pub(super) struct Finished {
     pub(super) recovered: Vec<Recovered>,
     pub(super) controls: Saved,
     /// The newest state of each segment that has one in the WAL.
-    pub(super) states: BTreeMap<SegmentId, Bytes>,
+    pub(super) states: SortedMap<SegmentId, Bytes>,
     pub(super) unsynced: Unsynced,
     pub(super) last: Lsn,
     pub(super) last_removal: Lsn,

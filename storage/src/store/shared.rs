@@ -1,7 +1,7 @@
 //! The state that the store, its segments and its threads share.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{HashMap, HashSet},
     fmt, io,
     path::{Path, PathBuf},
     sync::{
@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use walrus_types::{SegmentId, TopicId};
+use walrus_types::{SegmentId, SortedSet, TopicId};
 
 use super::{
     StoreConfig,
@@ -67,7 +67,7 @@ pub(crate) struct Shared {
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
     /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
-    pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
+    pub(super) damaged: Mutex<SortedSet<SegmentId>>,
     /// The segments in use. A segment removes itself when its last handle is dropped.
     segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }

@@ -1,13 +1,12 @@
 //! Files and directories that were changed and not flushed yet.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, SortedMap, SortedSet};
 
 use super::{
     files::OpenFiles,
@@ -26,8 +25,8 @@ const FILES_AT_ONCE: usize = 512;
 pub(super) struct Unsynced {
     /// `None` for a file that was closed because too many were open; it is opened again for the
     /// flush.
-    files: BTreeMap<PathBuf, Option<Arc<dyn DiskFile>>>,
-    dirs: BTreeSet<PathBuf>,
+    files: SortedMap<PathBuf, Option<Arc<dyn DiskFile>>>,
+    dirs: SortedSet<PathBuf>,
     open: usize,
 }
 

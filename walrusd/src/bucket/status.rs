@@ -1,9 +1,8 @@
 //! What the bucket has, and what a loss of all nodes would cost.
 
-use std::collections::BTreeMap;
-
 use walrus_admin::bucket::{BucketStatus, Exposed, NodeBucket};
 use walrus_metadata::NodeState;
+use walrus_types::SortedMap;
 
 use crate::operator::Operator;
 
@@ -30,7 +29,7 @@ pub(crate) fn of(operator: &Operator) -> BucketStatus {
             }
         }
     }
-    let mut oldest = BTreeMap::<String, u64>::new();
+    let mut oldest = SortedMap::<String, u64>::new();
     for (node, _) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
         let view = if *node == operator.identity.node {
             operator.archive.view()

@@ -1,9 +1,6 @@
 //! Counts the replicas of all segments, and what each node has.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 use walrus_admin::{
@@ -13,7 +10,7 @@ use walrus_admin::{
 use walrus_metadata::{
     Metadata, Node, NodeState, ReplicaId, Segment, SegmentKey, SetReplicas, Topic,
 };
-use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, SortedMap, SortedSet, StorageId, TopicPartition};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
@@ -21,7 +18,7 @@ pub struct Census {
     /// Examples of segments that need attention.
     pub affected: Affected,
     /// By node. A missing node has no replicas.
-    pub holdings: BTreeMap<NodeId, Holding>,
+    pub holdings: SortedMap<NodeId, Holding>,
 }
 
 impl Census {
@@ -182,7 +179,7 @@ struct TopicDeficits {
 #[derive(Debug, Default)]
 struct Deficit {
     first: Option<PartitionIndex>,
-    nodes: BTreeSet<NodeId>,
+    nodes: SortedSet<NodeId>,
 }
 
 impl Deficit {
@@ -199,7 +196,7 @@ impl Deficit {
         } else {
             places.topics_more += 1;
         }
-        let known: BTreeSet<NodeId> = places.nodes.drain(..).chain(self.nodes).collect();
+        let known: SortedSet<NodeId> = places.nodes.drain(..).chain(self.nodes).collect();
         places.nodes = known.into_iter().collect();
     }
 }

@@ -6,7 +6,7 @@
 mod held;
 mod requests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
@@ -18,7 +18,7 @@ use walrus_admin::{
 };
 use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
 use walrus_metadata::NodeState;
-use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition};
+use walrus_types::{NodeId, Offset, SortedMap, TimestampMs, TopicPartition};
 
 use self::requests::{Request, answer};
 pub use self::{
@@ -75,8 +75,8 @@ async fn look(operator: &Arc<Operator>) {
 }
 
 /// The nodes that lead partitions of `__transaction_state`, each with these partitions.
-fn coordinators(operator: &Operator) -> BTreeMap<NodeId, Vec<i32>> {
-    let mut nodes = BTreeMap::<_, Vec<_>>::new();
+fn coordinators(operator: &Operator) -> SortedMap<NodeId, Vec<i32>> {
+    let mut nodes = SortedMap::<_, Vec<_>>::new();
     if let Some(topic) = operator.metadata().topic_named(TRANSACTIONS_TOPIC) {
         for (index, chain) in topic.partitions() {
             nodes.entry(chain.open().leader.node).or_default().push(index.0);

@@ -1,6 +1,8 @@
 //! Drops events that a client already received from another node.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
+
+use walrus_types::SortedSet;
 
 use super::Event;
 
@@ -11,7 +13,7 @@ const REPEATS_MAX: usize = 4_000;
 /// repeats with it.
 #[derive(Debug, Clone, Default)]
 pub struct Repeats {
-    known: BTreeSet<String>,
+    known: SortedSet<String>,
     order: VecDeque<String>,
 }
 

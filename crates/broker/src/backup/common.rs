@@ -1,12 +1,12 @@
 //! What all that write to the bucket share.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use walrus_bucket::Bucket;
 use walrus_metadata::{BucketChange, Command, Reply};
-use walrus_types::{Offset, SegmentId, TopicPartition, planted};
+use walrus_types::{Offset, SegmentId, SortedMap, TopicPartition, planted};
 
 use crate::{
     archive::{ArchiveError, claims},
@@ -30,7 +30,7 @@ pub(super) struct Sent {
 pub(super) struct Backup<'a> {
     pub(super) broker: &'a Arc<Broker>,
     /// For the partitions that this broker leads.
-    pub(super) sent: Mutex<BTreeMap<TopicPartition, Sent>>,
+    pub(super) sent: Mutex<SortedMap<TopicPartition, Sent>>,
     claim_seen: Mutex<Option<Instant>>,
 }
 

@@ -1,7 +1,5 @@
 //! Lists and reads what a folder of the bucket has.
 
-use std::collections::BTreeSet;
-
 use walrus_backup::{
     footer::{self, Damage},
     names::{Area, ObjectName, last_part},
@@ -9,7 +7,7 @@ use walrus_backup::{
 };
 use walrus_bucket::{Bucket, Listed, Part};
 use walrus_metadata::{Metadata, SnapshotError};
-use walrus_types::{ClusterId, TopicId};
+use walrus_types::{ClusterId, SortedSet, TopicId};
 
 use crate::{
     archive::{ArchiveError, read_end},
@@ -58,8 +56,8 @@ pub async fn objects(
 pub async fn purged(
     bucket: &Bucket,
     folders: &[ClusterId],
-) -> Result<BTreeSet<TopicId>, ArchiveError> {
-    let mut topics = BTreeSet::new();
+) -> Result<SortedSet<TopicId>, ArchiveError> {
+    let mut topics = SortedSet::new();
     for folder in folders {
         let all = bucket.list(&Area::Purged.of(*folder)).await?;
         topics.extend(all.iter().filter_map(|one| TopicId::parse(last_part(&one.name))));

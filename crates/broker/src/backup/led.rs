@@ -1,7 +1,7 @@
 //! What a leader does for the bucket: it seals old segments, drops replicas that local retention
 //! does not keep, and measures how old the records are that the bucket lacks.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use tokio::time::sleep;
 use tracing::debug;
@@ -10,7 +10,7 @@ use walrus_backup::exposure::Exposure;
 use walrus_controller::retention::{self, Keep};
 use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
 use walrus_replication::RollReason;
-use walrus_types::{SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{SegmentId, SortedMap, TimestampMs, TopicPartition};
 
 use super::common::{Backup, Sent, propose};
 use crate::{
@@ -29,7 +29,7 @@ const DROPS_MAX: usize = 1_000;
 /// The results of one look at all partitions.
 #[derive(Default)]
 struct Look {
-    exposures: BTreeMap<TopicPartition, Exposure>,
+    exposures: SortedMap<TopicPartition, Exposure>,
     drops: Vec<SegmentId>,
     prunes: Vec<Prune>,
     /// Partitions whose open segment is of an earlier broker epoch. Loading one seals that segment.
@@ -37,7 +37,7 @@ struct Look {
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
-    let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
+    let (broker, mut exposures, mut is_first) = (backup.broker, SortedMap::new(), true);
     loop {
         let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
         let look = tasks::spawn_blocking(move || look(&looks, exposures, &sent, is_first));
@@ -65,8 +65,8 @@ pub(super) async fn run(backup: &Backup<'_>) {
 /// May block on the disk.
 fn look(
     broker: &Broker,
-    mut exposures: BTreeMap<TopicPartition, Exposure>,
-    sent: &BTreeMap<TopicPartition, Sent>,
+    mut exposures: SortedMap<TopicPartition, Exposure>,
+    sent: &SortedMap<TopicPartition, Sent>,
     is_first: bool,
 ) -> Look {
     broker.archive.reader.set_disk_full(broker.store.disk_full());

@@ -2,7 +2,7 @@
 //!
 //! A crash before the record leaves an object that nothing names. The next attempt writes it again.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream};
 use tokio::{
@@ -14,7 +14,7 @@ use walrus_backup::{names::ObjectName, object::Summary, upload};
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
 use walrus_replication::ProducerTable;
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
-use walrus_types::{Offset, SegmentId, planted};
+use walrus_types::{Offset, SegmentId, SortedMap, planted};
 
 use super::{
     common::{Backup, blocking, propose},
@@ -42,7 +42,7 @@ struct Waiting {
 
 pub(super) async fn run(backup: &Backup<'_>) {
     let (broker, tick) = (backup.broker, backup.tick());
-    let mut waiting: BTreeMap<SegmentId, Waiting> = BTreeMap::new();
+    let mut waiting: SortedMap<SegmentId, Waiting> = SortedMap::new();
     let (pace, mut pause) = (Mutex::new(Pace::new(AUTOMATIC_RATE_MIN)), tick);
     let mut stored = (Instant::now(), stored_bytes(broker));
     loop {
@@ -110,7 +110,7 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
 async fn upload_all(
     backup: &Backup<'_>,
     pass: Vec<SegmentId>,
-    (pace, waiting): (&Mutex<Pace>, &mut BTreeMap<SegmentId, Waiting>),
+    (pace, waiting): (&Mutex<Pace>, &mut SortedMap<SegmentId, Waiting>),
 ) -> Result<(), ArchiveError> {
     // Also without work: an idle node must notice a takeover.
     backup.owned().await?;

@@ -3,12 +3,12 @@
 //! `walrus-controller` decides. [`Balance`] remembers requests whose effect is not visible yet, so
 //! that none is sent twice. Few rolls per second serve the balance: producers come first.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
 use walrus_metadata::{Metadata, Partition, Reason, Topic};
 use walrus_replication::{ReplicaId, RollReason, UptimeMs};
-use walrus_types::{Epoch, NodeId, TopicPartition};
+use walrus_types::{Epoch, NodeId, SortedMap, TopicPartition};
 
 use super::{
     messages::{Order, Orders},
@@ -26,7 +26,7 @@ const IDLE_MS: u64 = 5_000;
 /// Requested rolls, and the last check.
 #[derive(Debug, Default)]
 pub struct Balance {
-    ordered: BTreeMap<TopicPartition, Ordered>,
+    ordered: SortedMap<TopicPartition, Ordered>,
     /// Metadata index and time of the last check.
     looked: Option<(u64, UptimeMs)>,
 }
@@ -52,7 +52,7 @@ impl Balance {
         nodes: &Nodes,
         terms: impl Fn(&Arc<Topic>) -> TopicTerms,
         now: UptimeMs,
-    ) -> BTreeMap<NodeId, Orders> {
+    ) -> SortedMap<NodeId, Orders> {
         self.looked = Some((metadata.applied(), now));
         self.ordered.retain(|id, ordered| {
             let chain = metadata.partition(*id);
@@ -108,8 +108,8 @@ impl Balance {
         moves: Vec<Move>,
         metadata: &Metadata,
         at: UptimeMs,
-    ) -> BTreeMap<NodeId, Orders> {
-        let mut orders: BTreeMap<NodeId, Orders> = BTreeMap::new();
+    ) -> SortedMap<NodeId, Orders> {
+        let mut orders: SortedMap<NodeId, Orders> = SortedMap::new();
         for Move { partition, epoch, placed, cause } in moves {
             let Some(chain) = metadata.partition(partition) else { continue };
             let leader = chain.open().leader.node;
@@ -171,9 +171,9 @@ mod tests {
     use super::*;
     use crate::{controller::fake, nodes};
 
-    fn look(balance: &mut Balance, metadata: &Metadata, now: u64) -> BTreeMap<NodeId, Orders> {
+    fn look(balance: &mut Balance, metadata: &Metadata, now: u64) -> SortedMap<NodeId, Orders> {
         if !balance.is_due(metadata, UptimeMs(now)) {
-            return BTreeMap::new();
+            return SortedMap::new();
         }
         let nodes = nodes::nodes(metadata, &nodes::NodeReports::default(), fake::NOW);
         let terms = |_: &Arc<Topic>| TopicTerms {
@@ -212,7 +212,7 @@ mod tests {
         obey(&mut metadata, orders);
         let leases: Vec<u32> = (1..=3).map(|node| metadata.leases_of(NodeId(node))).collect();
         assert_eq!(leases, [3, 3, 3]);
-        assert_eq!(look(&mut balance, &metadata, 1000), BTreeMap::new());
+        assert_eq!(look(&mut balance, &metadata, 1000), SortedMap::new());
     }
 
     #[test]
@@ -221,7 +221,7 @@ mod tests {
         let mut balance = Balance::default();
         let first = look(&mut balance, &metadata, 0);
         for now in [1000, 6000] {
-            assert_eq!(look(&mut balance, &metadata, now), BTreeMap::new());
+            assert_eq!(look(&mut balance, &metadata, now), SortedMap::new());
         }
         balance.lost(&first[&NodeId(1)]);
         assert_eq!(look(&mut balance, &metadata, 6001), first);

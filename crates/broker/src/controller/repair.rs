@@ -9,7 +9,7 @@
 //! A controller inherits nothing from the previous one: the metadata shows which replicas are
 //! missing, and a target continues a copy that it had begun.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
@@ -22,7 +22,7 @@ use walrus_metadata::{
     SetReplicas,
 };
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, SortedSet};
 
 use super::{cluster::Cluster, state::ControllerState};
 use crate::{
@@ -181,7 +181,7 @@ fn key(segment: SegmentId) -> SegmentKey {
 /// The brokers as input for copies: a fenced broker that was draining still drains.
 pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Nodes {
     let seen = state.nodes(metadata, &held(metadata), (cluster.uptime(), cluster.now()));
-    let drains: BTreeSet<_> = metadata
+    let drains: SortedSet<_> = metadata
         .nodes()
         .iter()
         .filter(|(_, node)| node.drains && node.state == NodeState::Fenced)

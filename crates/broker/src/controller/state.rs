@@ -6,7 +6,6 @@
 mod disks;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -30,7 +29,7 @@ use walrus_replication::{
     UptimeMs,
     isr::{Board, LagReport, OutOfSync, OwnOutOfSync, Published, Shown},
 };
-use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, SortedMap, SortedSet, TimestampMs};
 
 use super::messages::{BeatReply, BeatRequest};
 use crate::{
@@ -56,13 +55,13 @@ pub struct ControllerState {
     /// Brokers whose connection to this one ended, with their newest broker epoch. Every broker
     /// keeps them: a new controller then knows which brokers may have failed together with the
     /// previous one.
-    ended: Mutex<BTreeMap<NodeId, BrokerEpoch>>,
+    ended: Mutex<SortedMap<NodeId, BrokerEpoch>>,
     /// Notified when `ended` grows.
     bell: Notify,
     /// Segments that cannot be sealed without missing replicas, with the plan of an unsafe seal.
-    blocked: Mutex<BTreeMap<SegmentId, UnsafePlan>>,
+    blocked: Mutex<SortedMap<SegmentId, UnsafePlan>>,
     /// Plans that an operator confirmed, until the seal takes them.
-    agreed: Mutex<BTreeMap<SegmentId, Agreed>>,
+    agreed: Mutex<SortedMap<SegmentId, Agreed>>,
     /// Whether this broker is about to stop.
     leaves: AtomicBool,
 }
@@ -154,7 +153,7 @@ impl ControllerState {
             unreachable: unreachable.into_iter().collect(),
             lag: board.publish((node, broker_epoch), lag.edition, now),
             // For placement both mean the same: other brokers should lead.
-            full_disks: full_disks.union(&slow_disks).copied().collect(),
+            full_disks: full_disks.iter().chain(&slow_disks).copied().collect(),
             clock: Some(self.clock.known()),
         }
     }
@@ -234,7 +233,7 @@ impl ControllerState {
         let silent = reply.silent.iter().copied().collect();
         let unreachable = reply.unreachable.iter().cloned().collect();
         let full_disks = reply.full_disks.iter().copied().collect();
-        let slow_disks = BTreeSet::new();
+        let slow_disks = SortedSet::new();
         *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks };
         let Lag { own, shown } = &mut *self.lag.lock();
         own.acknowledged(reply.lag.version);
@@ -359,7 +358,7 @@ impl ControllerState {
     pub(super) fn nodes(
         &self,
         metadata: &Metadata,
-        held: &BTreeMap<NodeId, u32>,
+        held: &SortedMap<NodeId, u32>,
         (uptime, now): (UptimeMs, TimestampMs),
     ) -> Nodes {
         let active = self.active.lock();
@@ -374,12 +373,9 @@ impl ControllerState {
     }
 
     /// Takes the confirmed plans for these segments.
-    pub(super) fn take_agreed(&self, of: &BTreeSet<SegmentId>) -> Vec<Agreed> {
-        self.agreed
-            .lock()
-            .extract_if(.., |id, _| of.contains(id))
-            .map(|(_, agreed)| agreed)
-            .collect()
+    pub(super) fn take_agreed(&self, of: &SortedSet<SegmentId>) -> Vec<Agreed> {
+        let mut agreed = self.agreed.lock();
+        of.iter().filter_map(|id| agreed.remove(id)).collect()
     }
 
     /// The segment is sealed, or its topic was deleted.

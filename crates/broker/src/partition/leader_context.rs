@@ -2,7 +2,7 @@
 //! replication streams, the lease.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::HashMap,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -10,7 +10,7 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tokio::{runtime::Handle, sync::mpsc, time::Instant};
 use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, limits};
+use walrus_types::{BrokerEpoch, NodeId, SortedMap, limits};
 
 use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
 use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams};
@@ -161,7 +161,7 @@ impl LeaderContext {
 impl ScheduledTicks {
     /// Runs until all partitions are dropped.
     pub async fn run(mut self, clock: Clock) {
-        let mut due: BTreeMap<(UptimeMs, u64), Weak<Partition>> = BTreeMap::new();
+        let mut due: SortedMap<(UptimeMs, u64), Weak<Partition>> = SortedMap::new();
         let mut number = 0;
         loop {
             let now = clock.uptime();

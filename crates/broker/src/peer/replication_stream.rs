@@ -17,7 +17,6 @@
 mod queue;
 
 use std::{
-    collections::BTreeMap,
     io,
     os::fd::OwnedFd,
     sync::{Arc, Weak},
@@ -33,7 +32,7 @@ use tokio::{
 use tracing::{debug, warn};
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{NodeId, StorageId};
+use walrus_types::{NodeId, SortedMap, StorageId};
 
 use self::queue::Queue;
 use super::{
@@ -82,7 +81,7 @@ pub struct ReplicationStreams {
     links: Arc<Links>,
     /// The brokers and the receiver of events; streams start when both are set.
     setting: Mutex<Setting>,
-    streams: RwLock<BTreeMap<NodeId, Arc<ReplicationStream>>>,
+    streams: RwLock<SortedMap<NodeId, Arc<ReplicationStream>>>,
     tasks: Tasks,
 }
 

@@ -13,11 +13,7 @@
 //! A copy that was reported as complete may become a replica at any moment, so it is not deleted
 //! any more; one that is being deleted is not reported. [`RepairCopies`] keeps track.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -33,7 +29,7 @@ use walrus_storage::{
     segment::{AppendError, CHUNK_BYTES_MAX, CutError, Purpose, ReadError, Segment, StateError},
     wal::Done,
 };
-use walrus_types::{Offset, SegmentId, batch::BatchHeader};
+use walrus_types::{Offset, SegmentId, SortedMap, SortedSet, batch::BatchHeader};
 
 use super::{
     Replicas,
@@ -69,11 +65,11 @@ pub(super) struct RepairCopies(Mutex<Copies>);
 
 #[derive(Debug, Default)]
 struct Copies {
-    making: BTreeMap<SegmentId, watch::Receiver<Outcome>>,
+    making: SortedMap<SegmentId, watch::Receiver<Outcome>>,
     /// Reported as complete: this broker may become a replica at any moment.
-    reported: BTreeSet<SegmentId>,
+    reported: SortedSet<SegmentId>,
     /// Being deleted.
-    going: BTreeSet<SegmentId>,
+    going: SortedSet<SegmentId>,
 }
 
 impl RepairCopies {

@@ -5,16 +5,12 @@
 
 mod due;
 
-use std::{
-    collections::{BTreeSet, VecDeque},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use tracing::{debug, error, warn};
 use walrus_admin::{event::Severity, scrub::DamagedSegment};
-use walrus_types::{SegmentId, TimestampMs};
+use walrus_types::{SegmentId, SortedSet, TimestampMs};
 
 use crate::{
     broker::Broker,
@@ -39,7 +35,7 @@ pub async fn run(broker: Arc<Broker>) {
         pace: Pace::new(u64::from(settings.mib_per_second) << 20),
         due: VecDeque::new(),
         searched: (broker.clock.now(), Instant::now()),
-        suspects: BTreeSet::new(),
+        suspects: SortedSet::new(),
         retry: (Instant::now(), RETRY.0),
     };
     if settings.at_start {
@@ -57,7 +53,7 @@ struct Scrubber<'a> {
     /// Segments with their sizes; at most those that this broker has.
     due: VecDeque<(SegmentId, u64)>,
     searched: (TimestampMs, Instant),
-    suspects: BTreeSet<SegmentId>,
+    suspects: SortedSet<SegmentId>,
     /// The last attempt to heal known damage, and the pause after it.
     retry: (Instant, Duration),
 }

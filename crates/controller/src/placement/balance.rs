@@ -8,10 +8,8 @@
 //! are distributed as well: otherwise a node that returns would get the busiest partitions. The
 //! caller limits the number of rolls.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use walrus_replication::{ReplicaId, RollReason, write_quorum};
-use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
+use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicId, TopicPartition};
 
 use super::{
     Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request, Why, place,
@@ -78,7 +76,7 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
         nodes: nodes.clone(),
         segments: hottest,
         free,
-        leads: BTreeMap::new(),
+        leads: SortedMap::new(),
         moves: Vec::new(),
         limit,
     };
@@ -98,7 +96,7 @@ struct Plan<'a> {
     /// Whether each of them may still be moved.
     free: Vec<bool>,
     /// Number of partitions per topic and leader after all moves.
-    leads: BTreeMap<TopicId, BTreeMap<NodeId, u32>>,
+    leads: SortedMap<TopicId, SortedMap<NodeId, u32>>,
     moves: Vec<Move>,
     limit: usize,
 }
@@ -239,7 +237,7 @@ impl Plan<'_> {
     /// leadership moves to a node that has one fewer, or two nodes exchange one.
     fn level_one_topic(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_leases());
-        let able: BTreeMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
+        let able: SortedMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
         for (from, to) in self.uneven_pairs(&able) {
             let (many, few) = (able[&from], able[&to]);
             if few > many || few == many && self.moves.len() + 2 > self.limit {
@@ -261,15 +259,15 @@ impl Plan<'_> {
 
     /// Nodes between which a leadership can move to distribute its topic more evenly. This is looked
     /// for in every round, so it is quick in a cluster whose topics are even.
-    fn uneven_pairs(&self, able: &BTreeMap<NodeId, u32>) -> BTreeSet<(NodeId, NodeId)> {
-        let is_uneven = |leads: &BTreeMap<NodeId, u32>| {
+    fn uneven_pairs(&self, able: &SortedMap<NodeId, u32>) -> SortedSet<(NodeId, NodeId)> {
+        let is_uneven = |leads: &SortedMap<NodeId, u32>| {
             let most = leads.values().copied().max().unwrap_or_default();
             let has_few = |node| leads.get(node).copied().unwrap_or_default() + 2 <= most;
             most >= 2 && able.keys().any(has_few)
         };
         let uneven = self.leads.iter().filter(|(_, leads)| is_uneven(leads));
-        let uneven: BTreeSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
-        let mut pairs = BTreeSet::new();
+        let uneven: SortedSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
+        let mut pairs = SortedSet::new();
         for (at, segment) in self.segments.iter().enumerate() {
             let (topic, from) = (segment.partition.topic, segment.leader);
             if uneven.contains(&topic) && able.contains_key(&from) && self.may_move(at) {

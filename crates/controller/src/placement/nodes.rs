@@ -1,9 +1,7 @@
 //! The input for placement: the nodes, from metadata and heartbeats.
 
-use std::collections::BTreeMap;
-
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, StorageId};
+use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, SortedMap, StorageId};
 
 use super::Placed;
 
@@ -64,7 +62,7 @@ impl Node {
 
 /// All nodes of the metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Nodes(BTreeMap<NodeId, Node>);
+pub struct Nodes(SortedMap<NodeId, Node>);
 
 impl FromIterator<Node> for Nodes {
     fn from_iter<I: IntoIterator<Item = Node>>(nodes: I) -> Self {
@@ -157,7 +155,7 @@ impl Nodes {
 /// The load from the partitions of one topic that are placed together.
 #[derive(Debug, Default)]
 pub(super) struct Load {
-    given: BTreeMap<NodeId, Given>,
+    given: SortedMap<NodeId, Given>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,8 +1,6 @@
 //! Computes which member should have which partition.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use walrus_types::{PartitionIndex, TopicId, TopicPartition};
+use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition};
 
 use crate::{assignor::Assignor, topics::TopicShape};
 
@@ -14,17 +12,17 @@ const PASSES_MAX: usize = 10;
 pub(super) struct Subscriber<'a> {
     /// Its instance id, or else its member id.
     pub(super) name: &'a str,
-    pub(super) topics: BTreeSet<TopicShape>,
+    pub(super) topics: SortedSet<TopicShape>,
     /// Its last target.
-    pub(super) before: &'a BTreeSet<TopicPartition>,
+    pub(super) before: &'a SortedSet<TopicPartition>,
 }
 
-type Targets = Vec<BTreeSet<TopicPartition>>;
+type Targets = Vec<SortedSet<TopicPartition>>;
 
 impl Assignor {
     /// The target of each member, in their order.
     pub(super) fn assign(self, members: &[Subscriber<'_>]) -> Targets {
-        let mut readers: BTreeMap<TopicShape, Vec<usize>> = BTreeMap::new();
+        let mut readers: SortedMap<TopicShape, Vec<usize>> = SortedMap::new();
         for (at, member) in members.iter().enumerate() {
             member.topics.iter().for_each(|topic| readers.entry(*topic).or_default().push(at));
         }
@@ -40,8 +38,8 @@ fn partitions(topic: TopicShape) -> impl Iterator<Item = TopicPartition> {
         .map(move |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) })
 }
 
-fn range(members: &[Subscriber<'_>], readers: BTreeMap<TopicShape, Vec<usize>>) -> Targets {
-    let mut targets: Targets = vec![BTreeSet::new(); members.len()];
+fn range(members: &[Subscriber<'_>], readers: SortedMap<TopicShape, Vec<usize>>) -> Targets {
+    let mut targets: Targets = vec![SortedSet::new(); members.len()];
     for (topic, mut readers) in readers {
         readers.sort_by_key(|at| members[*at].name);
         let (count, mut left) = (partitions(topic).count(), partitions(topic));
@@ -54,7 +52,7 @@ fn range(members: &[Subscriber<'_>], readers: BTreeMap<TopicShape, Vec<usize>>) 
 }
 
 fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)>) -> Targets {
-    let mut taken = BTreeSet::new();
+    let mut taken = SortedSet::new();
     let mut keep = |member: &Subscriber<'_>| {
         let own = member.topics.iter().flat_map(|topic| of_topic(member.before, *topic));
         own.filter(|partition| taken.insert(*partition)).collect()
@@ -71,7 +69,7 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
         }
     }
     // Topics with the same readers are balanced together, so that no member gives up too much.
-    let mut shared: BTreeMap<Vec<usize>, BTreeSet<TopicId>> = BTreeMap::new();
+    let mut shared: SortedMap<Vec<usize>, SortedSet<TopicId>> = SortedMap::new();
     for (topic, readers) in readers {
         shared.entry(readers).or_default().insert(topic.id);
     }
@@ -86,19 +84,19 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
 
 /// The partitions of `topic` in a set, as far as they exist.
 fn of_topic(
-    all: &BTreeSet<TopicPartition>,
+    all: &SortedSet<TopicPartition>,
     topic: TopicShape,
 ) -> impl Iterator<Item = TopicPartition> {
     let at = |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) };
     all.range(at(0)..at(topic.partitions.max(0))).copied()
 }
 
-fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> BTreeSet<(usize, usize)> {
+fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> SortedSet<(usize, usize)> {
     members.map(|at| (targets[at].len(), at)).collect()
 }
 
 /// Moves partitions of some topics from their busiest readers to their idlest, and returns their number.
-fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize]) -> usize {
+fn balance(targets: &mut Targets, topics: &SortedSet<TopicId>, readers: &[usize]) -> usize {
     let mut takers = loads(targets, readers.iter().copied());
     let (mut givers, mut moved) = (takers.clone(), 0);
     while let (Some((most, from)), Some(&(least, to))) = (givers.pop_last(), takers.first()) {
@@ -143,9 +141,9 @@ mod tests {
         let topics = vec![topic(1, 7), topic(2, 30), topic(3, 1)];
         let mut targets: Targets = Vec::new();
         for members in 1..=45 {
-            targets.push(BTreeSet::new());
+            targets.push(SortedSet::new());
             let next = assign(Assignor::Uniform, &vec![topics.clone(); members], &targets);
-            let sizes: BTreeSet<usize> = next.iter().map(BTreeSet::len).collect();
+            let sizes: SortedSet<usize> = next.iter().map(SortedSet::len).collect();
             assert!(
                 sizes.iter().all(|size| (38 / members..=38_usize.div_ceil(members)).contains(size)),
                 "{sizes:?}"
@@ -164,7 +162,7 @@ mod tests {
     fn every_partition_has_one_owner_that_subscribes_to_it() {
         for seed in 0..300 {
             let mut chance = Chance::seeded(seed);
-            let mut targets: Targets = vec![BTreeSet::new(); 1 + chance.index(6)];
+            let mut targets: Targets = vec![SortedSet::new(); 1 + chance.index(6)];
             for assignor in
                 [Assignor::Uniform, Assignor::Uniform, Assignor::Range, Assignor::Uniform]
             {
@@ -175,7 +173,7 @@ mod tests {
                     |_| all.iter().copied().filter(|_| chance.one_in(2)).collect::<Vec<_>>();
                 let topics: Vec<_> = (0..targets.len()).map(&mut some).collect();
                 targets = assign(assignor, &topics, &targets);
-                let wanted: BTreeSet<_> =
+                let wanted: SortedSet<_> =
                     topics.iter().flatten().flat_map(|one| partitions(*one)).collect();
                 let mut given: Vec<_> = targets.iter().flatten().copied().collect();
                 given.sort();
@@ -195,7 +193,7 @@ mod tests {
         let targets = assign(
             Assignor::Range,
             &vec![vec![topic(1, 5), topic(2, 5)]; 2],
-            &vec![BTreeSet::new(); 2],
+            &vec![SortedSet::new(); 2],
         );
         let numbers = |at: usize| targets[at].iter().map(|one| one.partition.0).collect::<Vec<_>>();
         assert_eq!((numbers(0), numbers(1)), (vec![0, 1, 2, 0, 1, 2], vec![3, 4, 3, 4]));

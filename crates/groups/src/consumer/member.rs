@@ -1,8 +1,8 @@
 //! One member of a group with the consumer protocol, and its steps towards its target.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
-use walrus_types::{TopicPartition, UptimeMs, planted};
+use walrus_types::{SortedMap, SortedSet, TopicPartition, UptimeMs, planted};
 
 use crate::records::{AssignmentValue, ConsumerValue, Progress};
 
@@ -16,10 +16,10 @@ pub(super) struct Consumer {
     /// A member that has missed a response still sends this one.
     pub(super) previous_epoch: i32,
     /// Its partitions, each with the member epoch that gave it (KIP-1251).
-    pub(super) assigned: BTreeMap<TopicPartition, i32>,
+    pub(super) assigned: SortedMap<TopicPartition, i32>,
     /// Those that it has to give up before it gets its next epoch.
-    pub(super) revoking: BTreeMap<TopicPartition, i32>,
-    pub(super) target: BTreeSet<TopicPartition>,
+    pub(super) revoking: SortedMap<TopicPartition, i32>,
+    pub(super) target: SortedSet<TopicPartition>,
     expires: UptimeMs,
     /// When it has to have given up `revoking`.
     revoke_by: Option<UptimeMs>,
@@ -28,7 +28,7 @@ pub(super) struct Consumer {
 impl Consumer {
     pub(super) fn restore(&mut self, value: &AssignmentValue) {
         let given =
-            |all: &BTreeSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
+            |all: &SortedSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
         (self.epoch, self.previous_epoch) = (value.epoch, value.previous_epoch);
         (self.assigned, self.revoking) = (given(&value.assigned), given(&value.revoking));
         self.target = value.assigned.clone();
@@ -77,7 +77,7 @@ impl Consumer {
     pub(super) fn reconcile(
         &mut self,
         target_epoch: i32,
-        has: Option<&BTreeSet<TopicPartition>>,
+        has: Option<&SortedSet<TopicPartition>>,
         is_free: impl Fn(&TopicPartition) -> bool,
     ) {
         let may_read = |one: &TopicPartition| {
@@ -87,7 +87,8 @@ impl Consumer {
             return;
         }
         self.revoke_by = None;
-        self.revoking = self.assigned.extract_if(.., |one, _| !self.target.contains(one)).collect();
+        let assigned = mem::take(&mut self.assigned).into_iter();
+        (self.assigned, self.revoking) = assigned.partition(|(one, _)| self.target.contains(one));
         if self.revoking.keys().any(may_read) {
             return;
         }

@@ -1,8 +1,6 @@
 //! A group with the consumer protocol as operators see it.
 
-use std::collections::BTreeSet;
-
-use walrus_types::TopicPartition;
+use walrus_types::{SortedSet, TopicPartition};
 
 use super::{Consumers, member::Consumer};
 use crate::{
@@ -27,8 +25,8 @@ pub struct DescribedConsumer {
     pub member: String,
     pub epoch: i32,
     pub value: ConsumerValue,
-    pub assigned: BTreeSet<TopicPartition>,
-    pub target: BTreeSet<TopicPartition>,
+    pub assigned: SortedSet<TopicPartition>,
+    pub target: SortedSet<TopicPartition>,
 }
 
 impl Consumers {

@@ -12,11 +12,9 @@
 //! Source: Kafka's `ConsumerGroupMetadataValue`, `ConsumerGroupMemberMetadataValue` and
 //! `ConsumerGroupCurrentMemberAssignmentValue`.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use walrus_types::{
-    PartitionIndex, TimestampMs, TopicId, TopicPartition,
+    PartitionIndex, SortedSet, TimestampMs, TopicId, TopicPartition,
     fields::{DecodeError, Reader, Writer, put_text},
 };
 
@@ -53,7 +51,7 @@ pub struct ConsumerValue {
     pub rack: Option<String>,
     pub client_id: String,
     pub client_host: String,
-    pub topics: BTreeSet<String>,
+    pub topics: SortedSet<String>,
     /// A regular expression for further topics.
     pub pattern: Option<String>,
     pub rebalance_timeout_ms: i32,
@@ -83,8 +81,8 @@ pub struct AssignmentValue {
     pub epoch: i32,
     pub previous_epoch: i32,
     pub progress: Progress,
-    pub assigned: BTreeSet<TopicPartition>,
-    pub revoking: BTreeSet<TopicPartition>,
+    pub assigned: SortedSet<TopicPartition>,
+    pub revoking: SortedSet<TopicPartition>,
 }
 
 impl ConsumerRecord {
@@ -230,7 +228,7 @@ impl AssignmentValue {
             _ => Progress::Stable,
         };
         let mut partitions = || {
-            let mut all = BTreeSet::new();
+            let mut all = SortedSet::new();
             rest.array(|rest| {
                 let topic = TopicId::from_bytes(rest.fixed()?);
                 all.extend(

@@ -1,7 +1,9 @@
 //! Configs are pairs of strings. Their limits are checked here; what a value means is checked
 //! before a command is proposed.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
+
+use walrus_types::SortedMap;
 
 use crate::{
     command::{ConfigResource, SetConfigs},
@@ -45,9 +47,9 @@ impl Metadata {
 
 /// Returns `configs` with `changes`; `None` deletes a config.
 pub(super) fn change<'a>(
-    configs: &BTreeMap<String, String>,
+    configs: &SortedMap<String, String>,
     changes: impl Iterator<Item = (&'a String, Option<&'a String>)>,
-) -> Result<BTreeMap<String, String>, ConfigBounds> {
+) -> Result<SortedMap<String, String>, ConfigBounds> {
     let mut configs = configs.clone();
     for (key, value) in changes {
         if !(1..=CONFIG_KEY_BYTES_MAX).contains(&key.len()) {

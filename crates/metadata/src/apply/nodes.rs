@@ -7,9 +7,9 @@
 //!                        +------ remove -----+--> removed ------> active, with an empty disk
 //! ```
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use walrus_types::NodeId;
+use walrus_types::{NodeId, SortedMap};
 
 use crate::{
     command::{Fence, NodeChange, Register, SetNodeState},
@@ -36,7 +36,7 @@ impl Metadata {
             state: NodeState::Active,
             rack: new.rack.clone(),
             addresses: new.addresses.clone(),
-            configs: BTreeMap::new(),
+            configs: SortedMap::new(),
             drains: false,
             fences: Fences::default(),
         };

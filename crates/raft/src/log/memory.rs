@@ -4,12 +4,13 @@
 //! which part of the WAL is still needed. Does no I/O.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::VecDeque,
     ops::{Bound, RangeBounds},
 };
 
 use openraft::{entry::RaftEntry as _, storage::LogState};
 use walrus_storage::wal::Lsn;
+use walrus_types::SortedSet;
 
 use super::records::Record;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
@@ -28,7 +29,7 @@ pub(super) struct Memory {
     /// The committed index, as of the last written entry.
     committed: Option<u64>,
     /// Entries whose bodies are damaged, as found by replay.
-    lost: BTreeSet<u64>,
+    lost: SortedSet<u64>,
 }
 
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! The network, the faults and the checks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use walrus_history::{
     check::{Checker, Limits},
@@ -10,7 +10,8 @@ use walrus_history::{
 use walrus_testing::seeds::Reached;
 use walrus_transactions::{At, Protocol, Record, State, Transaction, TransactionError};
 use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, TimestampMs, UptimeMs, chance::Chance, marker::Producer,
+    Offset, ProducerEpoch, ProducerId, SortedSet, TimestampMs, UptimeMs, chance::Chance,
+    marker::Producer,
 };
 
 use crate::{
@@ -49,7 +50,7 @@ impl World {
             next_id: None,
             timeout_ms: 1,
             state: State::Empty,
-            partitions: BTreeSet::new(),
+            partitions: SortedSet::new(),
             updated_at: TimestampMs(0),
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,

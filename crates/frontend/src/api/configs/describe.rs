@@ -1,12 +1,9 @@
 //! DescribeConfigs, versions 1 to 4: every entry with its value, default or not.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use walrus_config::topic::CLEANUP_POLICY;
-use walrus_types::NodeId;
+use walrus_types::{NodeId, SortedMap, SortedSet};
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeConfigsRequest, DescribeConfigsResponse,
@@ -32,7 +29,7 @@ use crate::{
 
 /// Responds from this node's copy of the metadata and its own settings.
 pub fn begin(frontend: &Arc<Frontend>, head: Head, request: DescribeConfigsRequest) -> Reply {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let mut results = Vec::new();
     for asked in &request.resources {
         let resource = resource(asked.resource_type, &asked.resource_name);
@@ -65,7 +62,7 @@ fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>
         }
         Resource::Node(None) => Ok(show::of_all_nodes(metadata.cluster_configs())),
         Resource::Node(Some(id)) if id.0 == me => {
-            let nothing = BTreeMap::new();
+            let nothing = SortedMap::new();
             let own = metadata.node(*id).map_or(&nothing, |node| &node.configs);
             Ok(show::of_node(&frontend.config, own, metadata.cluster_configs()))
         }
@@ -86,7 +83,7 @@ fn result(
     match shown {
         Ok(shown) => {
             let keys = asked.configuration_keys.as_deref().unwrap_or_default();
-            let keys: BTreeSet<&str> = keys.iter().map(|key| key.as_str()).collect();
+            let keys: SortedSet<&str> = keys.iter().map(|key| key.as_str()).collect();
             let wanted = |shown: &ConfigView| keys.is_empty() || keys.contains(shown.name);
             let configs = shown.into_iter().filter(wanted).map(|shown| entry(shown, request));
             result.with_error_message(None).with_configs(configs.collect())
@@ -125,7 +122,7 @@ mod tests {
     use super::*;
 
     fn of_node() -> Vec<ConfigView> {
-        show::of_node(&Config::default(), &BTreeMap::new(), &BTreeMap::new())
+        show::of_node(&Config::default(), &SortedMap::new(), &SortedMap::new())
     }
 
     fn described(keys: Option<&[&'static str]>, all: bool) -> DescribeConfigsResult {

@@ -1,11 +1,10 @@
 //! Configs as DescribeConfigs and CreateTopics return them: value, source and synonyms.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use walrus_config::{
     Config, KafkaEntry, KafkaKind, Source as ConfigSource,
     topic::{ENTRIES, TopicConfig},
 };
+use walrus_types::{SortedMap, SortedSet};
 
 use super::node_configs;
 use crate::frontend::Frontend;
@@ -86,7 +85,7 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
 ];
 
 /// All configs of a topic, by name. `set` are those that the topic sets itself.
-pub fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
+pub fn of_topic(frontend: &Frontend, set: &SortedMap<String, String>) -> Vec<ConfigView> {
     let levels = Levels {
         set,
         node: frontend.topic_defaults(),
@@ -99,7 +98,7 @@ pub fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<Conf
 /// The sources of topic configs, highest precedence first.
 #[derive(Debug, Clone, Copy)]
 struct Levels<'a> {
-    set: &'a BTreeMap<String, String>,
+    set: &'a SortedMap<String, String>,
     node: &'a TopicConfig,
     built_in: &'a TopicConfig,
 }
@@ -134,12 +133,12 @@ fn topic_entries(levels: Levels<'_>, told: impl Fn(&str) -> bool) -> Vec<ConfigV
 }
 
 /// The dynamic configs that are set for all brokers.
-pub(super) fn of_all_nodes(cluster: &BTreeMap<String, String>) -> Vec<ConfigView> {
+pub(super) fn of_all_nodes(cluster: &SortedMap<String, String>) -> Vec<ConfigView> {
     let defaults = TopicConfig::defaults(&Config::default());
     let known = node_configs::all(&defaults).into_iter();
     let set = known.filter(|one| cluster.contains_key(one.name));
     set.map(|one| {
-        let synonyms = dynamic(one.name, &BTreeMap::new(), cluster);
+        let synonyms = dynamic(one.name, &SortedMap::new(), cluster);
         node_entry(one, synonyms)
     })
     .collect()
@@ -149,8 +148,8 @@ pub(super) fn of_all_nodes(cluster: &BTreeMap<String, String>) -> Vec<ConfigView
 /// broker, `cluster` for all), and fixed values.
 pub(super) fn of_node(
     config: &Config,
-    own: &BTreeMap<String, String>,
-    cluster: &BTreeMap<String, String>,
+    own: &SortedMap<String, String>,
+    cluster: &SortedMap<String, String>,
 ) -> Vec<ConfigView> {
     let mut shown: Vec<ConfigView> = config.kafka_entries().into_iter().map(of_process).collect();
     for one in node_configs::all(&TopicConfig::defaults(config)) {
@@ -167,7 +166,7 @@ pub(super) fn of_node(
         shown.push(fixed_entry(name, kind, value, doc));
     }
     // Settings come first, so they win over other entries of the same name.
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     shown.retain(|entry| seen.insert(entry.name));
     shown.sort_by_key(|entry| entry.name);
     shown
@@ -201,8 +200,8 @@ fn of_process(entry: KafkaEntry) -> ConfigView {
 /// The dynamic values of a config; that of this broker has precedence.
 fn dynamic(
     name: &'static str,
-    own: &BTreeMap<String, String>,
-    cluster: &BTreeMap<String, String>,
+    own: &SortedMap<String, String>,
+    cluster: &SortedMap<String, String>,
 ) -> Vec<Synonym> {
     let levels = [(own, Source::NodeWhileRunning), (cluster, Source::AllNodesWhileRunning)];
     let set = levels.into_iter().filter_map(|(set, source)| {
@@ -245,7 +244,7 @@ fn fixed_entry(
 mod tests {
     use super::*;
 
-    fn shown(set: &[(&str, &str)], told: &[&str]) -> BTreeMap<&'static str, ConfigView> {
+    fn shown(set: &[(&str, &str)], told: &[&str]) -> SortedMap<&'static str, ConfigView> {
         let set = set.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let built_in = TopicConfig::defaults(&Config::default());
         let node = TopicConfig { retention_ms: 42, ..built_in };
@@ -296,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_node_returns_the_configs_that_tools_need_once_each() {
-        let nothing = BTreeMap::new();
+        let nothing = SortedMap::new();
         let all = of_node(&Config::default(), &nothing, &nothing);
         assert!(all.windows(2).all(|pair| pair[0].name < pair[1].name));
         for name in [
@@ -317,8 +316,8 @@ mod tests {
     #[test]
     fn a_node_s_own_config_overrides_the_cluster_s() {
         let rate = "leader.replication.throttled.rate";
-        let set = |value: &str| BTreeMap::from([(rate.to_owned(), value.to_owned())]);
-        let nothing = BTreeMap::new();
+        let set = |value: &str| SortedMap::from([(rate.to_owned(), value.to_owned())]);
+        let nothing = SortedMap::new();
         for (own, cluster, expected) in [
             (&nothing, &nothing, (None, Source::Default)),
             (&nothing, &set("7"), (Some("7"), Source::AllNodesWhileRunning)),

@@ -5,9 +5,10 @@
 //! waits until a quorum of replicas has confirmed that this node was still the coordinator; for other
 //! clients its lease is enough (L6).
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use walrus_groups::{CommittedOffset, Identity};
+use walrus_types::SortedSet;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -103,7 +104,7 @@ async fn find(
         told(shard.ask_now(|coordinator, _, _| coordinator.check_fetch(group, who)).await)?;
     }
     let found = shard.ask_now(|coordinator, _, _| {
-        let unstable = if surely { coordinator.unstable(group) } else { BTreeSet::new() };
+        let unstable = if surely { coordinator.unstable(group) } else { SortedSet::new() };
         let of = |topic: &str, index: i32| match coordinator.offset(group, topic, index) {
             _ if unstable.contains(&(topic, index)) => (index, Found::Unstable),
             Some(offset) => (index, Found::Committed(offset.clone())),

@@ -12,10 +12,12 @@ mod check;
 mod timestamps_in_seconds;
 mod transactional;
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
-use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader, planted};
+use walrus_types::{
+    PartitionIndex, SortedMap, TopicId, TopicPartition, batch::BatchHeader, planted,
+};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -74,9 +76,9 @@ pub async fn begin(
     let (acks, mut unconfirmed) = match acks {
         Ok(acks) => match transactional::confirm(frontend, &head, &request).await {
             Ok(unconfirmed) => (Ok(acks), unconfirmed),
-            Err(refusal) => (Err(refusal), BTreeMap::new()),
+            Err(refusal) => (Err(refusal), SortedMap::new()),
         },
-        Err(refusal) => (Err(refusal), BTreeMap::new()),
+        Err(refusal) => (Err(refusal), SortedMap::new()),
     };
     // While the disk is too slow, producers wait here, before their batch gets an offset.
     frontend.store.room().await;

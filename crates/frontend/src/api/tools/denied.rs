@@ -1,7 +1,6 @@
 //! Responses to requests that only administrators of the cluster may send.
 
-use std::collections::BTreeSet;
-
+use walrus_types::SortedSet;
 use walrus_wire::{
     AdminBody,
     kafka_protocol::{
@@ -96,7 +95,7 @@ fn no_user_changed(
 ) -> AlterUserScramCredentialsResponse {
     let deleted = request.deletions.iter().map(|one| &one.name);
     let set = request.upsertions.iter().map(|one| &one.name);
-    let users: BTreeSet<&StrBytes> = deleted.chain(set).collect();
+    let users: SortedSet<&StrBytes> = deleted.chain(set).collect();
     let results = users.into_iter().map(|user| {
         AlterUserScramCredentialsResult::default()
             .with_user(user.clone())

@@ -7,11 +7,7 @@
 //!     └─> roll orders to the current leaders ──> wait for the new epochs in the metadata
 //! ```
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
@@ -20,7 +16,7 @@ use walrus_broker::controller::{
     messages::{Order, Orders},
 };
 use walrus_metadata::{Metadata, Partition, Placement, Reason};
-use walrus_types::{Epoch, NodeId, PartitionIndex, TopicPartition};
+use walrus_types::{Epoch, NodeId, PartitionIndex, SortedMap, SortedSet, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -89,8 +85,11 @@ pub(super) async fn begin(
 }
 
 /// The requested partitions without duplicates.
-fn wanted(metadata: &Metadata, request: ElectLeadersRequest) -> BTreeMap<TopicName, BTreeSet<i32>> {
-    let mut wanted: BTreeMap<TopicName, BTreeSet<i32>> = BTreeMap::new();
+fn wanted(
+    metadata: &Metadata,
+    request: ElectLeadersRequest,
+) -> SortedMap<TopicName, SortedSet<i32>> {
+    let mut wanted: SortedMap<TopicName, SortedSet<i32>> = SortedMap::new();
     match request.topic_partitions {
         Some(topics) => {
             for topic in topics {
@@ -111,12 +110,12 @@ fn wanted(metadata: &Metadata, request: ElectLeadersRequest) -> BTreeMap<TopicNa
 /// The state of each partition, and the roll orders for each leader.
 fn judge(
     metadata: &Metadata,
-    wanted: BTreeMap<TopicName, BTreeSet<i32>>,
+    wanted: SortedMap<TopicName, SortedSet<i32>>,
     kind: i8,
     place: impl Fn(TopicPartition, NodeId) -> Result<Placement, Refusal>,
-) -> (Vec<PartitionElection>, BTreeMap<NodeId, Vec<Order>>) {
+) -> (Vec<PartitionElection>, SortedMap<NodeId, Vec<Order>>) {
     let mut parts = Vec::new();
-    let mut orders: BTreeMap<NodeId, Vec<Order>> = BTreeMap::new();
+    let mut orders: SortedMap<NodeId, Vec<Order>> = SortedMap::new();
     for (name, indexes) in wanted {
         let topic = metadata.topic_named(&name);
         for index in indexes {
@@ -225,7 +224,7 @@ fn settle(metadata: &Metadata, part: &mut PartitionElection) {
 
 /// As in Kafka, a request for all partitions leaves out those that need no election.
 fn respond(parts: Vec<PartitionElection>, wants_all: bool) -> ElectLeadersResponse {
-    let mut topics: BTreeMap<TopicName, Vec<PartitionResult>> = BTreeMap::new();
+    let mut topics: SortedMap<TopicName, Vec<PartitionResult>> = SortedMap::new();
     for PartitionElection { topic, index, state } in parts {
         let outcome = match state {
             State::Done(outcome) => outcome,

@@ -1,14 +1,11 @@
 //! DescribeProducers, version 0: the producers of a partition and their open transactions, from its
 //! leader (KIP-664).
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use walrus_broker::TopicView;
 use walrus_replication::ProducerTable;
-use walrus_types::{TimestampMs, marker::Producer};
+use walrus_types::{SortedMap, SortedSet, TimestampMs, marker::Producer};
 use walrus_wire::kafka_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerId, TopicName,
     describe_producers_response::{PartitionResponse, ProducerState, TopicResponse},
@@ -22,7 +19,7 @@ pub(super) async fn begin(
     head: Head,
     request: DescribeProducersRequest,
 ) -> Reply {
-    let mut asked: BTreeMap<TopicName, BTreeSet<i32>> = BTreeMap::new();
+    let mut asked: SortedMap<TopicName, SortedSet<i32>> = SortedMap::new();
     for topic in request.topics {
         asked.entry(topic.name).or_default().extend(topic.partition_indexes);
     }
@@ -49,7 +46,7 @@ async fn producers(
 }
 
 fn states(table: &ProducerTable) -> Vec<ProducerState> {
-    let mut states: BTreeMap<i64, ProducerState> = BTreeMap::new();
+    let mut states: SortedMap<i64, ProducerState> = SortedMap::new();
     // Every producer is in one of the three lists at least. The newest epoch and time count.
     let mut see =
         |Producer { id, epoch }, timestamp: TimestampMs, set: &dyn Fn(&mut ProducerState)| {

@@ -104,10 +104,8 @@ fn refused(name: TopicName, refusal: &Refusal) -> CreatableTopicResult {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use uuid::Uuid;
-    use walrus_types::TopicId;
+    use walrus_types::{SortedMap, TopicId};
     use walrus_wire::response;
 
     use super::{super::plan::PlannedTopic, *};
@@ -119,7 +117,7 @@ mod tests {
             partitions: 4,
             replicas_target: 3,
             assigned: Vec::new(),
-            configs: BTreeMap::new(),
+            configs: SortedMap::new(),
         };
         let made = Created { id: TopicId(Uuid::max()), planned, replicas: 1 };
         let refusal = Refusal::new(ResponseError::InvalidPartitions, "no");

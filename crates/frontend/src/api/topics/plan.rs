@@ -1,13 +1,11 @@
 //! Checks new topics of CreateTopics and the assignments of CreatePartitions, with Kafka's rules
 //! and messages. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use walrus_broker::partition::AppendFailure;
 use walrus_config::topic as topic_config;
 use walrus_metadata::{Feature, Metadata, NodeState};
 use walrus_types::{
-    NodeId,
+    NodeId, SortedMap, SortedSet,
     limits::{PARTITIONS_MAX, TOPIC_PARTITIONS_MAX},
 };
 use walrus_wire::kafka_protocol::{
@@ -33,7 +31,7 @@ pub(super) struct PlannedTopic {
     pub(super) replicas_target: u8,
     /// The nodes of each partition, if the client chose them; otherwise empty.
     pub(super) assigned: Vec<Vec<NodeId>>,
-    pub(super) configs: BTreeMap<String, String>,
+    pub(super) configs: SortedMap<String, String>,
 }
 
 /// Checks the topics of a request against the cluster and against each other.
@@ -127,7 +125,7 @@ impl<'a> Planner<'a> {
             }
         }
         let refuse = |why: String| Refusal::new(ResponseError::InvalidReplicaAssignment, why);
-        let mut indexes = BTreeSet::new();
+        let mut indexes = SortedSet::new();
         for CreatableReplicaAssignment { partition_index: index, .. } in &topic.assignments {
             if !indexes.insert(*index) {
                 let why =
@@ -164,7 +162,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-fn consecutive(indexes: &BTreeSet<i32>) -> bool {
+fn consecutive(indexes: &SortedSet<i32>) -> bool {
     indexes.iter().copied().zip(0..).all(|(index, expected)| index == expected)
 }
 
@@ -204,10 +202,10 @@ pub(super) fn check_assignments<'r>(
         let message = format!("The manual partition assignment includes {why}");
         Err(Refusal::new(ResponseError::InvalidReplicaAssignment, message))
     };
-    let known: BTreeSet<i32> = alive(metadata).map(|node| node.0).collect();
+    let known: SortedSet<i32> = alive(metadata).map(|node| node.0).collect();
     let mut before = None;
     for brokers in lists {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for BrokerId(broker) in brokers {
             if !known.contains(broker) {
                 return refuse(format!("broker {broker}, but no such broker is registered."));
@@ -235,8 +233,8 @@ pub(super) fn check_assignments<'r>(
 fn check_configs(
     metadata: &Metadata,
     given: &[CreatableTopicConfig],
-) -> Result<BTreeMap<String, String>, Refusal> {
-    let mut configs = BTreeMap::new();
+) -> Result<SortedMap<String, String>, Refusal> {
+    let mut configs = SortedMap::new();
     for CreatableTopicConfig { name, value, .. } in given {
         let Some(value) = value else {
             let message = format!("Null value not supported for topic configs: {name}");
@@ -251,7 +249,7 @@ fn check_configs(
 pub fn check_together(
     metadata: &Metadata,
     defaults: &topic_config::TopicConfig,
-    set: &BTreeMap<String, String>,
+    set: &SortedMap<String, String>,
 ) -> Result<(), Refusal> {
     let problem = defaults.with(set).tiering_problem(metadata.bucket().is_some());
     problem.map_or(Ok(()), |why| Err(Refusal::new(ResponseError::InvalidConfig, why)))
