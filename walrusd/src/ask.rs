@@ -5,9 +5,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use serde::{Serialize, de::DeserializeOwned};
 use walrus_broker::rpc::{self, Answer, NodeRequest};
+use walrus_operator::{Operator, unavailable::Unavailable};
 use walrus_types::NodeId;
-
-use crate::{operator::Operator, unavailable::Unavailable};
 
 /// The usual time limit of a request to another node.
 pub(crate) const ANSWER_MAX: Duration = Duration::from_secs(2);

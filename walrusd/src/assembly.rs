@@ -20,11 +20,10 @@ use walrus_broker::{
 use walrus_config::Config;
 use walrus_controller::liveness::LeaseTimes;
 use walrus_frontend::{Frontend, login::Provider};
+use walrus_operator::{Operator, certificates::Certificates};
 use walrus_replication::{ReplicaId, Writer};
 
 use crate::{
-    certificates::Certificates,
-    operator::Operator,
     requests::RequestHandler,
     startup::{Opened, Peers},
 };
@@ -37,7 +36,7 @@ pub(crate) struct Scheduled {
 
 /// Creates the parts of a node and registers them for requests of other nodes.
 pub(crate) fn assemble(
-    (config, metrics, tasks): (&Arc<Config>, Metrics, &Tasks),
+    (config, metrics, tasks, admin_port): (&Arc<Config>, Metrics, &Tasks, u16),
     (certificates, provider): (Option<&Certificates>, &Arc<Provider>),
     (clock, time): (Clock, Timekeeper),
     opened: Opened,
@@ -93,7 +92,9 @@ pub(crate) fn assemble(
     peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
     let tls = certificates.map(|all| Arc::clone(&all.server));
     let frontend = Frontend::new(broker, tls, Arc::clone(provider));
-    let operator = Operator::new(frontend, tasks.clone(), certificates.cloned());
-    peers.node.register_rpc(Arc::new(RequestHandler(Arc::downgrade(&operator))));
+    let operator = Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned());
+    let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
+    operator.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
+    peers.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })
 }

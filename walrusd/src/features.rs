@@ -13,16 +13,15 @@ use walrus_metadata::{
     Command, ConfigResource, Feature, FeatureLevel, Metadata, Node, NodeState, Reply, SetConfigs,
     features::CONFIG,
 };
+use walrus_operator::{
+    Operator,
+    operations::refusal::{not_proposed, unexpected},
+};
 use walrus_raft::MetadataNode;
 use walrus_storage::store::DirectWrites;
 use walrus_types::{NodeId, StorageId};
 
-use crate::{
-    data_dir::DataDir,
-    node_stats,
-    operations::refusal::{not_proposed, unexpected},
-    operator::Operator,
-};
+use crate::{data_dir::DataDir, node_stats};
 
 /// Sets the feature level of a new cluster to the one that its first node saved in the data
 /// directory. If that node was killed before, it does this at its next start, unless the cluster

@@ -3,17 +3,17 @@
 //! ```text
 //!  server ────── start, serve, stop
 //!  startup ───── finds the cluster, opens metadata and log
-//!  operator ──── lag of groups, node stats, operations, events
 //!  bucket ────── checks of a bucket, restores, forks
 //!  admin ─────── the admin port: health, metrics, /v1
 //!  tools ─────── walrusd storage: selftest, inspect, verify, dump
 //!  ───────────────────────────────────────────────
+//!  walrus-operator    lag of groups, node stats, operations, events, metrics
 //!  walrus-frontend    serves clients
 //!  walrus-broker      partitions, replicas, the controller
 //!  walrus-config      settings
 //! ```
 //!
-//! Read next: [`server`] for start and stop, [`operator`] for what operators use.
+//! Read next: [`server`] for start and stop, [`admin`] for what operators use.
 
 pub mod admin;
 mod ask;
@@ -21,23 +21,17 @@ mod assembly;
 pub mod banner;
 pub mod bootstrap;
 mod bucket;
-mod certificates;
 pub mod data_dir;
-pub mod events;
 mod exposure;
 pub mod features;
 pub mod founding;
 mod health;
 mod key_set;
-pub mod lag;
 pub mod listeners;
 pub mod logging;
-pub mod metrics;
-pub mod metrics_source;
 pub mod node_stats;
 pub mod notify;
 pub mod operations;
-pub mod operator;
 pub mod registration;
 pub mod reload;
 mod requests;
@@ -47,6 +41,5 @@ pub mod shutdown;
 pub mod startup;
 pub mod tools;
 pub mod transactions;
-pub mod unavailable;
 
 pub use server::run;

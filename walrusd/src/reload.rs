@@ -6,8 +6,9 @@ use parking_lot::Mutex;
 use tracing::{info, warn};
 use walrus_config::{Changes, Config, CurrentSettings};
 use walrus_frontend::login::Provider;
+use walrus_operator::certificates::Certificates;
 
-use crate::{certificates::Certificates, logging, notify::Systemd};
+use crate::{logging, notify::Systemd};
 
 /// The settings of this process and where they came from.
 #[derive(Debug)]

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use walrus_admin::ApiError;
+use walrus_admin::{ApiError, Code};
 use walrus_broker::{
     compaction,
     peer::PeerIdentity,
@@ -12,32 +12,36 @@ use walrus_broker::{
     rpc::{self, Answer, NodeRequest},
 };
 use walrus_frontend::{ServesOperators, text::forwarded};
+use walrus_operator::{Operator, lag, operations::removal};
 use walrus_types::NodeId;
 
-use crate::{
-    bucket, features, lag, node_stats,
-    operations::{self, removal},
-    operator::Operator,
-    transactions,
-};
+use crate::{bucket, features, node_stats, operations, transactions};
 
-impl ServesOperators for Operator {
+/// Weak, because the parts of the node hold it.
+#[derive(Debug)]
+pub(crate) struct RequestHandler(pub(crate) Weak<Operator>);
+
+impl RequestHandler {
+    fn operator(&self) -> Result<Arc<Operator>, ApiError> {
+        self.0.upgrade().ok_or_else(|| ApiError::new(Code::Stopping, "the node is stopping"))
+    }
+}
+
+impl ServesOperators for RequestHandler {
     fn finish_upgrade(
         self: Arc<Self>,
         level: u16,
         only_check: bool,
     ) -> BoxFuture<'static, Result<(), ApiError>> {
-        Box::pin(async move { features::finish(&self, Some(level), only_check).await.map(drop) })
+        Box::pin(async move {
+            features::finish(&self.operator()?, Some(level), only_check).await.map(drop)
+        })
     }
 
     fn unregister(self: Arc<Self>, node: NodeId) -> BoxFuture<'static, Result<(), ApiError>> {
-        Box::pin(async move { removal::unregister(&self, node).await })
+        Box::pin(async move { removal::unregister(&self.operator()?, node).await })
     }
 }
-
-/// Handles requests of other nodes.
-#[derive(Debug)]
-pub(crate) struct RequestHandler(pub(crate) Weak<Operator>);
 
 impl RpcHandler for RequestHandler {
     fn request(&self, _from: PeerIdentity, body: Bytes) -> BoxFuture<'static, Bytes> {
@@ -57,7 +61,7 @@ async fn carry_out(
     let answer = match request {
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
         NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
-        NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
+        NodeRequest::Operator => operations::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
         NodeRequest::Transaction => {

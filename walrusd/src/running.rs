@@ -21,6 +21,7 @@ use walrus_frontend::{
     text::Queues,
 };
 use walrus_metadata::NodeState;
+use walrus_operator::{Operator, events, lag, metrics_source::MetricsSource, operations};
 
 use crate::{
     admin::{AdminServer, Health},
@@ -28,11 +29,8 @@ use crate::{
     banner::{self, Started},
     bootstrap::REMOVED_NEXT,
     data_dir::DataDir,
-    events, features, lag,
+    features,
     listeners::ClientListeners,
-    metrics_source::MetricsSource,
-    operations,
-    operator::Operator,
     server::Ended,
     shutdown::Signals,
     startup::{Peers, close_store},

@@ -25,13 +25,13 @@ use walrus_broker::{
 use walrus_config::Config;
 use walrus_frontend::login::Provider;
 use walrus_metadata::FeatureLevel;
+use walrus_operator::certificates::Certificates;
 use walrus_types::planted;
 
 use crate::{
     admin::{AdminServer, Health, Hooks, Policy},
     assembly::assemble,
     banner,
-    certificates::Certificates,
     data_dir::DataDir,
     exposure, founding, key_set,
     listeners::Listeners,
@@ -161,7 +161,7 @@ async fn serve(
         Startup::new(config, &mut data_dir, &peers, addresses, (health.clone(), admin.bootstrap()));
     let ended = match open(&mut startup, clock, signals).await {
         Ok(ControlFlow::Continue(opened)) => {
-            let parts = (config, metrics.clone(), &tasks);
+            let parts = (config, metrics.clone(), &tasks, admin.address().port());
             let (operator, scheduled) =
                 assemble(parts, (certificates, provider), (clock, time), opened, &peers);
             let running = Running { operator, scheduled, data_dir, health, tasks, begun };

@@ -5,7 +5,7 @@ use std::{fmt, iter, str::FromStr};
 use tracing_subscriber::filter::{ParseError, Targets};
 
 /// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
-const PARTS: [&str; 3] = ["walrus_config", "walrus_broker", "walrus_frontend"];
+const PARTS: [&str; 4] = ["walrus_config", "walrus_broker", "walrus_frontend", "walrus_operator"];
 
 /// Selects log lines by level and module, in the syntax of `RUST_LOG`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,6 +102,7 @@ mod tests {
             // For operators all crates of the broker are `walrusd`.
             ("walrusd=debug", &[("walrus_broker::peer", Some(Level::DEBUG))]),
             ("walrusd::net=trace", &[("walrus_frontend::net", Some(Level::TRACE))]),
+            ("walrusd::lag=debug", &[("walrus_operator::lag", Some(Level::DEBUG))]),
             ("walrusd", &[("walrus_frontend", Some(Level::TRACE)), ("walrus_raft", None)]),
             ("walrusd,walrus_broker=warn", &[("walrus_broker", Some(Level::WARN))]),
             ("off", &[("walrusd", None)]),

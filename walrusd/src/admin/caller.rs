@@ -23,10 +23,10 @@ use walrus_admin::{ApiError, Code};
 use walrus_config::Tls;
 use walrus_frontend::login::{self, Identity};
 use walrus_metadata::security::{Role, Security, user};
+use walrus_operator::Operator;
 use walrus_types::SortedMap;
 
 use super::{listener::Bounded, sources::Sources};
-use crate::operator::Operator;
 
 /// A password that was right is accepted again for this time, because checking it takes long.
 const REMEMBERED: Duration = Duration::from_secs(30);

@@ -17,6 +17,7 @@ use walrus_admin::{
     fault::{ClockFaults, DiskFaults, NodeFaults},
 };
 use walrus_broker::{clock::WRONG, disk::DISK_FAULTS, partition::read::segment_id, tasks::Tasks};
+use walrus_operator::Operator;
 use walrus_storage::{
     disk::DiskFault,
     segment::{HeldFor, Purpose},
@@ -28,7 +29,6 @@ use super::{
     sources::Sources,
     v1::{Refused, Sent},
 };
-use crate::operator::Operator;
 
 /// The parts of the node that tests can harm.
 #[derive(Debug)]

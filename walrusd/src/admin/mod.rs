@@ -22,4 +22,6 @@ pub use guard::Policy;
 pub use hooks::Hooks;
 pub use server::{AdminError, AdminServer};
 
-pub use crate::health::{Health, State};
+pub use walrus_operator::State;
+
+pub use crate::health::Health;

@@ -13,6 +13,10 @@ use axum::{
 use serde_json::json;
 use walrus_admin::{ApiError, Code};
 use walrus_broker::tasks;
+use walrus_operator::{
+    lag,
+    metrics::{self, Format, NodeFacts},
+};
 
 use super::{
     Hooks, State,
@@ -20,10 +24,6 @@ use super::{
     hooks,
     sources::Sources,
     v1,
-};
-use crate::{
-    lag,
-    metrics::{self, Format, NodeFacts},
 };
 
 /// Routes outside of `/v1`, for the error response of unknown paths.
@@ -86,7 +86,7 @@ async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Resp
     let page = tasks::spawn_blocking(move || {
         let facts = sources.facts.get().map_or_else(NodeFacts::default, |facts| facts.read());
         let facts = NodeFacts { lags, ..facts };
-        metrics::render(&sources.metrics.read(), &facts, &sources.health, format)
+        metrics::render(&sources.metrics.read(), &facts, sources.health.state(), format)
     });
     match page.await {
         Ok(page) => ([(header::CONTENT_TYPE, format.content_type())], page).into_response(),

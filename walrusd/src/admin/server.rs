@@ -10,6 +10,7 @@ use tokio::{sync::watch, task::JoinHandle};
 use walrus_broker::counters::Metrics;
 use walrus_config::{AdminConfig, HostPort};
 use walrus_frontend::net::listener;
+use walrus_operator::{Operator, metrics::Facts};
 use walrus_tls::Acceptor;
 
 use super::{
@@ -19,7 +20,6 @@ use super::{
     routes,
     sources::Sources,
 };
-use crate::{metrics::Facts, operator::Operator};
 
 /// Connections that may wait for an accept.
 const BACKLOG: i32 = 128;
@@ -42,12 +42,6 @@ pub struct AdminServer {
     bootstrap: BootstrapSignal,
     stop: watch::Sender<bool>,
     served: JoinHandle<io::Result<()>>,
-}
-
-impl std::fmt::Debug for dyn Facts {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Facts")
-    }
 }
 
 impl AdminServer {
@@ -75,7 +69,6 @@ impl AdminServer {
             facts: Arc::clone(&facts),
             operator: Arc::clone(&operator),
             bootstrap: bootstrap.clone(),
-            address,
         };
         let encryption =
             acceptor.map(|acceptor| Encryption { acceptor, rules: policy.principal_rules.clone() });
@@ -133,9 +126,9 @@ mod tests {
         io::{AsyncReadExt as _, AsyncWriteExt as _},
         net::TcpStream,
     };
+    use walrus_operator::metrics::NodeFacts;
 
     use super::*;
-    use crate::metrics::NodeFacts;
 
     /// A port without TLS.
     fn start(config: &AdminConfig, health: Health) -> AdminServer {

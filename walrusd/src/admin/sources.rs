@@ -1,14 +1,11 @@
 //! What the handlers of the admin port read. The node adds its parts as it starts.
 
-use std::{
-    net::SocketAddr,
-    sync::{Arc, OnceLock, Weak},
-};
+use std::sync::{Arc, OnceLock, Weak};
 
 use walrus_broker::counters::Metrics;
+use walrus_operator::{Operator, metrics::Facts};
 
 use super::{BootstrapSignal, Health};
-use crate::{metrics::Facts, operator::Operator};
 
 /// The state of the handlers. Clones share it.
 #[derive(Clone)]
@@ -20,6 +17,4 @@ pub(super) struct Sources {
     /// Set when the node serves clients.
     pub(super) operator: Arc<OnceLock<Weak<Operator>>>,
     pub(super) bootstrap: BootstrapSignal,
-    /// The address of the admin port, with the port that the system chose.
-    pub(super) address: SocketAddr,
 }

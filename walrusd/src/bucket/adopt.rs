@@ -24,15 +24,13 @@ use walrus_broker::{
 };
 use walrus_bucket::Part;
 use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
+use walrus_operator::bucket_tasks::Task;
 use walrus_replication::ProducerTable;
 use walrus_types::{
     Offset, SegmentId, SortedMap, SortedSet, TopicId, TopicPartition, batch, time::believed,
 };
 
-use super::{
-    survey::{Planned, Survey, each, usable},
-    task::Task,
-};
+use super::survey::{Planned, Survey, each, usable};
 
 /// Tails that are downloaded at the same time.
 const DOWNLOADS_MAX: usize = 4;

@@ -15,10 +15,13 @@ use walrus_broker::{
 };
 use walrus_bucket::{Bucket, BucketError, Part, Url};
 use walrus_metadata::{BucketChange, BucketRefusal};
+use walrus_operator::{
+    Operator,
+    bucket_tasks::{Failed, Task},
+};
 use walrus_types::time::Span;
 
-use super::task::{Failed, Task};
-use crate::{ask, operator::Operator};
+use crate::ask;
 
 /// Long enough for the retries of a request.
 const ANSWER_MAX: Duration = Duration::from_secs(60);

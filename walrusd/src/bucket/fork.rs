@@ -11,12 +11,12 @@ use walrus_broker::{
     backup::{self, common::propose, contents},
 };
 use walrus_metadata::{BucketChange, Metadata, Topic};
+use walrus_operator::bucket_tasks::{Failed, Task};
 use walrus_types::{SortedSet, TimestampMs, TopicId};
 
 use super::{
     adopt::adopt,
     survey::{Survey, newest_snapshot},
-    task::{Failed, Task},
 };
 
 /// See `TaskRequest::Fork`.

@@ -9,12 +9,11 @@ use std::{
 use futures::future::join_all;
 use tracing::{debug, info};
 use walrus_frontend::transactions::write_here;
+use walrus_operator::Operator;
 use walrus_types::{
     TopicPartition,
     marker::{Ending, Marker, Producer},
 };
-
-use crate::operator::Operator;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// With many partitions the pause is this many times as long as a look at all of them takes.

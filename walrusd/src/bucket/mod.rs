@@ -17,5 +17,4 @@ mod restore;
 pub(crate) mod start;
 pub(crate) mod status;
 mod survey;
-pub(crate) mod task;
 mod verify;

@@ -20,16 +20,18 @@ use walrus_broker::{
 };
 use walrus_bucket::{Bucket, BucketError};
 use walrus_metadata::{BucketChange, BucketRefusal, ReadOnly, Restore, Topic};
+use walrus_operator::{
+    Operator,
+    bucket_tasks::{Failed, Task},
+};
 use walrus_types::{ClusterId, Epoch, ProducerId, SortedSet, TimestampMs, time::Span};
 
 use super::{
     adopt::adopt,
     check,
     survey::{Survey, newest_snapshot},
-    task::{Failed, Task},
     verify,
 };
-use crate::operator::Operator;
 
 /// A cluster whose last sign of life is younger may still run.
 const ALIVE_MS: i64 = 300_000;

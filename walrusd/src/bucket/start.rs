@@ -9,13 +9,12 @@ use walrus_admin::{
 };
 use walrus_broker::archive::ArchiveError;
 use walrus_metadata::Feature;
-
-use super::{
-    check, fork, restore,
-    task::{Failed, Task},
-    verify,
+use walrus_operator::{
+    Operator,
+    bucket_tasks::{Failed, Task},
 };
-use crate::operator::Operator;
+
+use super::{check, fork, restore, verify};
 
 pub(crate) fn start(
     operator: &Arc<Operator>,

@@ -2,9 +2,8 @@
 
 use walrus_admin::bucket::{BucketStatus, Exposed, NodeBucket};
 use walrus_metadata::NodeState;
+use walrus_operator::Operator;
 use walrus_types::SortedMap;
-
-use crate::operator::Operator;
 
 /// Looks at all segments, and takes the stats of other nodes from the cache.
 pub(crate) fn of(operator: &Operator) -> BucketStatus {

@@ -18,9 +18,8 @@ use walrus_broker::{
 };
 use walrus_bucket::{Bucket, BucketError, Listed};
 use walrus_metadata::{Metadata, Topic};
+use walrus_operator::bucket_tasks::{Failed, Task};
 use walrus_types::{ClusterId, SortedMap, TimestampMs, TopicPartition, time::Utc};
-
-use super::task::{Failed, Task};
 
 /// Concurrent requests of a task.
 pub(super) const AT_ONCE: usize = 16;

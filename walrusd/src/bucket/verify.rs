@@ -17,12 +17,10 @@ use walrus_broker::{
 };
 use walrus_bucket::{Bucket, Part};
 use walrus_metadata::{BucketChange, BucketRefusal};
+use walrus_operator::bucket_tasks::{Failed, Task};
 use walrus_types::{size::Size, time::Span};
 
-use super::{
-    survey::{Survey, each, newest_snapshot, usable},
-    task::{Failed, Task},
-};
+use super::survey::{Survey, each, newest_snapshot, usable};
 
 /// The objects of a sample.
 const SAMPLE_MAX: usize = 16;

@@ -1,9 +1,8 @@
 //! Transactions for operators: lists them, aborts them, and finds those that hang.
 //!
-//! `requests.rs` has what one node does for another, `held.rs` the partitions whose last stable
+//! `requests.rs` has what one node does for another, [`held`] the partitions whose last stable
 //! offset an open transaction holds back.
 
-mod held;
 mod requests;
 
 use std::{sync::Arc, time::Duration};
@@ -14,21 +13,17 @@ use tracing::warn;
 use walrus_admin::{
     ApiError,
     group::Missing,
-    transaction::{HangingTransaction, TransactionList, TransactionStatus, TransactionsView},
+    transaction::{HangingTransaction, TransactionList, TransactionStatus},
 };
 use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
 use walrus_metadata::NodeState;
 use walrus_types::{NodeId, Offset, SortedMap, TimestampMs, TopicPartition};
 
+pub use self::requests::answer_other_node;
 use self::requests::{Request, answer};
-pub use self::{
-    held::{Held, hanging},
-    requests::answer_other_node,
-};
-use crate::{
-    ask::{self, ANSWER_MAX},
-    operator::Operator,
-};
+use walrus_operator::{Operator, held};
+
+use crate::ask::{self, ANSWER_MAX};
 
 /// How often a node looks at the open transactions of the partitions that it leads.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -83,15 +78,6 @@ fn coordinators(operator: &Operator) -> SortedMap<NodeId, Vec<i32>> {
         }
     }
     nodes
-}
-
-/// The figures of this node.
-pub fn view(operator: &Operator) -> TransactionsView {
-    let shards = operator.transactions.loaded();
-    let open = shards.iter().filter_map(|shard| shard.look(|one| one.open_count()).ok());
-    let (stable_age_ms, hanging) = operator.held.figures(operator.clock.uptime());
-    let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
-    TransactionsView { open: count(open.sum()), stable_age_ms, hanging: count(hanging) }
 }
 
 /// A page of the transactional ids of the cluster: `all`, or those with an open transaction.

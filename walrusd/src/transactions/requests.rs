@@ -13,14 +13,12 @@ use walrus_admin::{
     },
 };
 use walrus_frontend::transactions::write_here;
+use walrus_operator::{Operator, held};
 use walrus_transactions::{State, Transaction};
 use walrus_types::{
     Offset, PartitionIndex, SortedSet, TimestampMs, TopicPartition,
     marker::{Ending, Marker},
 };
-
-use super::held;
-use crate::operator::Operator;
 
 /// As JSON, so the names are part of the protocol between nodes. Each response is a `Result` with an
 /// [`ApiError`].

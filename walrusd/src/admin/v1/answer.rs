@@ -11,11 +11,10 @@ use axum::{
 };
 use serde::de::DeserializeOwned;
 use walrus_admin::{ApiError, Code, Document, ErrorDocument, Kind, unescape};
-use walrus_metadata::{Address, Metadata};
+use walrus_operator::Operator;
 use walrus_types::{NodeId, SortedMap};
 
 use super::super::sources::Sources;
-use crate::operator::Operator;
 
 /// The size limit of a request body. A rollover of 1,000 topics with the longest names fits.
 const BODY_BYTES_MAX: usize = 512 << 10;
@@ -29,8 +28,19 @@ pub(super) struct Reply<T>(pub(super) T);
 
 impl<T: Kind + serde::Serialize> IntoResponse for Reply<T> {
     fn into_response(self) -> Response {
-        Json(Document::of(&self.0)).into_response()
+        match serde_json::to_vec(&Document::of(&self.0)) {
+            Ok(document) => json(document),
+            Err(why) => {
+                let why = format!("the response cannot be written as JSON: {why}");
+                refusal(ApiError::new(Code::Internal, why), Vec::new())
+            }
+        }
     }
+}
+
+/// A response with a document that is JSON already.
+pub(super) fn json(document: Vec<u8>) -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], document).into_response()
 }
 
 /// An error response.
@@ -172,30 +182,6 @@ pub(super) fn parameter<T: std::str::FromStr>(
 
 pub(super) fn node_id(given: &str) -> Result<NodeId, ApiError> {
     given.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{why}")))
-}
-
-/// The address as host:port.
-pub(super) fn shown(at: &Address) -> String {
-    let Address { host, port } = at;
-    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-}
-
-/// The address of a node's admin port, from its registration. A wildcard address is replaced by the
-/// host of the peer port.
-pub(super) fn admin_address(
-    sources: &Sources,
-    me: NodeId,
-    metadata: &Metadata,
-    id: NodeId,
-) -> String {
-    let Some(node) = metadata.node(id) else { return String::new() };
-    let Address { host, port } = &node.addresses.admin;
-    let is_wildcard =
-        |host: &str| host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified());
-    let host = if is_wildcard(host) { &node.addresses.peer.host } else { host };
-    // The system chose the port, and only the node itself knows it.
-    let port = if *port == 0 && id == me { sources.address.port() } else { *port };
-    shown(&Address { host: host.clone(), port })
 }
 
 #[cfg(test)]

@@ -9,9 +9,10 @@ use walrus_admin::{
     bucket::{BucketStatus, BucketTask, TaskRequest},
 };
 use walrus_broker::tasks;
+use walrus_operator::operations::refusal::broken_off;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{bucket, node_stats, operations::refusal::broken_off};
+use crate::{bucket, node_stats};
 
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<BucketStatus> {
     parameters(&uri, &[])?;

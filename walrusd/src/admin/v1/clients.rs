@@ -10,14 +10,11 @@ use walrus_admin::{
     group::Missing,
 };
 use walrus_metadata::NodeState;
+use walrus_operator::{Operator, unavailable::Unavailable};
 use walrus_types::NodeId;
 
 use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
-use crate::{
-    node_stats::{self, ClientPage},
-    operator::Operator,
-    unavailable::Unavailable,
-};
+use crate::node_stats::{self, ClientPage};
 
 /// The last connection of the previous page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

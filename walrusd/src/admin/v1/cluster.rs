@@ -15,17 +15,20 @@ use walrus_admin::{
 use walrus_broker::{gc, tasks};
 use walrus_config::HostPort;
 use walrus_metadata::FeatureLevel;
-
-use super::{
-    answer::{Answer, Live, Reply, Sent, admin_address, live, parameters},
-    nodes, raft,
+use walrus_operator::held;
+use walrus_operator::{
+    Operator,
+    operations::{census_of, refusal::broken_off},
+    views::{
+        nodes::{self, admin_address},
+        raft,
+    },
 };
+
+use super::answer::{Answer, Live, Reply, Sent, live, parameters};
 use crate::{
     admin::{bootstrap, sources::Sources},
     features,
-    operations::{census_of, refusal::broken_off},
-    operator::Operator,
-    transactions,
 };
 
 pub(super) async fn myself(Extract(sources): Extract<Sources>) -> Answer<SelfStatus> {
@@ -50,7 +53,7 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         retention_pause: operator.and_then(|operator| gc::pause(operator)),
         certificate_days: operator.and_then(|operator| operator.certificate_days()),
         certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
-        hanging: operator.map(transactions::hanging).unwrap_or_default(),
+        hanging: operator.map(held::hanging).unwrap_or_default(),
         damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
         bucket_problem: operator.and_then(|operator| operator.archive.problem()),
         key_set_problem: operator.and_then(|operator| operator.provider.problem()),
@@ -59,11 +62,8 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
     }
 }
 
-pub(super) async fn status(
-    Extract(sources): Extract<Sources>,
-    Live(operator): Live,
-) -> Answer<ClusterStatus> {
-    Ok(Reply(look(sources, operator).await?))
+pub(super) async fn status(Live(operator): Live) -> Answer<ClusterStatus> {
+    Ok(Reply(look(operator).await?))
 }
 
 /// Health as this node knows it: the other nodes are judged by the metadata. `walrusctl cluster
@@ -75,22 +75,22 @@ pub(super) async fn health(
     let me = operator.identity.node;
     let myself = NodeCheck {
         node: me,
-        admin: admin_address(&sources, me, &operator.metadata(), me),
+        admin: admin_address(&operator, &operator.metadata(), me),
         answer: Some(of_self(&sources, Some(&operator))),
         error: None,
         relayed: None,
     };
-    let status = look(sources, operator).await?;
+    let status = look(operator).await?;
     Ok(Reply(judge(&status, vec![myself])))
 }
 
 /// Runs on a thread of its own, because large clusters have many segments to count.
-async fn look(sources: Sources, operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
-    let counted = tasks::spawn_blocking(move || of_cluster(&sources, &operator)).await;
+async fn look(operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
+    let counted = tasks::spawn_blocking(move || of_cluster(&operator)).await;
     counted.map_err(|why| broken_off(&why))
 }
 
-fn of_cluster(sources: &Sources, operator: &Operator) -> ClusterStatus {
+fn of_cluster(operator: &Operator) -> ClusterStatus {
     let metadata = operator.metadata();
     let group = raft::group(operator);
     let census = census_of(operator, &metadata);
@@ -103,7 +103,7 @@ fn of_cluster(sources: &Sources, operator: &Operator) -> ClusterStatus {
         partitions: size(metadata.partitions_total()),
         segments: census.segments,
         affected: census.affected.clone(),
-        nodes: nodes::all(sources, operator, &metadata, &census),
+        nodes: nodes::all(operator, &metadata, &census),
         group: MetadataQuorum {
             leader: group.leader,
             term: group.term,

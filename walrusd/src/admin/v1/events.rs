@@ -2,9 +2,9 @@
 
 use axum::http::Uri;
 use walrus_admin::event::{EVENTS_PAGE_MAX, Event, EventList};
+use walrus_operator::{Operator, events::Page};
 
 use super::answer::{Answer, Live, Reply, parameter, parameters};
-use crate::{events::Page, operator::Operator};
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<EventList> {
     let given = parameters(&uri, &["after", "limit"])?;

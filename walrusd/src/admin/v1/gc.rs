@@ -9,10 +9,12 @@ use walrus_admin::{
 };
 use walrus_broker::{gc, node_events, tasks};
 use walrus_metadata::NodeState;
+use walrus_operator::node_stats::of_self;
+use walrus_operator::{Operator, operations::refusal::broken_off};
 use walrus_types::NodeId;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{node_stats, operations::refusal::broken_off, operator::Operator};
+use crate::node_stats;
 
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
@@ -46,7 +48,7 @@ pub(super) async fn resume(
 
 fn of(operator: &Operator, node: NodeId) -> NodeGc {
     if node == operator.identity.node {
-        return entry(node, Some(&node_stats::of_self(operator)), Some(0), None);
+        return entry(node, Some(&of_self(operator)), Some(0), None);
     }
     let cached = operator.node_stats.of(node);
     let age = cached.stats.as_ref().map(|(_, at)| operator.clock.uptime().since(*at));

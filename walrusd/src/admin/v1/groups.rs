@@ -8,9 +8,9 @@ use walrus_admin::{
     ApiError, Code,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus},
 };
+use walrus_operator::lag::{self, NoStatus};
 
 use super::answer::{Answer, Live, Reply, parameter, parameters};
-use crate::lag::{self, NoStatus};
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<GroupList> {
     let given = parameters(&uri, &["after", "limit"])?;

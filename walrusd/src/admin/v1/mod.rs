@@ -17,11 +17,10 @@
 //! Any node answers all requests. Most read its own metadata. For data that only other nodes have
 //! (groups, clients, plans), it asks them. Each change of the cluster starts with a plan and can be
 //! repeated safely. The documents are those of `walrus-admin`. Read next: `answer.rs` for the form
-//! of requests and responses, `crate::operations` for changes.
+//! of requests and responses, `walrus_operator::operations` for changes.
 
 mod answer;
 mod bucket;
-mod changes;
 mod clients;
 mod cluster;
 mod events;

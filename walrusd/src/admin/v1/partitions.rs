@@ -12,10 +12,11 @@ use walrus_admin::{
 };
 use walrus_broker::tasks;
 use walrus_metadata::{Metadata, Partition, Segment, Topic};
+use walrus_operator::operations::refusal::broken_off;
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};
 
 use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
-use crate::{node_stats, operations::refusal::broken_off};
+use crate::node_stats;
 
 /// The filters of the request.
 #[derive(Debug, Default)]

@@ -11,10 +11,11 @@ use walrus_admin::{
 };
 use walrus_frontend::login;
 use walrus_metadata::security::{self, Change, Role};
+use walrus_operator::Operator;
 use walrus_types::TimestampMs;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{admin::caller::Who, operator::Operator};
+use crate::admin::caller::Who;
 
 type Named = Result<Path<String>, PathRejection>;
 

@@ -21,10 +21,11 @@ use walrus_admin::{
     playbook::{PlaybookList, PlaybookRun, StopRequest, StopWanted},
 };
 use walrus_broker::{node_events, tasks};
+use walrus_operator::Operator;
 
 use self::{file::RunsFile, runs::Runs};
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{admin::caller::Who, data_dir, operator::Operator};
+use crate::{admin::caller::Who, data_dir};
 
 type Named = Result<Path<u64>, PathRejection>;
 

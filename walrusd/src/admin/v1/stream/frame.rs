@@ -9,13 +9,14 @@ pub(super) const GREETING: &[u8] = b": walrus\nretry: 1000\n\n";
 
 /// A message with a document. `id` tells the client that it has everything up to that version.
 pub(super) fn frame<T: Kind + Serialize>(name: &str, id: Option<u64>, document: &T) -> Bytes {
+    frame_of_json(name, id, &serde_json::to_vec(&Document::of(document)).expect("plain data"))
+}
+
+/// JSON escapes line ends, so the document is one line.
+pub(super) fn frame_of_json(name: &str, id: Option<u64>, document: &[u8]) -> Bytes {
     let id = id.map(|id| format!("\nid: {id}")).unwrap_or_default();
-    let mut frame = format!("event: {name}{id}\ndata: ").into_bytes();
-    // JSON escapes line ends, so the document is one line.
-    serde_json::to_writer(&mut frame, &Document::of(document)).expect("plain data");
-    frame.extend_from_slice(b"\n\n");
-    // Frees unused capacity, because the message may wait for a slow client.
-    Bytes::from(frame.into_boxed_slice())
+    let head = format!("event: {name}{id}\ndata: ");
+    [head.as_bytes(), document, b"\n\n"].concat().into()
 }
 
 /// A comment or an id without data, so that the connection is not silent.

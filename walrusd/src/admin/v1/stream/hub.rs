@@ -9,19 +9,20 @@ use std::{collections::VecDeque, sync::Arc};
 use bytes::Bytes;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use walrus_admin::{ApiError, event::EVENTS_PAGE_MAX};
+use walrus_operator::{
+    Operator,
+    views::snapshot::{self, Known, Look},
+};
 use walrus_types::UptimeMs;
 
 use super::{
-    super::{
-        events,
-        snapshot::{Known, Look},
-    },
+    super::events,
     bench::Bench,
-    frame::frame,
+    frame::{frame, frame_of_json},
     lists::Lists,
     subscription::Only,
 };
-use crate::{admin::sources::Sources, node_stats, operator::Operator};
+use crate::node_stats;
 
 /// Open streams, at most.
 pub(super) const WATCHERS_MAX: usize = 64;
@@ -97,11 +98,7 @@ impl Hub {
     }
 
     /// The current view of the cluster, shared by all callers within a moment.
-    pub(super) async fn look(
-        &self,
-        sources: &Sources,
-        operator: &Arc<Operator>,
-    ) -> Result<Arc<Look>, ApiError> {
+    pub(super) async fn look(&self, operator: &Arc<Operator>) -> Result<Arc<Look>, ApiError> {
         let mut kept = self.0.kept.lock().await;
         let now = operator.clock.uptime();
         if let Some((look, _)) = kept.look.as_ref().filter(|(_, at)| now.since(*at) < LOOK_FRESH_MS)
@@ -112,8 +109,8 @@ impl Hub {
         // The view must not be newer than the events that were derived.
         let derived = operator.events.watch().borrow().clone();
         let metadata = derived.unwrap_or_else(|| operator.metadata());
-        let (looking, by) = (sources.clone(), Arc::clone(operator));
-        let look = self.0.bench.make(move || Look::take(&looking, &by, metadata)).await?;
+        let by = Arc::clone(operator);
+        let look = self.0.bench.make(move || Look::take(&by, metadata)).await?;
         let look = Arc::new(look);
         kept.frames.clear();
         kept.look = Some((Arc::clone(&look), operator.clock.uptime()));
@@ -140,7 +137,7 @@ impl Hub {
             if !in_full && snapshot.since.is_some() {
                 snapshot = snapshot.in_short();
             }
-            frame("snapshot", Some(version), &snapshot)
+            frame_of_json("snapshot", Some(version), &snapshot::json(&snapshot))
         })
         .await
     }

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::{sync::Mutex, task::JoinSet};
 use walrus_admin::{connection::CLIENTS_PAGE_MAX, group::GROUPS_PAGE_MAX};
+use walrus_operator::{Operator, lag};
 use walrus_types::UptimeMs;
 
 use super::{super::clients, bench::Bench, frame::frame};
-use crate::{lag, operator::Operator};
 
 /// The least interval of each list.
 pub(super) const LIST_MS: u64 = 2_000;

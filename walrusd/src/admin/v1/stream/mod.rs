@@ -39,7 +39,6 @@ use std::{
 use axum::{
     Extension,
     body::Body,
-    extract::State as Extract,
     http::{HeaderMap, Uri, header},
     response::{IntoResponse as _, Response},
 };
@@ -54,17 +53,15 @@ use walrus_metadata::Metadata;
 use walrus_types::UptimeMs;
 
 pub(super) use self::hub::Hub;
+use walrus_operator::{Operator, views::snapshot::Look};
+
 use self::{
     frame::{GREETING, heartbeat},
     lists::ListRequests,
     pace::{Due, Pace},
     subscription::Subscription,
 };
-use super::{
-    answer::{Live, Refused},
-    snapshot::Look,
-};
-use crate::{admin::sources::Sources, operator::Operator};
+use super::answer::{Live, Refused};
 
 /// The delay after a change, so that related changes are sent together.
 const SETTLE: Duration = Duration::from_millis(50);
@@ -73,7 +70,6 @@ const SETTLE: Duration = Duration::from_millis(50);
 const BEHIND_MAX_MS: u64 = 2_000;
 
 pub(super) async fn stream(
-    Extract(sources): Extract<Sources>,
     Extension(hub): Extension<Hub>,
     Live(operator): Live,
     uri: Uri,
@@ -84,7 +80,7 @@ pub(super) async fn stream(
         let why = format!("{} streams are open, which is the limit of a node", hub::WATCHERS_MAX);
         ApiError::new(Code::Unavailable, why).hint("use another node, or close a stream")
     })?;
-    let watcher = Watcher::new((sources, hub), &operator, subscription, place);
+    let watcher = Watcher::new(hub, &operator, subscription, place);
     let body = stream::unfold(watcher, |mut watcher| async move {
         let bytes = watcher.next().await?;
         Some((Ok::<_, Infallible>(bytes), watcher))
@@ -109,7 +105,6 @@ enum Stage {
 
 /// A client of the stream.
 struct Watcher {
-    sources: Sources,
     hub: Hub,
     /// Weak, because a client that stopped reading must not keep a stopping node alive.
     operator: Weak<Operator>,
@@ -143,7 +138,7 @@ impl Drop for Watcher {
 
 impl Watcher {
     fn new(
-        (sources, hub): (Sources, Hub),
+        hub: Hub,
         operator: &Arc<Operator>,
         subscription: Subscription,
         place: OwnedSemaphorePermit,
@@ -161,7 +156,6 @@ impl Watcher {
             lists: ListRequests::default(),
             known: subscription.after,
             metadata,
-            sources,
             hub,
             operator: Arc::downgrade(operator),
             subscription,
@@ -238,7 +232,7 @@ impl Watcher {
     }
 
     async fn look(&self, operator: &Arc<Operator>) -> Result<Arc<Look>, ApiError> {
-        self.hub.look(&self.sources, operator).await
+        self.hub.look(operator).await
     }
 
     /// Sends a page of events. More pages follow if there are any.

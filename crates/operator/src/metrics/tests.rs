@@ -10,7 +10,7 @@ use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 use super::*;
 
 fn page(metrics: &Metrics, facts: &NodeFacts) -> String {
-    render(&metrics.read(), facts, &Health::new("storage"), Format::OpenMetrics)
+    render(&metrics.read(), facts, State::Starting("storage".into()), Format::OpenMetrics)
 }
 
 #[track_caller]
@@ -125,7 +125,7 @@ fn the_text_format_has_the_same_samples_and_names_counters_whole() {
     let metrics = Metrics::default();
     metrics.produced(3, 700);
     let facts = NodeFacts::default();
-    let text = render(&metrics.read(), &facts, &Health::new("storage"), Format::Text);
+    let text = render(&metrics.read(), &facts, State::Starting("storage".into()), Format::Text);
     has(&text, "# TYPE walrus_produced_bytes_total counter");
     let names = |page: &str| -> Vec<String> {
         let samples = page.lines().filter(|line| !line.starts_with('#'));

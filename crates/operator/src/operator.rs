@@ -1,16 +1,13 @@
 //! The part of a node that serves operators: lag of groups, node stats, operations and events.
 
-use std::{
-    ops::Deref,
-    sync::{Arc, Weak},
-};
+use std::{ops::Deref, sync::Arc};
 
 use walrus_broker::tasks::Tasks;
 use walrus_frontend::Frontend;
 
 use crate::{
-    bucket::task::BucketTasks, certificates::Certificates, events, lag::Lags,
-    node_stats::StatsCache, operations::Operations, transactions::Held,
+    bucket_tasks::BucketTasks, certificates::Certificates, events, held::Held, lag::Lags,
+    node_stats::StatsCache, operations::Operations,
 };
 
 /// A node that serves clients and operators.
@@ -27,11 +24,13 @@ pub struct Operator {
     /// Plans and long-running operations.
     pub operations: Operations,
     /// Checks, restores and forks.
-    pub(crate) bucket_tasks: BucketTasks,
+    pub bucket_tasks: BucketTasks,
     /// Changes of the cluster.
     pub events: events::Log,
     /// The tasks of the node, which end before it stops.
     pub tasks: Tasks,
+    /// The port that the admin server listens on. The system may have chosen it.
+    pub(crate) admin_port: u16,
     /// `None` without TLS.
     certificates: Option<Certificates>,
 }
@@ -46,13 +45,13 @@ impl Deref for Operator {
 }
 
 impl Operator {
-    /// Registers itself at the frontend, which forwards requests of operators.
-    pub(crate) fn new(
+    pub fn new(
         frontend: Arc<Frontend>,
         tasks: Tasks,
+        admin_port: u16,
         certificates: Option<Certificates>,
     ) -> Arc<Self> {
-        let operator = Arc::new(Self {
+        Arc::new(Self {
             frontend,
             lags: Lags::default(),
             held: Held::default(),
@@ -61,11 +60,9 @@ impl Operator {
             bucket_tasks: BucketTasks::default(),
             events: events::Log::default(),
             tasks,
+            admin_port,
             certificates,
-        });
-        let operators: Weak<Self> = Arc::downgrade(&operator);
-        operator.serve_operators(operators);
-        operator
+        })
     }
 
     /// Days until the first certificate of this node expires; `None` without TLS.

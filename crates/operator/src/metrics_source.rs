@@ -8,9 +8,9 @@ use walrus_raft::MetadataNode;
 use walrus_types::TopicPartition;
 
 use crate::{
+    held,
     metrics::{ClusterFacts, Facts, NodeFacts, PartitionFacts, RaftFacts},
     operator::Operator,
-    transactions,
 };
 
 /// Reads the state of the node. Weak, because the admin port stops after the broker.
@@ -56,7 +56,7 @@ fn read(operator: &Operator) -> NodeFacts {
         led: led(operator),
         // The handler of `/metrics` adds it, because it needs requests to other nodes.
         lags: None,
-        transactions: Some(transactions::view(operator)),
+        transactions: Some(held::view(operator)),
         compaction: Some(operator.compactions.view()),
         direct: Some(stats.direct),
         read_ahead_bytes: Some(stats.read_ahead_bytes),

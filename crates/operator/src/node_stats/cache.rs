@@ -33,7 +33,7 @@ impl StatsCache {
 
     /// Whether to request the stats of a node now. If so, the next request is due [`FRESH_MS`]
     /// later.
-    pub(super) fn is_due(&self, node: NodeId, now: UptimeMs) -> bool {
+    pub fn is_due(&self, node: NodeId, now: UptimeMs) -> bool {
         let mut all = self.0.lock();
         let cached = all.entry(node).or_default();
         let is_due = cached.requested_at.is_none_or(|at| now.since(at) >= FRESH_MS);
@@ -43,12 +43,7 @@ impl StatsCache {
         is_due
     }
 
-    pub(super) fn received(
-        &self,
-        node: NodeId,
-        stats: Result<NodeStats, Unavailable>,
-        now: UptimeMs,
-    ) {
+    pub fn received(&self, node: NodeId, stats: Result<NodeStats, Unavailable>, now: UptimeMs) {
         let mut all = self.0.lock();
         let cached = all.entry(node).or_default();
         match stats {
@@ -57,7 +52,7 @@ impl StatsCache {
         }
     }
 
-    pub(super) fn keep_only(&self, nodes: &[NodeId]) {
+    pub fn keep_only(&self, nodes: &[NodeId]) {
         self.0.lock().retain(|node, _| nodes.contains(node));
     }
 }

@@ -19,9 +19,9 @@ pub use format::Format;
 use walrus_broker::{counters::Counts, process::ProcessFacts};
 
 use self::family::Scrape;
-use crate::health::Health;
+use crate::State;
 
-pub fn render(counts: &Counts, facts: &NodeFacts, health: &Health, format: Format) -> String {
-    let scrape = Scrape { counts, facts, state: health.state(), process: ProcessFacts::read() };
+pub fn render(counts: &Counts, facts: &NodeFacts, state: State, format: Format) -> String {
+    let scrape = Scrape { counts, facts, state, process: ProcessFacts::read() };
     format.page(table::families(), |family, out| (family.read)(&scrape, out))
 }

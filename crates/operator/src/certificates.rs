@@ -18,7 +18,7 @@ const WARN_DAYS: u64 = 30;
 
 /// The certificates of the ports.
 #[derive(Debug, Clone)]
-pub(crate) struct Certificates {
+pub struct Certificates {
     /// For clients and operators.
     pub server: Arc<Acceptor>,
     /// For other nodes.
@@ -32,7 +32,7 @@ impl Certificates {
     ///
     /// # Errors
     /// [`TlsError`] names the file.
-    pub(crate) fn load(config: &Config) -> Result<Option<Self>, TlsError> {
+    pub fn load(config: &Config) -> Result<Option<Self>, TlsError> {
         let Some(dir) = &config.security.tls_dir else { return Ok(None) };
         if config.security.tls() == Tls::Off {
             return Ok(None);
@@ -47,19 +47,19 @@ impl Certificates {
     }
 
     /// Days until the first of the certificates expires.
-    pub(crate) fn days_left(&self) -> u64 {
+    pub fn days_left(&self) -> u64 {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let ends = [self.server.certificate(), self.peers.acceptor().certificate()];
         ends.iter().map(|one| one.days_left(now)).min().unwrap_or(0)
     }
 
     /// Why files that have changed cannot be used. The earlier certificates are still in use.
-    pub(crate) fn problem(&self) -> Option<String> {
+    pub fn problem(&self) -> Option<String> {
         self.problem.lock().clone()
     }
 
     /// Follows the files until the process ends.
-    pub(crate) async fn follow(self) {
+    pub async fn follow(self) {
         let mut looks = 0_u64;
         loop {
             tokio::time::sleep(LOOK).await;
@@ -72,7 +72,7 @@ impl Certificates {
     }
 
     /// Reads files that have changed.
-    pub(crate) fn reload(&self) {
+    pub fn reload(&self) {
         let read = self.server.reload().and_then(|server| Ok(self.peers.reload()? | server));
         let mut problem = self.problem.lock();
         match read {

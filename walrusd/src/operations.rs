@@ -16,15 +16,18 @@ use walrus_admin::{
 };
 use walrus_broker::rpc::{self, NodeRequest, RequestError};
 use walrus_metadata::{BeginOperation, Command, EndOperation, Metadata, Outcome, Reply, Work};
+use walrus_operator::{
+    Operator,
+    operations::{
+        Look,
+        plan::{self, Judged, Known},
+        plans::Kept,
+        refusal::{not_begun, not_proposed, unexpected},
+    },
+};
 use walrus_types::{NodeId, OperationId, PlanId, SegmentId, TimestampMs, TopicPartition};
 
-use super::{
-    Look,
-    plan::{self, Judged, Known},
-    plans::Kept,
-    refusal::{not_begun, not_proposed, unexpected},
-};
-use crate::{node_stats, operator::Operator};
+use crate::node_stats;
 
 /// The time limit of the controller's response.
 const ANSWER_MAX: Duration = Duration::from_secs(10);

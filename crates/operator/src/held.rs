@@ -3,7 +3,7 @@
 //! Ages are measured here, because producers choose the timestamps of their records.
 
 use parking_lot::Mutex;
-use walrus_admin::transaction::{HANGING_MAX, HangingTransaction};
+use walrus_admin::transaction::{HANGING_MAX, HangingTransaction, TransactionsView};
 use walrus_types::{Offset, SortedMap, TopicPartition, UptimeMs, marker::Producer};
 
 use crate::operator::Operator;
@@ -15,11 +15,11 @@ const SUSPECTS_MAX: usize = 1_000;
 
 /// The oldest open transaction of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Open {
-    pub(super) producer: Producer,
-    pub(super) first: Offset,
+pub struct Open {
+    pub producer: Producer,
+    pub first: Offset,
     /// The epoch that a marker needs at least.
-    pub(super) coordinator_epoch: i32,
+    pub coordinator_epoch: i32,
 }
 
 #[derive(Debug)]
@@ -35,7 +35,7 @@ struct Entry {
 pub struct Held(Mutex<SortedMap<TopicPartition, Entry>>);
 
 /// Notes the oldest open transaction of each partition that this node leads and has loaded.
-pub(super) fn look(operator: &Operator) {
+pub fn look(operator: &Operator) {
     let all = operator.partitions().all();
     let open = all.iter().filter_map(|partition| {
         partition.with_leader(|leader| {
@@ -56,7 +56,7 @@ pub fn hanging(operator: &Operator) -> Vec<HangingTransaction> {
     hanging.into_iter().filter_map(|one| named(operator, one)).collect()
 }
 
-pub(super) fn named(
+pub fn named(
     operator: &Operator,
     (id, open, for_ms): (TopicPartition, Open, u64),
 ) -> Option<HangingTransaction> {
@@ -81,7 +81,7 @@ impl Held {
     }
 
     /// The transactions about which the coordinators have to be asked now.
-    pub(super) fn suspects(&self, now: UptimeMs) -> Vec<(TopicPartition, Open)> {
+    pub fn suspects(&self, now: UptimeMs) -> Vec<(TopicPartition, Open)> {
         let mut held = self.0.lock();
         let due = held
             .iter_mut()
@@ -95,7 +95,7 @@ impl Held {
 
     /// The coordinators have open transactions with the `known` producer ids and partitions.
     /// Returns the suspects that hang: the others that are still open.
-    pub(super) fn judge(
+    pub fn judge(
         &self,
         suspects: &[(TopicPartition, Open)],
         known: &[(i64, TopicPartition)],
@@ -113,18 +113,27 @@ impl Held {
     }
 
     /// The greatest age, and the number of hanging transactions.
-    pub(super) fn figures(&self, now: UptimeMs) -> (u64, usize) {
+    pub fn figures(&self, now: UptimeMs) -> (u64, usize) {
         let held = self.0.lock();
         let age_ms = held.values().map(|one| now.since(one.since)).max();
         (age_ms.unwrap_or(0), held.values().filter(|one| one.hangs).count())
     }
 
     /// The hanging transactions with their ages.
-    pub(super) fn hanging(&self, now: UptimeMs) -> Vec<(TopicPartition, Open, u64)> {
+    pub fn hanging(&self, now: UptimeMs) -> Vec<(TopicPartition, Open, u64)> {
         let held = self.0.lock();
         let hanging = held.iter().filter(|(_, one)| one.hangs).take(HANGING_MAX);
         hanging.map(|(id, one)| (*id, one.open, now.since(one.since))).collect()
     }
+}
+
+/// The figures of this node.
+pub fn view(operator: &Operator) -> TransactionsView {
+    let shards = operator.transactions.loaded();
+    let open = shards.iter().filter_map(|shard| shard.look(|one| one.open_count()).ok());
+    let (stable_age_ms, hanging) = operator.held.figures(operator.clock.uptime());
+    let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
+    TransactionsView { open: count(open.sum()), stable_age_ms, hanging: count(hanging) }
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! The tables of `docs/metrics.md`, written from the table of metrics. To renew them:
-//! `WALRUS_DOCS=write cargo test -p walrusd --lib metrics::page`.
+//! `WALRUS_DOCS=write cargo test -p walrus-operator --lib metrics::page`.
 
 use std::fmt::Write as _;
 

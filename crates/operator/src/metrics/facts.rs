@@ -12,6 +12,12 @@ pub trait Facts: Send + Sync + 'static {
     fn read(&self) -> NodeFacts;
 }
 
+impl std::fmt::Debug for dyn Facts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Facts")
+    }
+}
+
 impl<F: Fn() -> NodeFacts + Send + Sync + 'static> Facts for F {
     fn read(&self) -> NodeFacts {
         self()

@@ -22,7 +22,6 @@ pub mod plans;
 pub mod progress;
 pub mod refusal;
 pub mod removal;
-pub mod requests;
 pub mod rolling;
 mod state;
 

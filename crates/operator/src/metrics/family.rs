@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use walrus_broker::{counters::Counts, process::ProcessFacts};
 
 use super::{NodeFacts, format::Samples};
-use crate::health::State;
+use crate::State;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {

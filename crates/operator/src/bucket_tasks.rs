@@ -17,14 +17,14 @@ const TASKS_MAX: usize = 16;
 const NOTES_MAX: usize = 100;
 
 #[derive(Debug, Default)]
-pub(crate) struct BucketTasks {
+pub struct BucketTasks {
     all: Mutex<VecDeque<Task>>,
     /// Tasks run one after the other.
-    pub(super) turn: tokio::sync::Mutex<()>,
+    pub turn: tokio::sync::Mutex<()>,
 }
 
 impl BucketTasks {
-    pub(super) fn add(&self) -> Result<Task, ApiError> {
+    pub fn add(&self) -> Result<Task, ApiError> {
         let mut all = self.all.lock();
         if all.len() == TASKS_MAX {
             let busy = || ApiError::new(Code::Busy, "too many tasks wait for the bucket");
@@ -37,31 +37,31 @@ impl BucketTasks {
         Ok(task)
     }
 
-    pub(crate) fn get(&self, id: u32) -> Option<BucketTask> {
+    pub fn get(&self, id: u32) -> Option<BucketTask> {
         self.all.lock().iter().find(|task| task.0.lock().id == id).map(Task::shown)
     }
 }
 
 /// Clones share the task.
 #[derive(Debug, Clone)]
-pub(super) struct Task(Arc<Mutex<BucketTask>>);
+pub struct Task(Arc<Mutex<BucketTask>>);
 
 impl Task {
-    pub(super) fn shown(&self) -> BucketTask {
+    pub fn shown(&self) -> BucketTask {
         self.0.lock().clone()
     }
 
     /// Begins a step of `total` parts.
-    pub(super) fn step(&self, step: &str, total: usize) {
+    pub fn step(&self, step: &str, total: usize) {
         let mut task = self.0.lock();
         (task.step, task.done, task.total) = (step.into(), 0, total as u64);
     }
 
-    pub(super) fn advance(&self) {
+    pub fn advance(&self) {
         self.0.lock().done += 1;
     }
 
-    pub(super) fn note(&self, note: impl Into<String>) {
+    pub fn note(&self, note: impl Into<String>) {
         let notes = &mut self.0.lock().notes;
         match notes.len() {
             ..NOTES_MAX => notes.push(note.into()),
@@ -70,11 +70,11 @@ impl Task {
         }
     }
 
-    pub(super) fn set_plan(&self, plan: RestorePlan) {
+    pub fn set_plan(&self, plan: RestorePlan) {
         self.0.lock().plan = Some(plan);
     }
 
-    pub(super) fn end(&self, result: Result<(), Failed>) {
+    pub fn end(&self, result: Result<(), Failed>) {
         let mut task = self.0.lock();
         (task.ended, task.error) = (true, result.err().map(|Failed(why)| why));
     }
@@ -82,10 +82,10 @@ impl Task {
 
 /// Why a task has failed.
 #[derive(Debug)]
-pub(super) struct Failed(pub(super) ApiError);
+pub struct Failed(pub(super) ApiError);
 
 impl Failed {
-    pub(super) fn new(code: Code, why: impl Into<String>, next: &str) -> Self {
+    pub fn new(code: Code, why: impl Into<String>, next: &str) -> Self {
         Self(ApiError::new(code, why).hint(next))
     }
 }

@@ -1,0 +1,32 @@
+//! What a node knows and does for operators. The admin port of `walrusd` shows it.
+//!
+//! ```text
+//!  operator ────── the node with all its parts
+//!  views ───────── snapshots of the cluster, its nodes and its quorum
+//!  lag ─────────── how far consumer groups are behind
+//!  node_stats ──── traffic, disks and clients of each node
+//!  events ──────── what has changed
+//!  operations ──── plans, drains and rollovers
+//!  held ────────── partitions that open transactions hold back
+//!  metrics ─────── the page for Prometheus
+//! ```
+//!
+//! Work that grows with the number of partitions or groups belongs here, because `walrusd` is built
+//! without optimisation. Read next: [`Operator`].
+
+pub mod bucket_tasks;
+pub mod certificates;
+pub mod events;
+pub mod held;
+pub mod lag;
+pub mod metrics;
+pub mod metrics_source;
+pub mod node_stats;
+pub mod operations;
+mod operator;
+mod state;
+pub mod unavailable;
+pub mod views;
+
+pub use operator::Operator;
+pub use state::State;

@@ -1,0 +1,36 @@
+//! Whether a node serves clients.
+
+/// The state of a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum State {
+    /// Not serving yet. With the current step.
+    Starting(String),
+    /// Serves clients.
+    Ready,
+    /// Accepts no new requests and finishes those in progress.
+    Draining,
+    /// Stopped serving for good. With the reason, like a failed flush or a lost task.
+    Failed(String),
+}
+
+impl State {
+    /// The name in JSON and metrics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Starting(_) => "starting",
+            Self::Ready => "ready",
+            Self::Draining => "draining",
+            Self::Failed(_) => "failed",
+        }
+    }
+
+    /// Why the node does not serve clients; `None` if it does.
+    pub fn reason(&self) -> Option<String> {
+        match self {
+            Self::Starting(what) => Some(format!("starting: {what}")),
+            Self::Ready => None,
+            Self::Draining => Some("draining: the node is stopping".into()),
+            Self::Failed(why) => Some(format!("failed: {why}")),
+        }
+    }
+}
