@@ -64,13 +64,11 @@ async fn carry_out(
         NodeRequest::Operator => operations::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
-        NodeRequest::Transaction => {
-            return operator.transactions.answer(&operator, &operator.groups, &payload).await;
-        }
+        NodeRequest::Transaction => return operator.answer_transaction(payload).await,
         NodeRequest::Compacted(piece) => {
             return compaction::answer(&operator, piece, payload).await;
         }
-        of_client => return forwarded::carry_out(&operator, of_client, payload).await,
+        of_client => return forwarded::answer(&operator, of_client, payload).await,
     };
     (Answer::Done, answer)
 }

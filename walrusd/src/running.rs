@@ -11,29 +11,30 @@ use futures::future::join_all;
 use tokio::net::TcpListener;
 use tracing::{error, info, warn};
 use walrus_broker::{
-    Broker, controller,
-    partition::{follower_events::probe, hand_over::hand_over, resume::resume},
-    tasks::{self, Tasks},
+    Broker,
+    partition::{hand_over::hand_over, resume::resume},
+    tasks::Tasks,
 };
 use walrus_frontend::{
     Frontend, connection,
     net::{listener, local_endpoint::ListenerId},
-    text::Queues,
 };
 use walrus_metadata::NodeState;
-use walrus_operator::{Operator, events, lag, metrics_source::MetricsSource, operations};
+use walrus_operator::{Operator, metrics_source::MetricsSource};
 
 use crate::{
     admin::{AdminServer, Health},
     assembly::Scheduled,
     banner::{self, Started},
     bootstrap::REMOVED_NEXT,
+    bucket::inherited,
     data_dir::DataDir,
     features,
     listeners::ClientListeners,
     server::Ended,
     shutdown::Signals,
     startup::{Peers, close_store},
+    transactions,
 };
 
 /// The interval of the checks whether the log or the metadata has failed.
@@ -62,11 +63,15 @@ impl Running {
         let clients = clients.open()?;
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
-        start_tasks(&tasks, &operator);
+        walrus_broker::background::start(&operator.broker, &tasks);
+        operator.frontend.start_tasks(&tasks);
+        walrus_operator::background::start(&operator);
+        tasks.spawn("hanging transactions", transactions::run(Arc::clone(&operator)));
+        tasks.spawn("inherited transactions", inherited::run(Arc::clone(&operator)));
         // Not one of the stoppable tasks: appends that wait for a new segment while the node drains
         // need it.
-        let rolls = tasks::spawn(scheduled.rolls.run(Arc::clone(&operator.broker)));
-        let ticks = tasks::spawn(scheduled.ticks.run(operator.clock));
+        let rolls = scheduled.rolls.spawn(Arc::clone(&operator.broker));
+        let ticks = scheduled.ticks.spawn(operator.clock);
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
@@ -195,35 +200,6 @@ async fn until_it_ends(
         task = peers.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
         task = operator.streams.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
     }
-}
-
-fn start_tasks(tasks: &Tasks, operator: &Arc<Operator>) {
-    let frontend = &operator.frontend;
-    let broker = &frontend.broker;
-    tasks.spawn("apply metadata", controller::apply_metadata::run(Arc::clone(broker)));
-    tasks.spawn("controller", controller::broker_cluster::run(Arc::clone(broker)));
-    tasks.spawn("probe followers", probe(Arc::clone(broker)));
-    tasks.spawn("operations", operations::drive::run(Arc::clone(operator)));
-    tasks.spawn("rollovers", operations::rolling::run(Arc::clone(operator)));
-    tasks.spawn("monitor", controller::monitor::run(Arc::clone(broker)));
-    tasks.spawn("compaction", walrus_broker::compaction::run(Arc::clone(broker)));
-    tasks.spawn("scrubber", walrus_broker::scrub::run(Arc::clone(broker)));
-    tasks.spawn("backup", walrus_broker::backup::run(Arc::clone(broker)));
-    tasks.spawn("inherited transactions", crate::bucket::inherited::run(Arc::clone(operator)));
-    tasks.spawn("groups", Arc::clone(frontend).run_groups());
-    tasks.spawn("transactions", Arc::clone(frontend).run_transactions());
-    tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
-    tasks.spawn("hanging transactions", crate::transactions::run(Arc::clone(operator)));
-    tasks.spawn("events", events::run(Arc::clone(operator)));
-    tasks.spawn("GET cursors", Queues::run(Arc::clone(frontend)));
-    let sweeper = Arc::clone(broker);
-    tasks.spawn("delete leftover files", async move {
-        let swept =
-            tasks::spawn_blocking(move || controller::apply_metadata::sweep(&sweeper)).await;
-        if let Err(why) = swept {
-            warn!(%why, "the search for leftover files on disk was aborted");
-        }
-    });
 }
 
 /// A listener for clients.

@@ -14,6 +14,7 @@
 //! parts.
 
 pub mod archive;
+pub mod background;
 pub mod backup;
 mod broker;
 pub mod clock;

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -16,7 +17,7 @@ use tokio::{
 };
 use tracing::warn;
 use walrus_admin::{ApiError, Code};
-use walrus_broker::{Broker, HeldCursors, ServesClients, TopicView};
+use walrus_broker::{Broker, HeldCursors, ServesClients, TopicView, rpc, tasks::Tasks};
 use walrus_config::{ClientListener, Logins, Tls};
 use walrus_metadata::{Command, Reply as Answer, Topic, security::Change};
 use walrus_tls::Acceptor;
@@ -181,14 +182,24 @@ impl Frontend {
         frontend
     }
 
-    /// Runs the group coordinators until the node shuts down.
-    pub fn run_groups(self: Arc<Self>) -> BoxFuture<'static, ()> {
-        Box::pin(async move { self.groups.run(&self.broker, || self.queues.has_stopped()).await })
+    /// Starts the coordinators and the commits of the text protocol. They end when the node drains.
+    pub fn start_tasks(self: &Arc<Self>, tasks: &Tasks) {
+        let this = Arc::clone(self);
+        tasks.spawn("groups", async move {
+            this.groups.run(&this.broker, || this.queues.has_stopped()).await;
+        });
+        let this = Arc::clone(self);
+        tasks.spawn("transactions", async move {
+            this.transactions.run(&this.broker, &this.groups).await;
+        });
+        tasks.spawn("GET cursors", Queues::run(Arc::clone(self)));
     }
 
-    /// Runs the transaction coordinators until the node shuts down.
-    pub fn run_transactions(self: Arc<Self>) -> BoxFuture<'static, ()> {
-        Box::pin(async move { self.transactions.run(&self.broker, &self.groups).await })
+    /// Handles a request of another node's transaction coordinator or leader.
+    pub fn answer_transaction(&self, request: Bytes) -> BoxFuture<'_, (rpc::Answer, Bytes)> {
+        Box::pin(
+            async move { self.transactions.answer(&self.broker, &self.groups, &request).await },
+        )
     }
 
     /// What the client may do with a request of this API. `None` if its user was deleted.

@@ -14,6 +14,7 @@
 //! Work that grows with the number of partitions or groups belongs here, because `walrusd` is built
 //! without optimisation. Read next: [`Operator`].
 
+pub mod background;
 pub mod bucket_tasks;
 pub mod certificates;
 pub mod events;

@@ -8,12 +8,12 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use tokio::{runtime::Handle, sync::mpsc, time::Instant};
+use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle, time::Instant};
 use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, SortedMap, limits};
+use walrus_types::{BrokerEpoch, NodeId, SortedMap, limits, sorted};
 
 use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
-use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams};
+use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams, tasks};
 
 /// Unanswered bytes per follower and segment.
 const WINDOW_BYTES: u64 = 8 << 20;
@@ -77,7 +77,7 @@ impl Missed {
         let is_long = |since: UptimeMs| now.since(since) >= UNREACHED_AFTER_MS;
         let long = self.0.iter().filter(|(_, (_, since))| is_long(*since));
         let mut unreached: Vec<NodeId> = long.map(|(node, _)| *node).collect();
-        unreached.sort_unstable();
+        sorted::sort(&mut unreached);
         unreached
     }
 }
@@ -159,8 +159,12 @@ impl LeaderContext {
 }
 
 impl ScheduledTicks {
-    /// Runs until all partitions are dropped.
-    pub async fn run(mut self, clock: Clock) {
+    /// Starts the task, which runs until all partitions are dropped.
+    pub fn spawn(self, clock: Clock) -> JoinHandle<()> {
+        tasks::spawn(self.run(clock))
+    }
+
+    async fn run(mut self, clock: Clock) {
         let mut due: SortedMap<(UptimeMs, u64), Weak<Partition>> = SortedMap::new();
         let mut number = 0;
         loop {

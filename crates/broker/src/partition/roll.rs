@@ -7,7 +7,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, task::JoinHandle};
 use tracing::{debug, error, warn};
 use walrus_controller::placement::{self, Occasion};
 use walrus_metadata::{Command, Coverage, Reason, Reply, Roll, SealedAt};
@@ -45,8 +45,12 @@ pub fn orders() -> (RollQueue, RollWorker) {
 }
 
 impl RollWorker {
-    /// Runs until the broker stops.
-    pub async fn run(mut self, broker: Arc<Broker>) {
+    /// Starts the task, which runs until the broker stops.
+    pub fn spawn(self, broker: Arc<Broker>) -> JoinHandle<()> {
+        tasks::spawn(self.run(broker))
+    }
+
+    async fn run(mut self, broker: Arc<Broker>) {
         let (mut orders, mut logged) = (Vec::new(), LoggedRolls::default());
         while self.0.recv_many(&mut orders, limits::CHANGES_PER_COMMAND_MAX).await > 0 {
             let mut again = Vec::new();

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 use walrus_broker::rpc::{Answer, NodeRequest, RequestError};
 
@@ -25,7 +26,15 @@ impl From<QueueError> for RequestError {
 }
 
 /// Processes a forwarded request.
-pub async fn carry_out(
+pub fn answer(
+    frontend: &Arc<Frontend>,
+    request: NodeRequest,
+    payload: Bytes,
+) -> BoxFuture<'_, (Answer, Bytes)> {
+    Box::pin(carry_out(frontend, request, payload))
+}
+
+async fn carry_out(
     frontend: &Arc<Frontend>,
     request: NodeRequest,
     payload: Bytes,

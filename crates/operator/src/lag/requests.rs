@@ -11,6 +11,7 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use walrus_admin::group::{GroupList, GroupStatus};
@@ -68,7 +69,11 @@ enum Response {
 }
 
 /// Handles a request of another node.
-pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
+pub fn answer<'a>(operator: &'a Arc<Operator>, request: &'a [u8]) -> BoxFuture<'a, Bytes> {
+    Box::pin(respond(operator, request))
+}
+
+async fn respond(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
     let response = match postcard::from_bytes(request) {
         Ok(Request::Ends(of)) => Response::Ends(ends_here(operator, &of).await),
         Ok(Request::Spots(at)) => Response::Spots(spots_here(operator, at).await),

@@ -1,0 +1,17 @@
+//! The tasks that measure, and that drive operations.
+
+use std::sync::Arc;
+
+use crate::{
+    Operator, events, lag,
+    operations::{drive, rolling},
+};
+
+/// Starts them. They end when the node drains.
+pub fn start(operator: &Arc<Operator>) {
+    let tasks = &operator.tasks;
+    tasks.spawn("operations", drive::run(Arc::clone(operator)));
+    tasks.spawn("rollovers", rolling::run(Arc::clone(operator)));
+    tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
+    tasks.spawn("events", events::run(Arc::clone(operator)));
+}
