@@ -26,6 +26,7 @@ mod cluster;
 mod events;
 mod gc;
 mod groups;
+mod methods;
 mod nodes;
 mod openapi;
 mod operations;
@@ -38,13 +39,14 @@ mod stream;
 mod transactions;
 mod users;
 
-use axum::{
-    Extension, Router,
-    routing::{get, post, put},
-};
+use axum::{Extension, Router};
 
 pub(super) use self::answer::{Refused, Sent, refusal};
-use self::{playbooks::Playbooks, stream::Hub};
+use self::{
+    methods::{get, post, put},
+    playbooks::Playbooks,
+    stream::Hub,
+};
 use super::sources::Sources;
 
 /// All routes, for the error response of unknown paths.
@@ -142,7 +144,7 @@ pub(super) fn router() -> Router<Sources> {
         .route("/v1/users", get(users::list))
         .route("/v1/users/{user}", put(users::set))
         .route("/v1/users/{user}/delete", post(users::delete))
-        .route("/v1/rules", get(rules::list).post(rules::alter))
+        .route("/v1/rules", get(rules::list).merge(post(rules::alter)))
         .route("/v1/rules/test", post(rules::test))
         .route("/v1/tokens", get(users::tokens))
         .route("/v1/tokens/{token}", put(users::set_token))
