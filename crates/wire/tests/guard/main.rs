@@ -4,6 +4,7 @@
 //! random requests written by the one must be taken by the other, to the byte. Damaged and
 //! hostile ones must neither make the decoder panic nor allocate more than is stated.
 
+mod decoders;
 #[path = "../../src/guard/responses.rs"]
 mod responses;
 mod sample;
@@ -17,7 +18,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::{
-    messages::{ApiKey, FetchRequest, RequestKind, ResponseKind},
+    messages::{ApiKey, FetchRequest},
     protocol::Encodable as _,
 };
 use peak_alloc::PeakAlloc;
@@ -68,13 +69,13 @@ fn all() -> Vec<(&'static Shape, ApiKey, i16)> {
 
 /// Decodes what the guard accepted and returns the decoder's peak of allocated bytes, and what it
 /// left unread; `None` when it refused.
-fn decode(key: ApiKey, version: i16, body: &[u8]) -> (usize, Option<(RequestKind, usize)>) {
+fn decode(key: ApiKey, version: i16, body: &[u8]) -> (usize, Option<usize>) {
     let mut bytes = Bytes::copy_from_slice(body);
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();
-    let decoded = RequestKind::decode(key, &mut bytes, version).ok();
+    let decoded = (decoders::of(key).request)(&mut bytes, version, None).ok();
     let peak = MEMORY.peak_usage().saturating_sub(before);
-    (peak, decoded.map(|request| (request, bytes.len())))
+    (peak, decoded.map(|()| bytes.len()))
 }
 
 #[test]
@@ -90,11 +91,16 @@ fn the_decoder_reads_every_request_of_the_schemas_completely() {
             let accepted = guard::check(shape.key, version, &body).unwrap();
             assert_eq!(accepted, Ok(body.len()), "{context}");
             let (_, decoded) = decode(key, version, &body);
-            let (request, left) = decoded.unwrap_or_else(|| panic!("{context} is not decoded"));
+            let left = decoded.unwrap_or_else(|| panic!("{context} is not decoded"));
             assert_eq!(left, 0, "{context}: the decoder left bytes");
 
             let mut again = BytesMut::new();
-            request.encode(&mut again, version).unwrap();
+            (decoders::of(key).request)(
+                &mut Bytes::copy_from_slice(&body),
+                version,
+                Some(&mut again),
+            )
+            .unwrap();
             let accepted = guard::check(shape.key, version, &again).unwrap();
             assert_eq!(accepted, Ok(again.len()), "{context}, encoded by the crate");
         }
@@ -117,7 +123,7 @@ fn response_lengths_are_checked_against_the_remaining_bytes() {
                 let accepted = guard::check_response(shape.key, version, &body).unwrap();
                 assert_eq!(accepted, Ok(body.len()), "{context}");
                 let mut bytes = Bytes::copy_from_slice(&body);
-                let response = ResponseKind::decode(key, &mut bytes, version);
+                let response = (decoders::of(key).response)(&mut bytes, version, None);
                 assert!(response.is_ok() && bytes.is_empty(), "{context}: {response:?}");
 
                 damage(&mut body, &mut rng);
@@ -125,7 +131,7 @@ fn response_lengths_are_checked_against_the_remaining_bytes() {
                     let mut bytes = Bytes::copy_from_slice(&body);
                     MEMORY.reset_peak_usage();
                     let before = MEMORY.current_usage();
-                    drop(ResponseKind::decode(key, &mut bytes, version));
+                    drop((decoders::of(key).response)(&mut bytes, version, None));
                     let peak = MEMORY.peak_usage().saturating_sub(before);
                     let bound = AMPLIFICATION_MAX * body.len() + ALLOCATION_FLOOR;
                     assert!(peak <= bound, "{context}: {peak} > {bound}");
