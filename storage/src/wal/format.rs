@@ -14,7 +14,7 @@
 //!
 //! All numbers are little-endian.
 
-use crc_fast::crc32_iscsi;
+use walrus_types::batch::crc32c;
 
 use super::{Entry, Lsn};
 use crate::disk::ALIGN_BYTES;
@@ -78,7 +78,7 @@ pub(crate) fn encode<'a>(
     for entry in entries {
         buffer[body_at..body_at + entry.body.len()].copy_from_slice(&entry.body);
         let head = Head {
-            body_crc: crc32_iscsi(&entry.body),
+            body_crc: crc32c(&entry.body),
             body_bytes: u32_of(entry.body.len()),
             body_at: u32_of(body_at),
             index: count,
@@ -104,7 +104,7 @@ impl Header {
     /// Writes the header in front of the heads, which are in the buffer already.
     fn write(&self, buffer: &mut [u8]) {
         let heads_end = HEADER_BYTES + self.heads_bytes as usize;
-        let heads_crc = crc32_iscsi(&buffer[HEADER_BYTES..heads_end]);
+        let heads_crc = crc32c(&buffer[HEADER_BYTES..heads_end]);
         buffer[0..4].copy_from_slice(&MAGIC);
         buffer[8..12].copy_from_slice(&heads_crc.to_le_bytes());
         buffer[12..16].copy_from_slice(&self.entries.to_le_bytes());
@@ -117,7 +117,7 @@ impl Header {
         buffer[48..56].copy_from_slice(&self.turn.to_le_bytes());
         buffer[56..64].copy_from_slice(&self.durable.0.to_le_bytes());
         buffer[64..72].copy_from_slice(&self.released.0.to_le_bytes());
-        let header_crc = crc32_iscsi(&buffer[8..HEADER_BYTES]);
+        let header_crc = crc32c(&buffer[8..HEADER_BYTES]);
         buffer[4..8].copy_from_slice(&header_crc.to_le_bytes());
     }
 
@@ -127,7 +127,7 @@ impl Header {
     /// file's length.
     pub(crate) fn parse(bytes: &[u8], ring_id: u64) -> Option<Self> {
         let header = bytes.get(..HEADER_BYTES)?;
-        if header[0..4] != MAGIC || crc32_iscsi(&header[8..]) != u32_at(header, 4) {
+        if header[0..4] != MAGIC || crc32c(&header[8..]) != u32_at(header, 4) {
             return None;
         }
         let found = Self {
@@ -196,7 +196,7 @@ impl Head {
         out[26] = self.kind;
         out[27] = u8::try_from(user.len()).expect("a head is at most 80 bytes");
         out[HEAD_FIXED_BYTES..].copy_from_slice(user);
-        let crc = crc32_iscsi(&out[4..]);
+        let crc = crc32c(&out[4..]);
         out[0..4].copy_from_slice(&crc.to_le_bytes());
     }
 
@@ -207,7 +207,7 @@ impl Head {
             return None;
         }
         let whole = bytes.get(..HEAD_FIXED_BYTES + usize::from(fixed[27]))?;
-        if crc32_iscsi(&whole[4..]) != u32_at(fixed, 0) {
+        if crc32c(&whole[4..]) != u32_at(fixed, 0) {
             return None;
         }
         let head = Self {
@@ -224,7 +224,7 @@ impl Head {
     pub(crate) fn intact_body(&self, group: &[u8]) -> Option<std::ops::Range<usize>> {
         let start = self.body_at as usize;
         let range = start..start.checked_add(self.body_bytes as usize)?;
-        (crc32_iscsi(group.get(range.clone())?) == self.body_crc).then_some(range)
+        (crc32c(group.get(range.clone())?) == self.body_crc).then_some(range)
     }
 }
 
@@ -239,7 +239,7 @@ pub(crate) fn salt(ring_id: u64, lsn: Lsn, run: u32) -> u64 {
 pub(crate) fn is_whole(group: &[u8], header: &Header) -> bool {
     let heads_end = HEADER_BYTES + header.heads_bytes as usize;
     let used = header.used as usize;
-    if crc32_iscsi(&group[HEADER_BYTES..heads_end]) != u32_at(group, 8)
+    if crc32c(&group[HEADER_BYTES..heads_end]) != u32_at(group, 8)
         || group[used..].iter().any(|byte| *byte != 0)
     {
         return false;

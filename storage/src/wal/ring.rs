@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crc_fast::crc32_iscsi;
+use walrus_types::batch::crc32c;
 
 use super::{
     WalOpenError,
@@ -61,7 +61,7 @@ impl Shape {
         page[24..28].copy_from_slice(&index.to_le_bytes());
         page[28..32].copy_from_slice(&self.files.to_le_bytes());
         page[32..40].copy_from_slice(&self.file_bytes.to_le_bytes());
-        let crc = crc32_iscsi(&page[12..]);
+        let crc = crc32c(&page[12..]);
         page[8..12].copy_from_slice(&crc.to_le_bytes());
         page
     }
@@ -88,7 +88,7 @@ impl FileHeader {
         if page[0..8] != MAGIC {
             return Self::Foreign;
         }
-        if crc32_iscsi(&page[12..ALIGN_BYTES]) != u32_at(page, 8) {
+        if crc32c(&page[12..ALIGN_BYTES]) != u32_at(page, 8) {
             return Self::Damaged;
         }
         let version = u16::from_le_bytes([page[12], page[13]]);
@@ -213,7 +213,7 @@ mod tests {
         assert_eq!(FileHeader::parse(&damaged), FileHeader::Damaged);
         let mut newer = page;
         newer[12] = 2;
-        let crc = crc32_iscsi(&newer[12..]);
+        let crc = crc32c(&newer[12..]);
         newer[8..12].copy_from_slice(&crc.to_le_bytes());
         assert_eq!(FileHeader::parse(&newer), FileHeader::Newer(2));
     }
