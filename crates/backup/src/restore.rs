@@ -6,7 +6,9 @@
 use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
 };
-use walrus_types::{ClusterId, Epoch, Offset, SegmentId, SortedMap, TopicPartition, planted};
+use walrus_types::{
+    ClusterId, Epoch, Offset, SegmentId, SortedMap, TopicPartition, planted, sorted,
+};
 
 use crate::{
     names::{Object, ObjectName},
@@ -143,7 +145,7 @@ fn tail(pieces: &[(usize, Piece)], base: Offset, after: Option<Epoch>) -> Vec<(u
     let segments = pieces.iter().map(|(_, piece)| piece.segment);
     let segment = segments.filter(|one| one.base == base && Some(one.epoch) > after).max();
     let mut of_it: Vec<_> = pieces.iter().filter(|(_, one)| Some(one.segment) == segment).collect();
-    of_it.sort_by_key(|(_, piece)| piece.from);
+    sorted::sort_by_key(&mut of_it, |(_, piece)| piece.from);
     let (mut taken, mut end) = (Vec::new(), base);
     for (number, piece) in of_it {
         if (piece.from..piece.to).contains(&end) {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use walrus_admin::compaction::{CompactionView, PENDING_MAX, PendingCompaction};
-use walrus_types::{SortedMap, TopicPartition};
+use walrus_types::{SortedMap, TopicPartition, sorted};
 
 /// The first pause after a failed run; it doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -93,7 +93,7 @@ impl Compactions {
         let state = self.0.lock();
         let progress = |id| state.running.filter(|(running, ..)| *running == id);
         let mut due: Vec<_> = state.due.iter().collect();
-        due.sort_by_key(|(id, due)| (progress(**id).is_none(), due.since));
+        sorted::sort_by_key(&mut due, |(id, due)| (progress(**id).is_none(), due.since));
         let pending = due.into_iter().take(PENDING_MAX).map(|(id, due)| PendingCompaction {
             topic: due.topic.to_string(),
             partition: id.partition,

@@ -17,7 +17,7 @@
 //! metadata checks each change of a replica set.
 
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::{NodeId, SegmentId, SortedMap};
+use walrus_types::{NodeId, SegmentId, SortedMap, sorted};
 
 use crate::placement::{Availability, Node, Nodes};
 
@@ -220,7 +220,7 @@ impl Repairs {
                 (left, !short.is_internal, short.segment, short)
             })
             .collect();
-        order.sort_by_key(|(left, other, segment, _)| (*left, *other, *segment));
+        sorted::sort_by_key(&mut order, |(left, other, segment, _)| (*left, *other, *segment));
         let mut wanted = Vec::new();
         for (_, _, _, short) in order {
             if !self.has_room(nodes, now) {
@@ -278,7 +278,7 @@ impl Repairs {
         let to = ReplicaId { node: target.id, storage: target.storage };
         let mut sources: Vec<ReplicaId> =
             short.replicas.iter().filter(|replica| can_give(nodes, **replica)).copied().collect();
-        sources.sort_by_key(|source| {
+        sorted::sort_by_key(&mut sources, |source| {
             let paid_at = self.paid_at.get(&source.node).copied().unwrap_or(UptimeMs(0));
             (!has_room(source.node), !nodes.linked(source.node, to.node), paid_at)
         });

@@ -37,7 +37,8 @@ use std::cmp::Reverse;
 
 use walrus_replication::{Held, UptimeMs, Writer};
 use walrus_types::{
-    NodeId, Offset, SegmentId, SortedMap, SortedSet, limits::CHANGES_PER_COMMAND_MAX, sorted::Entry,
+    NodeId, Offset, SegmentId, SortedMap, SortedSet, limits::CHANGES_PER_COMMAND_MAX, sorted,
+    sorted::Entry,
 };
 
 pub use effects::{
@@ -129,7 +130,7 @@ impl ForcedSeal {
         }
         let segments = &self.segments;
         self.order = segments.keys().copied().collect();
-        self.order.sort_by_key(|id| (Reverse(segments[id].unsealed().hotness), *id));
+        sorted::sort_by_key(&mut self.order, |id| (Reverse(segments[id].unsealed().hotness), *id));
         self.is_done = false;
         let mut effects = self.ask(&nodes, now);
         self.finish(&mut effects);

@@ -6,7 +6,7 @@ use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
     ClusterId, Epoch, NodeId, OperationId, PartitionIndex, ProducerId, SortedMap, StorageId,
-    TopicId, TopicPartition,
+    TopicId, TopicPartition, sorted,
 };
 
 use crate::{
@@ -288,7 +288,7 @@ impl Metadata {
 
     fn verify_nodes(&self) -> Result<(), &'static str> {
         let mut storages: Vec<StorageId> = self.nodes.iter().map(|(_, n)| n.storage).collect();
-        storages.sort_unstable();
+        sorted::sort(&mut storages);
         if storages.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err("two nodes have the same storage");
         }

@@ -8,7 +8,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{
+    NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition, sorted,
+};
 
 use crate::{
     bucket::Inherited,
@@ -89,7 +91,7 @@ impl Metadata {
             removing.extend(over.map(|replica| replica.node));
         }
         for list in [&mut adding, &mut removing] {
-            list.sort_unstable();
+            sorted::sort(list);
             list.dedup();
         }
         let Open { replicas, .. } = &partition.open;

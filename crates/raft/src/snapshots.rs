@@ -18,6 +18,7 @@ use std::{
 
 use bytes::Bytes;
 use walrus_storage::disk::Disk;
+use walrus_types::sorted;
 
 use crate::{
     file::{self, FileError, Kind},
@@ -75,7 +76,7 @@ impl Snapshots {
             name.strip_prefix(PREFIX).is_some_and(|rest| rest.bytes().all(|b| b.is_ascii_digit()))
         };
         let mut names: Vec<String> = names.filter(is_snapshot).collect();
-        names.sort_unstable();
+        sorted::sort(&mut names);
         Ok(names)
     }
 }

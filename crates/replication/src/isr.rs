@@ -18,7 +18,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{BrokerEpoch, Epoch, NodeId, SortedMap, TopicPartition};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, SortedMap, TopicPartition, sorted};
 
 use crate::roll::UptimeMs;
 
@@ -91,7 +91,7 @@ impl OwnOutOfSync {
     /// Replaces the list after a check. The order of `behind` does not matter.
     pub fn update(&mut self, mut behind: Vec<OutOfSync>, now: UptimeMs) {
         self.looked_at = Some(now);
-        behind.sort_by_key(|behind| (behind.partition, behind.epoch));
+        sorted::sort_by_key(&mut behind, |behind| (behind.partition, behind.epoch));
         behind.truncate(OUT_OF_SYNC_MAX);
         if behind != self.list {
             self.list = behind;

@@ -18,7 +18,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SortedMap, chance::Chance};
+use walrus_types::{SortedMap, chance::Chance, sorted};
 
 use self::writer::SimWriter;
 use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode, sim_file::SimFile};
@@ -269,7 +269,7 @@ impl Disk for SimDisk {
             .map(|name| DirEntry { name, is_dir: false })
             .chain(dirs.map(|name| DirEntry { name, is_dir: true }))
             .collect();
-        entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        sorted::sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
         Ok(entries)
     }
 

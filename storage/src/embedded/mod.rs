@@ -38,7 +38,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use twox_hash::XxHash3_128;
 use uuid::Uuid;
-use walrus_types::TopicId;
+use walrus_types::{TopicId, sorted};
 
 use self::{builder::Options, topic::Topic};
 pub use self::{
@@ -143,7 +143,7 @@ impl Walrus {
     /// What could not be made durable.
     pub fn close(self) -> Result<(), WalrusError> {
         let mut topics: Vec<_> = self.topics.into_inner().into_iter().collect();
-        topics.sort_by(|(one, _), (other, _)| one.cmp(other));
+        sorted::sort_by(&mut topics, |(one, _), (other, _)| one.cmp(other));
         for (_, topic) in topics {
             topic.save_cursor_if_moved()?;
         }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use walrus_types::{SegmentId, SortedSet, TopicId};
+use walrus_types::{SegmentId, SortedSet, TopicId, sorted};
 
 use super::{
     StoreConfig,
@@ -145,7 +145,7 @@ impl Shared {
             let segments = self.segments.lock();
             segments.iter().filter(|(id, _)| which(id)).filter_map(|(_, s)| s.upgrade()).collect()
         };
-        found.sort_by_key(|segment| segment.id());
+        sorted::sort_by_key(&mut found, |segment| segment.id());
         found
     }
 

@@ -10,7 +10,7 @@ use walrus_backup::exposure::Exposure;
 use walrus_controller::retention::{self, Keep};
 use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
 use walrus_replication::RollReason;
-use walrus_types::{SegmentId, SortedMap, TimestampMs, TopicPartition};
+use walrus_types::{SegmentId, SortedMap, TimestampMs, TopicPartition, sorted};
 
 use super::common::{Backup, Sent, propose};
 use crate::{
@@ -118,7 +118,7 @@ fn look(
         exposed
             .extend(age_ms.map(|age_ms| Exposed { topic: topic.topic.name.to_string(), age_ms }));
     }
-    exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
+    sorted::sort_by_key(&mut exposed, |one| std::cmp::Reverse(one.age_ms));
     exposed.truncate(EXPOSED_MAX);
     broker.archive.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
     look.drops.truncate(DROPS_MAX);

@@ -11,7 +11,7 @@ use walrus_backup::{
     tail::{Piece, TAIL_BYTES_MAX},
 };
 use walrus_storage::segment::{CHUNK_BYTES_MAX, ReadError, Segment};
-use walrus_types::{NodeId, Offset};
+use walrus_types::{NodeId, Offset, sorted};
 
 use super::common::{Backup, Sent};
 use crate::{archive::ArchiveError, broker::Broker, tasks};
@@ -74,7 +74,7 @@ fn unsent(backup: &Backup<'_>) -> Vec<Unsent> {
             all.push(Unsent { segment, sent, high_watermark: marks.high_watermark, bytes });
         }
     }
-    all.sort_unstable_by_key(|one| one.bytes);
+    sorted::sort_by_key(&mut all, |one| one.bytes);
     let mut total = 0;
     all.retain(|one| {
         total += one.bytes;

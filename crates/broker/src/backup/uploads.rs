@@ -14,7 +14,7 @@ use walrus_backup::{names::ObjectName, object::Summary, upload};
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
 use walrus_replication::ProducerTable;
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
-use walrus_types::{Offset, SegmentId, SortedMap, planted};
+use walrus_types::{Offset, SegmentId, SortedMap, planted, sorted};
 
 use super::{
     common::{Backup, blocking, propose},
@@ -102,7 +102,7 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
             }
         }
     }
-    due.sort_unstable();
+    sorted::sort(&mut due);
     due.into_iter().take(DUE_MAX).map(|(turn, _, _, id)| (turn, id)).collect()
 }
 

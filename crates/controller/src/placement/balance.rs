@@ -9,7 +9,7 @@
 //! caller limits the number of rolls.
 
 use walrus_replication::{ReplicaId, RollReason, write_quorum};
-use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicId, TopicPartition};
+use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicId, TopicPartition, sorted};
 
 use super::{
     Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request, Why, place,
@@ -70,7 +70,7 @@ pub struct Move {
 #[must_use]
 pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Vec<Move> {
     let mut hottest: Vec<LedSegment<'_>> = segments.to_vec();
-    hottest.sort_by_key(|s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
+    sorted::sort_by_key(&mut hottest, |s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
     let free = hottest.iter().map(|s| s.moving_to.is_none() && nodes.is_alive(s.leader)).collect();
     let mut plan = Plan {
         nodes: nodes.clone(),
@@ -214,7 +214,7 @@ impl Plan<'_> {
     fn level_one_lease(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_leases());
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.leases, node.id)).collect();
-        counts.sort_unstable();
+        sorted::sort(&mut counts);
         for &(most, from) in counts.iter().rev() {
             for &(_, to) in counts.iter().take_while(|(least, _)| least + 2 <= most) {
                 if let Some((_, step)) = self.best_lease(from, to) {
@@ -342,7 +342,7 @@ impl Plan<'_> {
     fn level_one_replica(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_segments());
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
-        counts.sort_unstable();
+        sorted::sort(&mut counts);
         let Some(&(least, to)) = counts.first() else {
             return false;
         };

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use walrus_types::{NodeId, PartitionIndex, SortedMap};
+use walrus_types::{NodeId, PartitionIndex, SortedMap, sorted};
 
 use super::{
     Lead, LeaderPolicy, Nodes, Occasion, Placed, Refusal, Request, Why, nodes::Load, place_beside,
@@ -64,7 +64,7 @@ fn level_one(nodes: &Nodes, all: &mut [Placed]) -> bool {
     }
     let least = led.values().copied().min().unwrap_or(0);
     let mut givers: Vec<(usize, NodeId)> = led.iter().map(|(id, count)| (*count, *id)).collect();
-    givers.sort_unstable_by(|a, b| b.cmp(a));
+    sorted::sort_by(&mut givers, |a, b| b.cmp(a));
     for (count, giver) in givers.into_iter().take_while(|(count, _)| *count >= least + 2) {
         let fewer = |id: NodeId| led.get(&id).is_some_and(|led| led + 2 <= count);
         if let Some(chain) = chain(nodes, all, giver, fewer) {

@@ -1,6 +1,6 @@
 //! Computes which member should have which partition.
 
-use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition};
+use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition, sorted};
 
 use crate::{assignor::Assignor, topics::TopicShape};
 
@@ -41,7 +41,7 @@ fn partitions(topic: TopicShape) -> impl Iterator<Item = TopicPartition> {
 fn range(members: &[Subscriber<'_>], readers: SortedMap<TopicShape, Vec<usize>>) -> Targets {
     let mut targets: Targets = vec![SortedSet::new(); members.len()];
     for (topic, mut readers) in readers {
-        readers.sort_by_key(|at| members[*at].name);
+        sorted::sort_by_key(&mut readers, |at| members[*at].name);
         let (count, mut left) = (partitions(topic).count(), partitions(topic));
         for (place, at) in readers.iter().enumerate() {
             let share = count / readers.len() + usize::from(place < count % readers.len());
@@ -59,7 +59,7 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
     };
     let mut targets: Targets = members.iter().map(&mut keep).collect();
     // Topics with few readers leave the least choice.
-    readers.sort_by_key(|(_, readers)| readers.len());
+    sorted::sort_by_key(&mut readers, |(_, readers)| readers.len());
     for (topic, readers) in &readers {
         let mut loads = loads(&targets, readers.iter().copied());
         for partition in partitions(*topic).filter(|partition| !taken.contains(partition)) {

@@ -15,7 +15,7 @@ use walrus_broker::controller::monitor;
 use walrus_controller::retention;
 use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};
-use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
+use walrus_types::{PartitionIndex, TimestampMs, UptimeMs, sorted};
 
 use super::{
     changes::{self, Changed},
@@ -193,7 +193,7 @@ fn topics(
             })
             .collect(),
     };
-    topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+    sorted::sort_by(&mut topics, |one, other| one.topic.cmp(&other.topic));
     topics
 }
 

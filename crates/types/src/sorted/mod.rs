@@ -1,6 +1,6 @@
-//! An ordered map and set that are quick to compile.
+//! An ordered map, an ordered set and sorts that are quick to compile.
 //!
-//! They have the methods and the serialised form of `BTreeMap` and `BTreeSet`, and the broker's
+//! Map and set have the methods and the serialised form of `BTreeMap` and `BTreeSet`, and the broker's
 //! crates use them instead. The compiler generates a B-tree's code again for each pair of key and
 //! value, and a sort for each `collect()` into one. The broker has hundreds of such pairs.
 //!
@@ -17,6 +17,7 @@ mod iter;
 mod map;
 mod serialized;
 mod set;
+mod sort;
 #[cfg(test)]
 mod tests;
 
@@ -24,3 +25,4 @@ pub use entry::{Entry, OccupiedEntry, VacantEntry};
 pub use iter::{IntoIter, IntoKeys, IntoValues, Iter, IterMut, Keys, Range, Values, ValuesMut};
 pub use map::SortedMap;
 pub use set::SortedSet;
+pub use sort::{sort, sort_by, sort_by_key};

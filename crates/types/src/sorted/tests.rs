@@ -177,3 +177,15 @@ fn entries_are_read_in_any_order_and_the_last_value_of_a_key_wins() {
     let bytes = postcard::to_allocvec(&vec![(2_u64, 1_u64), (1, 1), (2, 9)]).unwrap();
     assert_eq!(postcard::from_bytes(&bytes), Ok(Map::from([(1, 1), (2, 9)])));
 }
+
+#[test]
+fn a_sort_gives_the_order_of_the_stable_sort_of_slices() {
+    for len in 0..200 {
+        let mut chance = Chance::seeded(len);
+        let mut items: Vec<(u64, u64)> = (0..len).map(|at| (chance.below(20), at)).collect();
+        let mut expected = items.clone();
+        expected.sort_by_key(|(key, _)| *key);
+        sort_by_key(&mut items, |(key, _)| *key);
+        assert_eq!(items, expected, "seed {len}");
+    }
+}

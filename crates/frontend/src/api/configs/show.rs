@@ -4,7 +4,7 @@ use walrus_config::{
     Config, KafkaEntry, KafkaKind, Source as ConfigSource,
     topic::{ENTRIES, TopicConfig},
 };
-use walrus_types::{SortedMap, SortedSet};
+use walrus_types::{SortedMap, SortedSet, sorted};
 
 use super::node_configs;
 use crate::frontend::Frontend;
@@ -168,7 +168,7 @@ pub(super) fn of_node(
     // Settings come first, so they win over other entries of the same name.
     let mut seen = SortedSet::new();
     shown.retain(|entry| seen.insert(entry.name));
-    shown.sort_by_key(|entry| entry.name);
+    sorted::sort_by_key(&mut shown, |entry| entry.name);
     shown
 }
 

@@ -18,6 +18,7 @@ use walrus_storage::{
 use walrus_types::{
     Offset, TimestampMs, TopicPartition,
     batch::{self, BatchHeader},
+    sorted,
 };
 use walrus_wire::records::{Record, Records, RecordsError};
 
@@ -125,7 +126,7 @@ impl Log {
         }
         // The sort is stable, so the first of equal timestamps wins. A claimed timestamp may be
         // greater than those of the records.
-        whole.sort_by_key(|(claimed, _)| std::cmp::Reverse(*claimed));
+        sorted::sort_by_key(&mut whole, |(claimed, _)| std::cmp::Reverse(*claimed));
         let mut kept: Option<FoundOffset> = None;
         for (claimed, link) in whole {
             if kept.is_some_and(|kept| kept.timestamp >= claimed) {

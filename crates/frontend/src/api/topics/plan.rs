@@ -7,6 +7,7 @@ use walrus_metadata::{Feature, Metadata, NodeState};
 use walrus_types::{
     NodeId, SortedMap, SortedSet,
     limits::{PARTITIONS_MAX, TOPIC_PARTITIONS_MAX},
+    sorted,
 };
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -74,7 +75,7 @@ impl<'a> Planner<'a> {
         };
         self.reserve(partitions)?;
         let mut assigned: Vec<_> = topic.assignments.iter().collect();
-        assigned.sort_by_key(|one| one.partition_index);
+        sorted::sort_by_key(&mut assigned, |one| one.partition_index);
         let assigned = assigned.into_iter().map(|one| nodes_of(&one.broker_ids)).collect();
         Ok(PlannedTopic { name: name.to_owned(), partitions, replicas_target, assigned, configs })
     }
