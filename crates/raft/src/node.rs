@@ -33,20 +33,22 @@ use crate::{
 
 const WAL_FOLDER: &str = "wal";
 
-/// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is like
-/// a crash: returned results are durable, everything else is open.
-#[derive(Debug)]
-pub struct MetadataNode {
-    raft: Raft<TypeConfig, Machine>,
-    log: LogStore,
-    views: watch::Receiver<Arc<Metadata>>,
-    signals: Signals,
-    proposer: Proposer,
-    stop: watch::Sender<bool>,
-    restarted: RestartGuard,
-    watcher: JoinHandle<()>,
-    /// Starts the election timers when [`RestartGuard`] permits it.
-    candidate: Option<JoinHandle<()>>,
+walrus_types::thread_safe! {
+    /// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is
+    /// like a crash: returned results are durable, everything else is open.
+    #[derive(Debug)]
+    pub struct MetadataNode {
+        raft: Raft<TypeConfig, Machine>,
+        log: LogStore,
+        views: watch::Receiver<Arc<Metadata>>,
+        signals: Signals,
+        proposer: Proposer,
+        stop: watch::Sender<bool>,
+        restarted: RestartGuard,
+        watcher: JoinHandle<()>,
+        /// Starts the election timers when [`RestartGuard`] permits it.
+        candidate: Option<JoinHandle<()>>,
+    }
 }
 
 /// What a node without a metadata log does.
@@ -285,9 +287,9 @@ impl MetadataNode {
         }
     }
 
-    /// Stops in order: finishes requests in progress and closes the WAL cleanly. Whoever still has the
-    /// node gets errors. Only after this may the same process open the folder again: until then Raft
-    /// writes to it, for example a vote.
+    /// Stops in order: finishes requests in progress and closes the WAL cleanly. Whoever still has
+    /// the node gets errors. Only after this may the same process open the folder again: until then
+    /// Raft writes to it, for example a vote.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.end_tasks();

@@ -15,6 +15,7 @@ mod offset;
 pub mod planted;
 pub mod size;
 pub mod sorted;
+mod thread_safe;
 pub mod time;
 
 pub use ids::{

@@ -41,19 +41,21 @@ use super::{
 };
 use crate::watchers::Watchers;
 
-/// A partition that this broker leads.
-#[derive(Debug)]
-pub struct Partition {
-    id: TopicPartition,
-    me: ReplicaId,
-    /// The epoch of the first segment that this value has led.
-    pub(super) loaded_in: Epoch,
-    /// All its records come from the bucket of another cluster.
-    is_read_only: bool,
-    pub(super) core: Mutex<Core>,
-    /// A copy of the high watermark for readers without the lock.
-    high_watermark_seen: AtomicI64,
-    pub(super) context: Arc<LeaderContext>,
+walrus_types::thread_safe! {
+    /// A partition that this broker leads.
+    #[derive(Debug)]
+    pub struct Partition {
+        id: TopicPartition,
+        me: ReplicaId,
+        /// The epoch of the first segment that this value has led.
+        pub(super) loaded_in: Epoch,
+        /// All its records come from the bucket of another cluster.
+        is_read_only: bool,
+        pub(super) core: Mutex<Core>,
+        /// A copy of the high watermark for readers without the lock.
+        high_watermark_seen: AtomicI64,
+        pub(super) context: Arc<LeaderContext>,
+    }
 }
 
 /// The state behind the lock.
@@ -111,7 +113,8 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// The offsets as a `read_committed` consumer sees them: its log ends at the last stable offset.
+    /// The offsets as a `read_committed` consumer sees them: its log ends at the last stable
+    /// offset.
     #[must_use]
     pub fn stable_only(self) -> Self {
         Self { high_watermark: self.last_stable.max(self.log_start), ..self }
