@@ -218,16 +218,8 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        Some(self.get_key_value(key)?.1)
-    }
-
-    pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
-    where
-        K: Borrow<Q>,
-    {
         let Ok(place) = self.find(key) else { return None };
-        let (key, value) = self.at(place);
-        Some((key, value))
+        Some(&self.at(place).1)
     }
 
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>

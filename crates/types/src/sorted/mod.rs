@@ -1,8 +1,8 @@
 //! An ordered map, an ordered set and sorts that are quick to compile.
 //!
-//! Map and set have the methods and the serialised form of `BTreeMap` and `BTreeSet`, and the broker's
-//! crates use them instead. The compiler generates a B-tree's code again for each pair of key and
-//! value, and a sort for each `collect()` into one. The broker has hundreds of such pairs.
+//! Map and set have the common methods and the serialised form of `BTreeMap` and `BTreeSet`, and
+//! the broker's crates use them instead. The compiler generates a B-tree's code again for each pair
+//! of key and value, and a sort for each `collect()` into one.
 //!
 //! ```text
 //!  chunks:  [ a b c ] [ f g h k ] [ m p ]      each chunk is a sorted Vec

@@ -93,20 +93,6 @@ impl<T: Ord> SortedSet<T> {
     pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|item| !other.contains(*item))
     }
-
-    /// The items that `other` has too.
-    pub fn intersection<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
-        let (few, many) = if self.len() <= other.len() { (self, other) } else { (other, self) };
-        few.iter().filter(|item| many.contains(*item))
-    }
-
-    pub fn is_subset(&self, other: &Self) -> bool {
-        self.difference(other).next().is_none()
-    }
-
-    pub fn is_disjoint(&self, other: &Self) -> bool {
-        self.intersection(other).next().is_none()
-    }
 }
 
 impl<T> Default for SortedSet<T> {

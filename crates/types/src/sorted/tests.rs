@@ -150,10 +150,7 @@ fn sets_are_compared_like_btree_sets() {
         let btree = |items: &[u8]| items.iter().copied().collect::<BTreeSet<u8>>();
         let (a, b, model_a, model_b) = (sorted(one), sorted(other), btree(one), btree(other));
         assert!(a.difference(&b).eq(model_a.difference(&model_b)), "{a:?} {b:?}");
-        assert!(a.intersection(&b).eq(model_a.intersection(&model_b)), "{a:?} {b:?}");
         assert!(a.range(2..4).eq(model_a.range(2..4)), "{a:?}");
-        assert_eq!(a.is_subset(&b), model_a.is_subset(&model_b), "{a:?} {b:?}");
-        assert_eq!(a.is_disjoint(&b), model_a.is_disjoint(&model_b), "{a:?} {b:?}");
         assert_eq!(a.cmp(&b), model_a.cmp(&model_b), "{a:?} {b:?}");
         assert_eq!(format!("{a:?}"), format!("{model_a:?}"));
     }
