@@ -59,10 +59,7 @@ pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer,
     if operator.controller.is_controller() {
         return here(operator, question).await;
     }
-    let group = operator.raft.quorum();
-    let leader = group.leader();
-    let leader = group.members().into_iter().find(|member| Some(member.id) == leader);
-    let Some(node) = leader.map(|leader| leader.peer.node) else {
+    let Some(node) = operator.raft.quorum().leader_node() else {
         let what = "there is no active controller at the moment";
         return Err(ApiError::new(Code::Unavailable, what)
             .hint("try again in a moment; see walrusctl raft status"));

@@ -26,9 +26,6 @@ pub fn of_self(operator: &Operator) -> NodeStats {
     let group = operator.raft.quorum();
     let metrics = operator.raft.metrics();
     let number = |value: &serde_json::Value| value.as_u64().unwrap_or(0);
-    let leader = group.leader().and_then(|leader| {
-        group.members().into_iter().find(|member| member.id == leader).map(|one| one.peer.node)
-    });
     let holders = |held: &PrunedHeld| held.holders.len() + held.unnamed;
     let ProcessFacts { resident_bytes, cpu_seconds, .. } = ProcessFacts::read();
     let of_disk = |space: disk::Space| DiskView {
@@ -43,7 +40,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         raft: RaftView {
             state: metrics["state"].as_str().unwrap_or("unknown").to_lowercase(),
             term: number(&metrics["current_term"]),
-            leader,
+            leader: group.leader_node(),
             last: number(&metrics["last_log_index"]),
             applied: metadata.applied(),
             committed: number(&metrics["cluster_committed"]["index"]),
@@ -61,7 +58,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
             writes: Some(writes(operator, &stats)),
             scrub: Some(operator.scrubs.view()),
         },
-        gc: Some(gc::vitals(operator, &stats.deletions, &metadata)),
+        gc: Some(gc::view(operator, &stats.deletions, &metadata)),
         disk: disk::space(operator).map(of_disk),
         resident_bytes,
         cpu_ms: cpu_seconds.map(milliseconds),

@@ -91,6 +91,12 @@ impl Quorum {
         self.raft.metrics().borrow_watched().current_leader
     }
 
+    /// The node that leads the quorum, if this node knows it.
+    pub fn leader_node(&self) -> Option<walrus_types::NodeId> {
+        let leader = self.leader()?;
+        self.members().into_iter().find(|member| member.id == leader).map(|member| member.peer.node)
+    }
+
     /// Time since a majority of the voters last acknowledged this leader, or `None` on other nodes.
     /// A leader that is cut off does not know that another node may have been elected.
     pub fn quorum_ack_age(&self) -> Option<Duration> {

@@ -3,16 +3,10 @@
 use serde_json::Value;
 use walrus_admin::raft::{RaftMember, RaftStatus};
 use walrus_metadata::Address;
-use walrus_types::{NodeId, StorageId};
+use walrus_types::StorageId;
 
 use super::nodes::shown;
 use crate::operator::Operator;
-
-/// The leader, if this node knows it.
-fn leader(group: &walrus_raft::Quorum) -> Option<NodeId> {
-    let leader = group.leader()?;
-    group.members().into_iter().find(|member| member.id == leader).map(|member| member.peer.node)
-}
 
 pub fn group(operator: &Operator) -> RaftStatus {
     let metrics = operator.raft.metrics();
@@ -35,7 +29,7 @@ pub fn group(operator: &Operator) -> RaftStatus {
         answered_by: operator.identity.node,
         state: metrics["state"].as_str().unwrap_or("unknown").to_lowercase(),
         term: number(&metrics["current_term"]),
-        leader: leader(&group),
+        leader: group.leader_node(),
         committed: number(&metrics["cluster_committed"]["index"]),
         last_log: number(&metrics["last_log_index"]),
         applied: operator.metadata().applied(),

@@ -117,7 +117,7 @@ impl Look {
     }
 
     /// The stats of all nodes.
-    pub fn vitals(&self, operator: &Operator) -> NodeStatsList {
+    pub fn node_stats(&self, operator: &Operator) -> NodeStatsList {
         let of = |entry: &NodeEntry| NodeStatsEntry {
             node: entry.node.node,
             vitals: entry.vitals.clone(),

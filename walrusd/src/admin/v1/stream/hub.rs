@@ -143,7 +143,7 @@ impl Hub {
     }
 
     /// A message with the stats of all nodes.
-    pub(super) async fn vitals(
+    pub(super) async fn node_stats(
         &self,
         operator: &Arc<Operator>,
         look: &Arc<Look>,
@@ -151,7 +151,7 @@ impl Hub {
     ) -> Result<Bytes, ApiError> {
         let (by, of, only_of) = (Arc::clone(operator), Arc::clone(look), only.clone());
         self.made((What::NodeStats(look.at, in_full), only.key()), move || {
-            let mut list = of.vitals(&by);
+            let mut list = of.node_stats(&by);
             only_of.of_vitals(&mut list);
             if !in_full {
                 list = list.in_short();

@@ -209,7 +209,7 @@ impl Watcher {
         match due {
             Due::Delta if snapshots => self.stage = Stage::Snapshot(self.look(operator).await?),
             Due::Delta => self.stage = Stage::Events,
-            Due::Stats => return self.vitals(operator).await,
+            Due::Stats => return self.node_stats(operator).await,
             Due::List(list) => {
                 self.pace.sent(due, now);
                 self.lists.begin(list, operator, self.hub.clone());
@@ -277,7 +277,7 @@ impl Watcher {
         Ok(Some(frame))
     }
 
-    async fn vitals(&mut self, operator: &Arc<Operator>) -> Result<Option<Bytes>, ApiError> {
+    async fn node_stats(&mut self, operator: &Arc<Operator>) -> Result<Option<Bytes>, ApiError> {
         let look = self.look(operator).await?;
         // The leader of the quorum and the progress of operations change without a new metadata
         // version.
@@ -292,6 +292,6 @@ impl Watcher {
             self.pace.sent_all(now);
         }
         self.pace.sent(Due::Stats, now);
-        self.hub.vitals(operator, &look, (&self.subscription.only, in_full)).await.map(Some)
+        self.hub.node_stats(operator, &look, (&self.subscription.only, in_full)).await.map(Some)
     }
 }
