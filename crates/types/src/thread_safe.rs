@@ -1,8 +1,7 @@
 //! Structs whose `Send` and `Sync` the compiler checks once.
 //!
-//! It derives both from the fields, and if a `dyn` or a `&'static` stands anywhere below them, it
-//! does not remember the result. So it visits all types of a node again for each task and each
-//! request handler that refers to the node.
+//! The compiler derives both from the fields, at each task and request handler that refers to a
+//! struct. For the large structs of a node that was half of the time that `walrusd` took to check.
 
 /// Defines a struct without generics, and implements `Send` and `Sync` for it.
 ///

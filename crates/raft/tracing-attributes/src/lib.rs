@@ -1,4 +1,4 @@
-//! Stands in for the crate of this name, with which openraft puts a span around 140 of its
+//! Stands in for the crate of this name, with which openraft puts a span around many of its
 //! functions. Walrus has no spans, and the code for these is slow to build.
 
 use proc_macro::TokenStream;

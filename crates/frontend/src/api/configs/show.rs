@@ -91,8 +91,8 @@ pub fn of_topic(frontend: &Frontend, set: &SortedMap<String, String>) -> Vec<Con
         node: frontend.topic_defaults(),
         built_in: &TopicConfig::defaults(&Config::default()),
     };
-    let told = |key: &str| *frontend.config.source(key) != ConfigSource::Default;
-    topic_entries(levels, told)
+    let is_set = |key: &str| *frontend.config.source(key) != ConfigSource::Default;
+    topic_entries(levels, is_set)
 }
 
 /// The sources of topic configs, highest precedence first.
@@ -103,7 +103,7 @@ struct Levels<'a> {
     built_in: &'a TopicConfig,
 }
 
-fn topic_entries(levels: Levels<'_>, told: impl Fn(&str) -> bool) -> Vec<ConfigView> {
+fn topic_entries(levels: Levels<'_>, is_set: impl Fn(&str) -> bool) -> Vec<ConfigView> {
     let Levels { set, node, built_in } = levels;
     let entries = ENTRIES.iter();
     let entries = entries.filter(|one| !one.is_of_some_versions || set.contains_key(one.name));
@@ -115,7 +115,7 @@ fn topic_entries(levels: Levels<'_>, told: impl Fn(&str) -> bool) -> Vec<ConfigV
         if set.contains_key(entry.name) {
             synonyms.push(synonym(entry.name, value.clone(), Source::Topic));
         }
-        if entry.setting.is_some_and(&told) {
+        if entry.setting.is_some_and(&is_set) {
             synonyms.push(synonym(broker_name, entry.default(node), Source::Node));
         }
         synonyms.push(synonym(broker_name, entry.default(built_in), Source::Default));
@@ -174,23 +174,23 @@ pub(super) fn of_node(
 
 /// A setting of the node.
 fn of_process(entry: KafkaEntry) -> ConfigView {
-    let told = entry.source != ConfigSource::Default;
+    let is_set = entry.source != ConfigSource::Default;
     let synonym =
         |value: &Option<String>, source| Synonym { name: entry.name, value: value.clone(), source };
     let mut synonyms = Vec::new();
-    if told {
+    if is_set {
         synonyms.push(synonym(&entry.value, Source::Node));
     }
     // `listeners` and `advertised.listeners` combine several settings and have no default.
-    if !told || entry.default.is_some() {
-        let value = if told { &entry.default } else { &entry.value };
+    if !is_set || entry.default.is_some() {
+        let value = if is_set { &entry.default } else { &entry.value };
         synonyms.push(synonym(value, Source::Default));
     }
     ConfigView {
         name: entry.name,
         value: entry.value.clone(),
         read_only: entry.read_only,
-        source: if told { Source::Node } else { Source::Default },
+        source: if is_set { Source::Node } else { Source::Default },
         kind: entry.kind.code(),
         doc: entry.documentation,
         synonyms,
@@ -244,12 +244,12 @@ fn fixed_entry(
 mod tests {
     use super::*;
 
-    fn shown(set: &[(&str, &str)], told: &[&str]) -> SortedMap<&'static str, ConfigView> {
+    fn shown(set: &[(&str, &str)], settings: &[&str]) -> SortedMap<&'static str, ConfigView> {
         let set = set.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let built_in = TopicConfig::defaults(&Config::default());
         let node = TopicConfig { retention_ms: 42, ..built_in };
         let levels = Levels { set: &set.collect(), node: &node, built_in: &built_in };
-        let entries = topic_entries(levels, |key| told.contains(&key));
+        let entries = topic_entries(levels, |key| settings.contains(&key));
         entries.into_iter().map(|entry| (entry.name, entry)).collect()
     }
 
@@ -266,19 +266,20 @@ mod tests {
 
     #[test]
     fn the_source_is_the_level_that_set_the_value() {
-        let retention = |set: &[(&str, &str)], told: &[&str]| {
-            let entry = shown(set, told).remove("retention.ms").unwrap();
-            let told_at: Vec<_> = entry.synonyms.iter().map(|one| (one.name, one.source)).collect();
-            assert_eq!(entry.source, told_at[0].1);
-            (entry.value.unwrap(), told_at)
+        let retention = |set: &[(&str, &str)], settings: &[&str]| {
+            let entry = shown(set, settings).remove("retention.ms").unwrap();
+            let synonyms: Vec<_> =
+                entry.synonyms.iter().map(|one| (one.name, one.source)).collect();
+            assert_eq!(entry.source, synonyms[0].1);
+            (entry.value.unwrap(), synonyms)
         };
         let topic = ("retention.ms", Source::Topic);
         let node = ("log.retention.ms", Source::Node);
         let default = ("log.retention.ms", Source::Default);
-        let told = &["topics.retention-ms"][..];
+        let settings = &["topics.retention-ms"][..];
         let set = &[("retention.ms", "7")][..];
-        assert_eq!(retention(&[], told), ("42".into(), vec![node, default]));
-        assert_eq!(retention(set, told), ("7".into(), vec![topic, node, default]));
+        assert_eq!(retention(&[], settings), ("42".into(), vec![node, default]));
+        assert_eq!(retention(set, settings), ("7".into(), vec![topic, node, default]));
         assert_eq!(retention(set, &[]), ("7".into(), vec![topic, default]));
     }
 
