@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use walrus_background::controller::broker_cluster::RollHandler;
 use walrus_broker::{
     Broker, Parts,
     clock::{Clock, Timekeeper},
-    controller::{ControllerState, broker_cluster::RollHandler},
+    controller::ControllerState,
     counters::Metrics,
     lease::Lease,
     partition::{

@@ -5,8 +5,8 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use walrus_admin::{ApiError, Code};
+use walrus_background::compaction;
 use walrus_broker::{
-    compaction,
     peer::PeerIdentity,
     peer_node::RpcHandler,
     rpc::{self, Answer, NodeRequest},

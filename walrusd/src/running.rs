@@ -63,7 +63,7 @@ impl Running {
         let clients = clients.open()?;
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
-        walrus_broker::background::start(&operator.broker, &tasks);
+        walrus_background::start(&operator.broker, &tasks);
         operator.frontend.start_tasks(&tasks);
         walrus_operator::background::start(&operator);
         tasks.spawn("hanging transactions", transactions::run(Arc::clone(&operator)));

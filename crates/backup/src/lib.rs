@@ -1,5 +1,5 @@
 //! Decides what goes to the bucket, what leaves it, and what a restore gets back. No clock, no
-//! sockets, no files: `crates/broker/src/backup` and `walrusd/src/bucket` carry it out.
+//! sockets, no files: `crates/background/src/backup` and `walrusd/src/bucket` carry it out.
 //!
 //! [`names`] has the layout of the bucket, [`object`] and [`tail`] the formats. [`upload`] decides
 //! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back,

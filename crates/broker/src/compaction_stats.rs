@@ -36,7 +36,7 @@ struct Due {
 
 impl Compactions {
     /// These partitions are due now, and no others.
-    pub(crate) fn queue<'a>(&self, due: impl Iterator<Item = (&'a Arc<str>, TopicPartition)>) {
+    pub fn queue<'a>(&self, due: impl Iterator<Item = (&'a Arc<str>, TopicPartition)>) {
         let mut state = self.0.lock();
         let mut before = std::mem::take(&mut state.due);
         let new = |topic: &Arc<str>| Due {
@@ -49,17 +49,17 @@ impl Compactions {
     }
 
     /// Whether the last run of a partition failed a moment ago.
-    pub(crate) fn pauses(&self, id: TopicPartition) -> bool {
+    pub fn pauses(&self, id: TopicPartition) -> bool {
         let state = self.0.lock();
         let failure = state.due.get(&id).and_then(|due| due.failure.as_ref());
         failure.is_some_and(|(_, at, pause)| at.elapsed() < *pause)
     }
 
-    pub(crate) fn begin(&self, id: TopicPartition, bytes: u64) {
+    pub fn begin(&self, id: TopicPartition, bytes: u64) {
         self.0.lock().running = Some((id, bytes, 0));
     }
 
-    pub(crate) fn read(&self, bytes: usize) {
+    pub fn read(&self, bytes: usize) {
         let (mut state, bytes) = (self.0.lock(), u64::try_from(bytes).expect("a length fits"));
         state.read_bytes += bytes;
         if let Some((_, _, done)) = &mut state.running {
@@ -68,7 +68,7 @@ impl Compactions {
     }
 
     /// The partition is not due any more. `saved_bytes` is `None` if there was no run.
-    pub(crate) fn done(&self, id: TopicPartition, saved_bytes: Option<u64>) {
+    pub fn done(&self, id: TopicPartition, saved_bytes: Option<u64>) {
         let mut state = self.0.lock();
         state.due.remove(&id);
         state.running = None;
@@ -77,7 +77,7 @@ impl Compactions {
     }
 
     /// The partition has to wait. Returns whether the reason is new.
-    pub(crate) fn failed(&self, id: TopicPartition, why: String) -> bool {
+    pub fn failed(&self, id: TopicPartition, why: String) -> bool {
         let mut state = self.0.lock();
         state.failures += u64::from(state.running.take().is_some());
         let Some(due) = state.due.get_mut(&id) else { return true };

@@ -137,7 +137,7 @@ mod tests {
     use walrus_metadata::{Command, NodeChange, SetNodeState};
 
     use super::*;
-    use crate::controller::fake;
+    use walrus_testing::metadata as fake;
 
     #[test]
     fn a_node_is_seen_with_its_standing_its_loads_and_its_silence() {

@@ -20,6 +20,7 @@ use walrus_replication::Refusal;
 use walrus_types::ClusterId;
 
 use crate::{
+    controller::ControllerState,
     peer::{
         append::{AnswerMessage, AppendAnswer, AppendMessage},
         frame::Subject,
@@ -73,6 +74,16 @@ pub trait Heartbeats: Send + Sync + 'static {
 
     /// The control connection of a broker ended.
     fn peer_ended(&self, from: PeerIdentity);
+}
+
+impl Heartbeats for ControllerState {
+    fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes {
+        self.heartbeat(from, bytes)
+    }
+
+    fn peer_ended(&self, from: PeerIdentity) {
+        self.peer_ended(from);
+    }
 }
 
 /// Handles roll requests of the controller.

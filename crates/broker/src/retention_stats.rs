@@ -38,12 +38,12 @@ impl RetentionStats {
         }
     }
 
-    pub(crate) fn look(&self, now: UptimeMs) -> Option<RetentionLook> {
+    pub fn look(&self, now: UptimeMs) -> Option<RetentionLook> {
         let (at, look) = self.0.lock().look.clone()?;
         Some(RetentionLook { ago_ms: now.since(at), ..RetentionLook::clone(&look) })
     }
 
-    pub(crate) fn freed_bytes_per_s(&self, freed_bytes: u64, now: UptimeMs) -> Option<u64> {
+    pub fn freed_bytes_per_s(&self, freed_bytes: u64, now: UptimeMs) -> Option<u64> {
         let (at, before) = *self.0.lock().samples.front()?;
         let span = now.since(at);
         let freed = u128::from(freed_bytes.saturating_sub(before)) * 1_000;

@@ -14,12 +14,12 @@ pub struct Scrubs {
 }
 
 impl Scrubs {
-    pub(crate) fn count(&self, change: impl FnOnce(&mut ScrubView)) {
+    pub fn count(&self, change: impl FnOnce(&mut ScrubView)) {
         change(&mut self.found.lock().0);
     }
 
     /// Sets or ends the damage of a segment. Returns whether it was known as damaged.
-    pub(crate) fn set(&self, id: SegmentId, damage: Option<DamagedSegment>) -> bool {
+    pub fn set(&self, id: SegmentId, damage: Option<DamagedSegment>) -> bool {
         let damaged = &mut self.found.lock().1;
         let was_known = damaged.remove(&id).is_some();
         damaged.extend(damage.filter(|_| damaged.len() < DAMAGED_MAX).map(|damage| (id, damage)));
@@ -27,18 +27,18 @@ impl Scrubs {
     }
 
     /// Has a segment checked soon, because its digest was wrong.
-    pub(crate) fn suspect(&self, id: SegmentId) {
+    pub fn suspect(&self, id: SegmentId) {
         let mut suspects = self.suspects.lock();
         if suspects.len() < DAMAGED_MAX {
             suspects.insert(id);
         }
     }
 
-    pub(crate) fn take_suspects(&self) -> SortedSet<SegmentId> {
+    pub fn take_suspects(&self) -> SortedSet<SegmentId> {
         std::mem::take(&mut self.suspects.lock())
     }
 
-    pub(crate) fn damaged_ids(&self) -> Vec<SegmentId> {
+    pub fn damaged_ids(&self) -> Vec<SegmentId> {
         self.found.lock().1.keys().copied().collect()
     }
 

@@ -8,7 +8,8 @@ use walrus_admin::snapshot::{
     BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView, WalView,
     WritesView,
 };
-use walrus_broker::{disk, gc, process::ProcessFacts};
+use walrus_background::gc;
+use walrus_broker::{disk, process::ProcessFacts};
 use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,

@@ -10,6 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, stream};
+use walrus_background::backup::{common::blocking, placed, writer::ObjectWriter};
 use walrus_backup::{
     footer::Damage,
     names::ObjectName,
@@ -17,11 +18,7 @@ use walrus_backup::{
     restore::{Adoption, Plan},
     tail::Piece,
 };
-use walrus_broker::{
-    Broker,
-    archive::ArchiveError,
-    backup::{common::blocking, placed, writer::ObjectWriter},
-};
+use walrus_broker::{Broker, archive::ArchiveError};
 use walrus_bucket::Part;
 use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
 use walrus_operator::bucket_tasks::Task;

@@ -7,9 +7,9 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use walrus_admin::{Code, event::Severity};
+use walrus_background::backup::common::propose;
 use walrus_broker::{
     archive::{ArchiveError, claims},
-    backup::common::propose,
     node_events,
     rpc::NodeRequest,
 };

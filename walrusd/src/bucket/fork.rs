@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use walrus_admin::Code;
+use walrus_background::backup::{self, common::propose, contents};
 use walrus_backup::restore::Adoption;
 use walrus_broker::{
     Broker, INTERNAL_TOPICS,
     archive::{ArchiveError, claims},
-    backup::{self, common::propose, contents},
 };
 use walrus_metadata::{BucketChange, Metadata, Topic};
 use walrus_operator::bucket_tasks::{Failed, Task};

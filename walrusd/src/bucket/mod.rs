@@ -1,4 +1,4 @@
-//! What operators do with the bucket. The uploads are in `walrus_broker::backup`.
+//! What operators do with the bucket. The uploads are in `walrus_background::backup`.
 //!
 //! | file | |
 //! |---|---|

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use walrus_admin::{Code, event::Severity};
+use walrus_background::backup::{common::propose, contents, placed};
 use walrus_backup::{
     follow,
     names::{self, Object},
@@ -15,7 +16,6 @@ use walrus_backup::{
 use walrus_broker::{
     INTERNAL_TOPICS, TRANSACTIONS_TOPIC,
     archive::{ArchiveError, claims},
-    backup::{common::propose, contents, placed},
     node_events,
 };
 use walrus_bucket::{Bucket, BucketError};

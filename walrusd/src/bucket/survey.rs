@@ -7,15 +7,13 @@ use walrus_admin::{
     Code,
     bucket::{RestorePlan, RestoredPartition, RestoredTopic},
 };
+use walrus_background::backup::contents;
 use walrus_backup::{
     names::{Area, Object, ObjectName},
     object::Footer,
     restore::{Holdings, Plan},
 };
-use walrus_broker::{
-    archive::{ArchiveError, read_end},
-    backup::contents,
-};
+use walrus_broker::archive::{ArchiveError, read_end};
 use walrus_bucket::{Bucket, BucketError, Listed};
 use walrus_metadata::{Metadata, Topic};
 use walrus_operator::bucket_tasks::{Failed, Task};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use tokio::time::Instant;
 use walrus_admin::Code;
+use walrus_background::backup::common::propose;
 use walrus_backup::{
     footer::Damage,
     names::{Object, ObjectName},
@@ -13,7 +14,6 @@ use walrus_backup::{
 use walrus_broker::{
     Broker,
     archive::{self, ArchiveError},
-    backup::common::propose,
 };
 use walrus_bucket::{Bucket, Part};
 use walrus_metadata::{BucketChange, BucketRefusal};

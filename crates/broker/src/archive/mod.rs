@@ -1,7 +1,7 @@
 //! This broker's access to the cluster's bucket, and reads of the segments in it.
 //!
 //! `read.rs` reads through the cache of `cache.rs`. `claims.rs` checks that the cluster may still
-//! write. What writes is in `crate::backup`.
+//! write. What writes is in `walrus_background::backup`.
 
 mod cache;
 pub mod claims;
@@ -39,7 +39,7 @@ pub struct Archive {
     problems: Mutex<SortedMap<&'static str, String>>,
     /// For partitions of `__consumer_offsets`: where a rewritten state begins and ends. The log
     /// before it is deleted when the bucket has it.
-    pub(crate) rewritten: Mutex<SortedMap<TopicPartition, (Offset, Offset)>>,
+    pub rewritten: Mutex<SortedMap<TopicPartition, (Offset, Offset)>>,
 }
 
 impl Archive {
@@ -82,12 +82,12 @@ impl Archive {
         Ok(self.opened.lock().insert(bucket).clone())
     }
 
-    pub(crate) fn count(&self, change: impl FnOnce(&mut BucketView)) {
+    pub fn count(&self, change: impl FnOnce(&mut BucketView)) {
         change(&mut self.view.lock());
     }
 
     /// Records how a kind of write has ended, and logs when it begins to fail or works again.
-    pub(crate) fn report<T>(&self, what: &'static str, result: &Result<T, ArchiveError>) {
+    pub fn report<T>(&self, what: &'static str, result: &Result<T, ArchiveError>) {
         let mut problems = self.problems.lock();
         match result {
             Ok(_) if problems.remove(what).is_some() => tracing::info!("{what} work again"),

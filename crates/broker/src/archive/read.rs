@@ -109,7 +109,7 @@ impl Reader {
     }
 
     /// The cache gives way to producers. May block on the disk.
-    pub(crate) fn set_disk_full(&self, is_full: bool) {
+    pub fn set_disk_full(&self, is_full: bool) {
         self.is_disk_full.store(is_full, Ordering::Relaxed);
         if is_full { self.on_disk.clear() } else { self.in_memory.clear() }
     }

@@ -1,7 +1,7 @@
 //! The interface between the controller and the rest of the broker: receives heartbeats, and
 //! returns what the controller last reported.
 //!
-//! Owns the [`Watch`] while this broker is the controller; `term.rs` acts on its results.
+//! Owns the [`Watch`] while this broker is the controller; `walrus-background` acts on its results.
 
 mod disks;
 
@@ -68,9 +68,9 @@ pub struct ControllerState {
 
 /// A confirmed plan; `answer` reports whether it is carried out.
 #[derive(Debug)]
-pub(super) struct Agreed {
-    pub(super) plan: UnsafePlan,
-    pub(super) answer: oneshot::Sender<Result<(), UnsafeRefusal>>,
+pub struct Agreed {
+    pub plan: UnsafePlan,
+    pub answer: oneshot::Sender<Result<(), UnsafeRefusal>>,
 }
 
 /// Lagging followers: `own` of the partitions that this broker leads, `shown` of all partitions.
@@ -129,7 +129,7 @@ impl ControllerState {
     }
 
     /// Like [`ControllerState::heartbeat`], for a decoded message at a given time.
-    pub(super) fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
+    pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
         let BeatRequest { node, beat, lag } = request;
         let mut active = self.active.lock();
         let Some(ActiveTerm { term, watch, board, quorum_until }) = active.as_mut() else {
@@ -242,11 +242,7 @@ impl ControllerState {
 
     /// The lagging followers for the next heartbeat. `look` finds those of the partitions that this
     /// broker leads; it is called from time to time.
-    pub(super) fn tell_lag(
-        &self,
-        now: UptimeMs,
-        look: impl FnOnce() -> Vec<OutOfSync>,
-    ) -> LagReport {
+    pub fn tell_lag(&self, now: UptimeMs, look: impl FnOnce() -> Vec<OutOfSync>) -> LagReport {
         if self.lag.lock().own.is_due(now) {
             let behind = look();
             self.lag.lock().own.update(behind, now);
@@ -262,7 +258,7 @@ impl ControllerState {
 
     /// This broker becomes the controller. `before` is the previous one, with the milliseconds for
     /// which it has certainly not extended a lease.
-    pub(super) fn begin(&self, term: u64, before: Option<(NodeId, u64)>, now: UptimeMs) {
+    pub fn begin(&self, term: u64, before: Option<(NodeId, u64)>, now: UptimeMs) {
         let watch = Watch::take_over(LeaseTimes::default(), now);
         let watch = match before {
             Some((node, silent_ms)) => watch.after(node, silent_ms),
@@ -273,31 +269,31 @@ impl ControllerState {
     }
 
     /// A majority of voters has answered: until then there is no other controller.
-    pub(super) fn quorum_until(&self, until: UptimeMs) {
+    pub fn quorum_until(&self, until: UptimeMs) {
         if let Some(active) = self.active.lock().as_mut() {
             active.quorum_until = until;
         }
     }
 
     /// This broker is no longer the controller.
-    pub(super) fn end(&self) {
+    pub fn end(&self) {
         *self.active.lock() = None;
         self.blocked.lock().clear();
         self.agreed.lock().clear();
     }
 
     /// Waits until a connection from another broker ends.
-    pub(super) async fn a_peer_ended(&self) {
+    pub async fn a_peer_ended(&self) {
         self.bell.notified().await;
     }
 
     /// Brokers whose connection ended and whose state is not known since.
-    pub(super) fn ended(&self) -> Vec<(NodeId, BrokerEpoch)> {
+    pub fn ended(&self) -> Vec<(NodeId, BrokerEpoch)> {
         self.ended.lock().iter().map(|(node, broker_epoch)| (*node, *broker_epoch)).collect()
     }
 
     /// Ends the check of a broker from [`ControllerState::ended`].
-    pub(super) fn settled(&self, node: NodeId, broker_epoch: BrokerEpoch) {
+    pub fn settled(&self, node: NodeId, broker_epoch: BrokerEpoch) {
         let mut ended = self.ended.lock();
         if ended.get(&node) == Some(&broker_epoch) {
             ended.remove(&node);
@@ -305,7 +301,7 @@ impl ControllerState {
     }
 
     /// Updates the watch with the brokers of the metadata.
-    pub(super) fn review(&self, metadata: &Metadata, now: UptimeMs) {
+    pub fn review(&self, metadata: &Metadata, now: UptimeMs) {
         let mut active = self.active.lock();
         let Some(ActiveTerm { watch, board, .. }) = active.as_mut() else { return };
         board.retain(|id, broker_epoch| {
@@ -329,7 +325,7 @@ impl ControllerState {
     /// The brokers to fence now. A controller without a majority of voters receives no heartbeats,
     /// although the others are alive: it fences nobody. After such a gap the watch starts to count
     /// again.
-    pub(super) fn tick(&self, now: UptimeMs) -> Vec<Fence> {
+    pub fn tick(&self, now: UptimeMs) -> Vec<Fence> {
         match self.active.lock().as_mut() {
             Some(active) if now <= active.quorum_until => active.watch.tick(now),
             _ => Vec::new(),
@@ -337,7 +333,7 @@ impl ControllerState {
     }
 
     /// The process of that broker is gone. Returns its fence, if it was not fenced yet.
-    pub(super) fn process_gone(
+    pub fn process_gone(
         &self,
         (node, broker_epoch): (NodeId, BrokerEpoch),
         now: UptimeMs,
@@ -346,7 +342,7 @@ impl ControllerState {
     }
 
     /// Whether this broker, the controller, receives heartbeats of `node`.
-    pub(super) fn hears(&self, node: NodeId, now: UptimeMs) -> bool {
+    pub fn hears(&self, node: NodeId, now: UptimeMs) -> bool {
         let active = self.active.lock();
         active.as_ref().is_some_and(|active| {
             active.watch.last_beat(node).is_some_and(|beat| beat.applied > 0)
@@ -355,7 +351,7 @@ impl ControllerState {
     }
 
     /// The brokers as input for placement.
-    pub(super) fn nodes(
+    pub fn nodes(
         &self,
         metadata: &Metadata,
         held: &SortedMap<NodeId, u32>,
@@ -368,18 +364,18 @@ impl ControllerState {
     }
 
     /// The seal of a segment needs missing replicas.
-    pub(super) fn is_blocked(&self, plan: UnsafePlan) {
+    pub fn is_blocked(&self, plan: UnsafePlan) {
         self.blocked.lock().insert(plan.blocked.segment, plan);
     }
 
     /// Takes the confirmed plans for these segments.
-    pub(super) fn take_agreed(&self, of: &SortedSet<SegmentId>) -> Vec<Agreed> {
+    pub fn take_agreed(&self, of: &SortedSet<SegmentId>) -> Vec<Agreed> {
         let mut agreed = self.agreed.lock();
         of.iter().filter_map(|id| agreed.remove(id)).collect()
     }
 
     /// The segment is sealed, or its topic was deleted.
-    pub(super) fn is_sealed(&self, segment: SegmentId) {
+    pub fn is_sealed(&self, segment: SegmentId) {
         self.blocked.lock().remove(&segment);
         self.agreed.lock().remove(&segment);
     }

@@ -23,11 +23,11 @@ pub enum PeerError {
 }
 
 impl PeerError {
-    pub(crate) fn not_ready(why: impl Display) -> Self {
+    pub fn not_ready(why: impl Display) -> Self {
         Self::NotReady(why.to_string())
     }
 
-    pub(crate) fn failed(why: impl Display) -> Self {
+    pub fn failed(why: impl Display) -> Self {
         Self::Failed(why.to_string())
     }
 }

@@ -307,23 +307,23 @@ pub(super) fn peer_address(metadata: &Metadata, member: ReplicaId) -> Option<Pee
 }
 
 /// Limits the rate of a copy.
-pub(crate) struct Pace {
+pub struct Pace {
     bytes_per_second: u64,
     /// When the bytes so far are paid for at this rate.
     due: Instant,
 }
 
 impl Pace {
-    pub(crate) fn new(bytes_per_second: u64) -> Self {
+    pub fn new(bytes_per_second: u64) -> Self {
         Self { bytes_per_second: bytes_per_second.max(1), due: Instant::now() }
     }
 
-    pub(crate) fn set_rate(&mut self, bytes_per_second: u64) {
+    pub fn set_rate(&mut self, bytes_per_second: u64) {
         self.bytes_per_second = bytes_per_second.max(1);
     }
 
     /// Waits after `bytes` until the rate allows more.
-    pub(crate) async fn passed(&mut self, bytes: usize) {
+    pub async fn passed(&mut self, bytes: usize) {
         let bytes = u64::try_from(bytes).expect("a length fits");
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         // Time without reads is not saved up for a burst.

@@ -53,11 +53,10 @@ use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 use crate::{archive::Archive, counters::Metrics, peer::PeerError};
 
 pub use consumers::Follower;
-pub(crate) use copy::Pace;
-pub use copy::{Linked, Sources};
+pub use copy::{Linked, Pace, Sources};
 pub use open::OpenError;
 pub use revision::Piece;
-pub(crate) use scrub::Scrubbed;
+pub use scrub::Scrubbed;
 
 /// How long a request waits for the metadata that it needs.
 const METADATA_PATIENCE: Duration = Duration::from_secs(5);

@@ -25,7 +25,7 @@ const OTHER_DIGEST: &str = "its copy has another digest";
 
 /// The result of a check. The offsets reach from the first damaged one to the end of the last.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Scrubbed {
+pub enum Scrubbed {
     Intact,
     Healed {
         offsets: Range<Offset>,
@@ -43,7 +43,7 @@ pub(crate) enum Scrubbed {
 
 /// Where intact batches come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Source {
+pub enum Source {
     Replica(ReplicaId),
     Bucket(Object),
 }
@@ -61,7 +61,7 @@ impl fmt::Display for Source {
 type Read<'a> = &'a (dyn Fn(u64) + Sync);
 
 impl Replicas {
-    pub(crate) async fn scrub(
+    pub async fn scrub(
         self: &Arc<Self>,
         id: SegmentId,
         pace: &mut Pace,

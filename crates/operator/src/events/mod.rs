@@ -23,7 +23,8 @@ pub use self::{
     log::{EVENTS_MAX, Log},
     ring::Page,
 };
-use walrus_broker::{controller::monitor, tasks};
+use walrus_background::controller::monitor;
+use walrus_broker::tasks;
 
 use crate::operator::Operator;
 

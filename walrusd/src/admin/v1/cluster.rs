@@ -12,12 +12,12 @@ use walrus_admin::{
     features::{ClusterFeatures, FinishRequest},
     health::{ClusterHealth, NodeCheck, judge},
 };
-use walrus_broker::{gc, tasks};
+use walrus_background::gc;
+use walrus_broker::tasks;
 use walrus_config::HostPort;
 use walrus_metadata::FeatureLevel;
-use walrus_operator::held;
 use walrus_operator::{
-    Operator,
+    Operator, held,
     operations::{census_of, refusal::broken_off},
     views::{
         nodes::{self, admin_address},

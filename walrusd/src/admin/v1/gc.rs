@@ -7,10 +7,10 @@ use walrus_admin::{
     gc::{GcStatus, NodeGc, ResumeRequest, Resumed},
     snapshot::NodeStats,
 };
-use walrus_broker::{gc, node_events, tasks};
+use walrus_background::gc;
+use walrus_broker::{node_events, tasks};
 use walrus_metadata::NodeState;
-use walrus_operator::node_stats::of_self;
-use walrus_operator::{Operator, operations::refusal::broken_off};
+use walrus_operator::{Operator, node_stats::of_self, operations::refusal::broken_off};
 use walrus_types::NodeId;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};

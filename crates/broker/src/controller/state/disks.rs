@@ -11,17 +11,12 @@ use crate::nodes::NodeReports;
 impl ControllerState {
     /// Whether the disk counts as full. `room` is what producers may still append before they reach
     /// the reserve.
-    pub(in crate::controller) fn disk_is_full(
-        &self,
-        room: u64,
-        reserve: u64,
-        now: UptimeMs,
-    ) -> bool {
+    pub fn disk_is_full(&self, room: u64, reserve: u64, now: UptimeMs) -> bool {
         self.disk.lock().look(room, reserve, now)
     }
 
     /// Brokers that should not lead partitions, because their disks are full or slow.
-    pub(in crate::controller) fn troubled_disks(&self, now: UptimeMs) -> SortedSet<NodeId> {
+    pub fn troubled_disks(&self, now: UptimeMs) -> SortedSet<NodeId> {
         let active = self.active.lock();
         let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return SortedSet::new() };
         let NodeReports { full_disks, slow_disks, .. } = heard(watch, now);
@@ -29,11 +24,7 @@ impl ControllerState {
     }
 
     /// The fence of a broker whose flush hangs, if every partition can continue without it.
-    pub(in crate::controller) fn stuck_disk(
-        &self,
-        metadata: &Metadata,
-        now: UptimeMs,
-    ) -> Option<Fence> {
+    pub fn stuck_disk(&self, metadata: &Metadata, now: UptimeMs) -> Option<Fence> {
         let mut active = self.active.lock();
         let watch = match active.as_mut() {
             Some(active) if now <= active.quorum_until => &mut active.watch,
@@ -51,10 +42,10 @@ impl ControllerState {
 #[cfg(test)]
 mod tests {
     use walrus_controller::liveness::Heartbeat;
+    use walrus_testing::metadata as fake;
 
     use super::*;
     use crate::controller::{
-        fake,
         messages::BeatRequest,
         state::tests::{active_controller, beat},
     };

@@ -3,7 +3,7 @@ use walrus_metadata::FeatureLevel;
 use walrus_types::{Epoch, StorageId};
 
 use super::*;
-use crate::controller::fake;
+use walrus_testing::metadata as fake;
 
 fn state() -> Arc<ControllerState> {
     ControllerState::new(NodeId(1), Clock::start())

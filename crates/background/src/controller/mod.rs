@@ -1,0 +1,29 @@
+//! The background work of a broker, and the controller while this broker leads the metadata quorum.
+//!
+//! [`apply_metadata`] applies metadata changes to partitions and files (a deleted topic, an expired
+//! segment, a changed setting). [`monitor`] checks sizes, ages and retention, and proposes rolls
+//! and deletions. `walrus-controller` and `walrus-metadata` decide.
+//!
+//! ```text
+//!  every broker        heartbeat ─────────> state ── Watch ──┐
+//!  the controller      term: fences, metadata quorum       <─┘
+//!                        ├── seal: the open segments of each fenced broker ── rolls
+//!                        └── repair: missing replicas of sealed segments
+//! ```
+//!
+//! [`cluster`] is what the controller needs from outside. Its state and its messages are in
+//! [`walrus_broker::controller`].
+
+pub mod apply_metadata;
+pub mod balance;
+pub mod broker_cluster;
+pub mod cluster;
+#[cfg(test)]
+pub(crate) mod fake;
+pub mod heartbeat;
+pub mod monitor;
+pub mod quorum;
+pub mod repair;
+pub mod rolls;
+mod seal;
+pub mod term;
