@@ -5,8 +5,14 @@ use std::{fmt, iter, str::FromStr};
 use tracing_subscriber::filter::{ParseError, Targets};
 
 /// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
-const PARTS: [&str; 5] =
-    ["walrus_config", "walrus_broker", "walrus_background", "walrus_frontend", "walrus_operator"];
+const PARTS: [&str; 6] = [
+    "walrus_config",
+    "walrus_broker",
+    "walrus_background",
+    "walrus_frontend",
+    "walrus_kafka_admin",
+    "walrus_operator",
+];
 
 /// Selects log lines by level and module, in the syntax of `RUST_LOG`.
 #[derive(Debug, Clone, PartialEq, Eq)]

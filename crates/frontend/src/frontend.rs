@@ -29,6 +29,7 @@ use walrus_wire::{Api, frame::FrameLimits, kafka_protocol::error::ResponseError}
 use crate::{
     access::{Access, Authorizer},
     api::{
+        AdminRequests,
         failed_nodes::ControllerAge,
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
@@ -121,6 +122,7 @@ walrus_types::thread_safe! {
         pub searches: Semaphore,
         /// The identity provider of logins with a token.
         pub provider: Arc<Provider>,
+        pub(crate) admin_requests: AdminRequests,
         fetch_budget: Arc<Semaphore>,
         request_bytes_max: usize,
         /// Indexed by [`ListenerId`].
@@ -146,6 +148,7 @@ impl Frontend {
         broker: Arc<Broker>,
         tls: Option<Arc<Acceptor>>,
         provider: Arc<Provider>,
+        admin_requests: AdminRequests,
     ) -> Arc<Self> {
         let memory = &broker.config.memory;
         let request_bytes = usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX);
@@ -175,6 +178,7 @@ impl Frontend {
             request_bytes_max: request_bytes,
             tls,
             provider,
+            admin_requests,
             listeners: broker.config.client_listeners(),
             operators: OnceLock::new(),
             broker,

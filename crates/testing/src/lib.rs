@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on ends here")]
 
+pub mod cluster;
 pub mod docs;
 pub mod metadata;
 pub mod seeds;

@@ -22,5 +22,5 @@ pub mod text;
 pub mod versions;
 
 pub use kafka_protocol;
-pub use request::{AdminBody, Body, Request, RequestError, decode};
+pub use request::{AdminBody, Body, CheckedBody, Request, RequestError, ToolBody, decode};
 pub use versions::Api;

@@ -160,29 +160,68 @@ fn read<T: Decodable>(mut body: Bytes, version: i16) -> Result<T, Malformed> {
     Ok(decoded)
 }
 
+/// The body of a request of Kafka's Admin client. Its lengths are checked, its values are not.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CheckedBody {
+    api: Api,
+    version: i16,
+    bytes: Bytes,
+}
+
 /// Generates the enums of bodies and their decoding, from one line for each [`Api`].
 macro_rules! bodies {
-    ($($api:ident($request:ident)),+; $($tool:ident($asked:ident)),+) => {
-        /// The body of a request. There is one variant for each [`Api`], so that the compiler checks
-        /// that each one is handled.
+    (
+        $($api:ident($request:ident)),+;
+        $($admin:ident($admin_request:ident)),+;
+        $($tool:ident($tool_request:ident)),+
+    ) => {
+        /// The body of a request. There is one variant for each [`Api`], here or in [`AdminBody`],
+        /// so that the compiler checks that each one is handled.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Body {
             $($api($request),)+
-            /// A request of administration tools.
-            Admin(AdminBody),
+            /// A request of Kafka's Admin client.
+            Admin(CheckedBody),
         }
 
-        /// The body of a request that administration tools send, but producers and consumers do not.
+        /// The body of a request that producers and consumers do not send.
         #[derive(Debug, Clone, PartialEq)]
         pub enum AdminBody {
-            $($tool($asked),)+
+            $($admin($admin_request),)+
+            Tool(ToolBody),
         }
 
-        fn decode_body(api: Api, version: i16, body: Bytes) -> Result<Body, Malformed> {
+        /// The body of such a request that only administration tools send.
+        #[derive(Debug, Clone, PartialEq)]
+        pub enum ToolBody {
+            $($tool($tool_request),)+
+        }
+
+        fn decode_body(api: Api, version: i16, bytes: Bytes) -> Result<Body, Malformed> {
             Ok(match api {
-                $(Api::$api => Body::$api(read(body, version)?),)+
-                $(Api::$tool => Body::Admin(AdminBody::$tool(read(body, version)?)),)+
+                $(Api::$api => Body::$api(read(bytes, version)?),)+
+                $(| Api::$admin)+ $(| Api::$tool)+ => {
+                    Body::Admin(CheckedBody { api, version, bytes })
+                }
             })
+        }
+
+        impl CheckedBody {
+            /// Decodes the values.
+            ///
+            /// # Errors
+            /// [`RequestError::Malformed`] for a value such as a string that is not UTF-8.
+            // Inline, so that the caller's crate compiles these decoders, with less optimisation.
+            #[inline]
+            pub fn decode(self) -> Result<AdminBody, RequestError> {
+                let Self { api, version, bytes } = self;
+                let body = match api {
+                    $(Api::$admin => read(bytes, version).map(AdminBody::$admin),)+
+                    $(Api::$tool => read(bytes, version).map(ToolBody::$tool).map(AdminBody::Tool),)+
+                    _ => return Err(RequestError::UnknownKey { key: api.key(), version }),
+                };
+                body.map_err(|why| RequestError::Malformed { api, version, why })
+            }
         }
     };
 }
@@ -199,27 +238,28 @@ bodies! {
     Heartbeat(HeartbeatRequest),
     LeaveGroup(LeaveGroupRequest),
     SyncGroup(SyncGroupRequest),
-    DescribeGroups(DescribeGroupsRequest),
-    ListGroups(ListGroupsRequest),
     ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest),
-    ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
-    DeleteGroups(DeleteGroupsRequest),
-    OffsetDelete(OffsetDeleteRequest),
     SaslHandshake(SaslHandshakeRequest),
     SaslAuthenticate(SaslAuthenticateRequest),
     ApiVersions(ApiVersionsRequest),
-    CreateTopics(CreateTopicsRequest),
-    DeleteTopics(DeleteTopicsRequest),
-    DeleteRecords(DeleteRecordsRequest),
     InitProducerId(InitProducerIdRequest),
     AddPartitionsToTxn(AddPartitionsToTxnRequest),
     AddOffsetsToTxn(AddOffsetsToTxnRequest),
     EndTxn(EndTxnRequest),
     TxnOffsetCommit(TxnOffsetCommitRequest),
-    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest),
+    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest);
+
+    DescribeGroups(DescribeGroupsRequest),
+    ListGroups(ListGroupsRequest),
+    ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
+    DeleteGroups(DeleteGroupsRequest),
+    OffsetDelete(OffsetDeleteRequest),
+    CreateTopics(CreateTopicsRequest),
+    DeleteTopics(DeleteTopicsRequest),
+    CreatePartitions(CreatePartitionsRequest),
+    DeleteRecords(DeleteRecordsRequest),
     DescribeConfigs(DescribeConfigsRequest),
     AlterConfigs(AlterConfigsRequest),
-    CreatePartitions(CreatePartitionsRequest),
     IncrementalAlterConfigs(IncrementalAlterConfigsRequest),
     DescribeCluster(DescribeClusterRequest);
 

@@ -4,10 +4,6 @@
 //! and appending a batch) runs in [`begin`]. The part that may take long (waiting for replicas or
 //! new records) is returned as [`Reply::Later`].
 
-mod changes;
-pub mod configs;
-pub mod delete_records;
-pub mod describe_cluster;
 pub mod failed_nodes;
 pub mod fetch;
 pub mod find_coordinator;
@@ -19,9 +15,6 @@ pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod sasl;
-#[cfg(test)]
-mod test_cluster;
-pub mod tools;
 pub mod topics;
 pub mod transactions;
 pub mod versions;
@@ -29,19 +22,22 @@ pub mod versions;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::FutureExt as _;
+use futures::{FutureExt as _, future::BoxFuture};
 use tracing::{debug, info, warn};
 use walrus_quotas::Kind;
-use walrus_wire::{Api, Body, Request, RequestError};
+use walrus_wire::{Api, Body, CheckedBody, Request, RequestError};
 
 pub use self::head::Head;
 
 use crate::{
-    audit::Event,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
     throttle::Throttle,
 };
+
+/// Like [`begin`], for a request of Kafka's Admin client. `walrus-kafka-admin` has this function.
+pub type AdminRequests =
+    for<'a> fn(&'a Arc<Frontend>, &'a Client, Head, CheckedBody) -> BoxFuture<'a, Reply>;
 
 /// Processes one request until the next one of the connection may start.
 pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) -> Reply {
@@ -84,7 +80,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
 }
 
 /// Rejects a request that could not be decoded.
-fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
+pub fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
     frontend.metrics.refused_frame();
     if let RequestError::UnknownKey { key, version } = &refused {
         frontend.unsupported_requests.note(client, *key, *version);
@@ -101,20 +97,6 @@ fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply 
     }
 }
 
-fn audit_change(frontend: &Frontend, client: &Client, api: Api, body: &Body) {
-    let Some(resource) = &changes::subjects(body) else { return };
-    let event = Event {
-        event: "request",
-        result: "ok",
-        principal: &client.session.identity().principal,
-        address: Some(client.peer.ip().to_canonical()),
-        method: &format!("{api:?}"),
-        resource,
-        ..Event::default()
-    };
-    frontend.audit.record(frontend.clock.now(), event);
-}
-
 /// The handlers are boxed, because one function with all of them in it takes seconds to compile.
 async fn dispatch(
     frontend: &Arc<Frontend>,
@@ -127,7 +109,6 @@ async fn dispatch(
         return Reply::Close;
     };
     let head = Head { api, version, correlation_id, access, throttle };
-    audit_change(frontend, client, api, &body);
     let handler = match body {
         Body::Produce(body) => return produce::begin(frontend, client, head, body).await,
         Body::Fetch(body) => return fetch::begin(frontend, client, head, body),
@@ -145,15 +126,8 @@ async fn dispatch(
         Body::ConsumerGroupHeartbeat(body) => {
             groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).boxed()
         }
-        Body::ConsumerGroupDescribe(body) => {
-            groups::consumer_describe(frontend, head, body).boxed()
-        }
         Body::LeaveGroup(body) => groups::leave(frontend, head, body).boxed(),
         Body::SyncGroup(body) => groups::sync(frontend, head, body).boxed(),
-        Body::DescribeGroups(body) => groups::describe(frontend, head, body).boxed(),
-        Body::ListGroups(body) => groups::list(frontend, head, body).boxed(),
-        Body::DeleteGroups(body) => groups::delete(frontend, head, body).boxed(),
-        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).boxed(),
         Body::SaslHandshake(body) => return sasl::handshake(client, &head, &body),
         Body::SaslAuthenticate(body) => {
             async move { sasl::authenticate(frontend, client, &head, &body).await }.boxed()
@@ -161,10 +135,6 @@ async fn dispatch(
         Body::ApiVersions(body) => {
             return versions::begin(frontend, (client, client_id.as_deref()), head, &body);
         }
-        Body::CreateTopics(body) => topics::create(frontend, head, body).boxed(),
-        Body::DeleteTopics(body) => topics::delete(frontend, head, body).boxed(),
-        Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).boxed(),
-        Body::DeleteRecords(body) => delete_records::begin(frontend, head, body).boxed(),
         Body::InitProducerId(body) => transactions::init(frontend, client, head, body).boxed(),
         Body::AddPartitionsToTxn(body) => {
             transactions::add_partitions(frontend, client, head, body).boxed()
@@ -177,15 +147,7 @@ async fn dispatch(
         Body::OffsetForLeaderEpoch(body) => {
             offset_for_leader_epoch::begin(frontend, head, body).boxed()
         }
-        Body::DescribeConfigs(body) => return configs::describe(frontend, head, body),
-        Body::AlterConfigs(body) => configs::alter(frontend, head, body).boxed(),
-        Body::IncrementalAlterConfigs(body) => {
-            configs::alter_incrementally(frontend, head, body).boxed()
-        }
-        Body::DescribeCluster(body) => {
-            return describe_cluster::begin(frontend, client, head, &body);
-        }
-        Body::Admin(body) => tools::begin(frontend, client.local, head, body).boxed(),
+        Body::Admin(body) => (frontend.admin_requests)(frontend, client, head, body),
     };
     handler.await
 }

@@ -73,8 +73,9 @@ fn end_of(chain: &Chain, log_end: Offset, asked: i32) -> (i32, i64) {
 
 #[cfg(test)]
 mod tests {
+    use walrus_testing::cluster::TestCluster;
+
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     #[test]
     fn a_leadership_ends_at_the_log_end_and_other_epochs_are_undefined() {

@@ -29,7 +29,7 @@ const SOFTWARE_SINCE: i16 = 3;
 /// The first version with features.
 const FEATURES_SINCE: i16 = 3;
 /// Kafka's features by which clients choose a protocol, with their level and what brings them.
-pub(super) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
+pub const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
     ("transaction.version", 2, Feature::Transactions),
     ("group.version", 1, Feature::ConsumerGroups),
 ];

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use peak_alloc::PeakAlloc;
 use walrus_wire::{
+    Body, Request,
     frame::{FrameLimits, measure},
     guard::{ALLOCATION_FLOOR, AMPLIFICATION_MAX},
     text,
@@ -29,6 +30,9 @@ fuzz_target!(|data: &[u8]| {
     MEMORY.reset_peak_usage();
     let before = MEMORY.current_usage();
     let request = walrus_wire::decode(frame);
+    if let Ok(Request { body: Body::Admin(body), .. }) = &request {
+        black_box(body.clone().decode().is_ok());
+    }
     let peak = MEMORY.peak_usage().saturating_sub(before);
     let bound = AMPLIFICATION_MAX * data.len() + ALLOCATION_FLOOR;
     assert!(peak <= bound, "{peak} bytes for a frame of {}: {request:?}", data.len());

@@ -7,20 +7,20 @@ use walrus_wire::kafka_protocol::protocol::StrBytes;
 use crate::{codes::Refusal, groups::Unready};
 
 /// The result of a request about a group, from its coordinator or from before it.
-pub(super) type Refused = Result<(), Refusal>;
+pub type Refused = Result<(), Refusal>;
 
 /// The error code of a result; 0 without an error.
-pub(super) fn code(outcome: &Refused) -> i16 {
+pub fn code(outcome: &Refused) -> i16 {
     outcome.as_ref().err().map_or(0, |refusal| refusal.code.code())
 }
 
 /// A text in a response.
-pub(super) fn text(text: String) -> StrBytes {
+pub fn text(text: String) -> StrBytes {
     StrBytes::from_string(text)
 }
 
 /// Copies a text of a request, so that storing it does not keep the request's buffer in memory.
-pub(super) fn kept(text: &StrBytes) -> String {
+pub fn kept(text: &StrBytes) -> String {
     text.as_str().to_owned()
 }
 
@@ -29,7 +29,7 @@ pub(super) fn kept_if(text: Option<&StrBytes>) -> Option<String> {
 }
 
 /// The coordinator returned the result of another request. This is a bug in Walrus.
-pub(super) fn unexpected() -> Refusal {
+pub fn unexpected() -> Refusal {
     Refusal::from(&GroupError::NotAvailable)
 }
 
@@ -39,7 +39,7 @@ pub(super) fn told<T>(answer: Result<Result<T, GroupError>, Unready>) -> Result<
 }
 
 /// The numbers of partitions by their topics.
-pub(super) fn by_topic(partitions: &SortedSet<TopicPartition>) -> SortedMap<TopicId, Vec<i32>> {
+pub fn by_topic(partitions: &SortedSet<TopicPartition>) -> SortedMap<TopicId, Vec<i32>> {
     let mut topics: SortedMap<TopicId, Vec<i32>> = SortedMap::new();
     for TopicPartition { topic, partition } in partitions {
         topics.entry(*topic).or_default().push(partition.0);

@@ -211,10 +211,10 @@ fn answer(
 
 #[cfg(test)]
 mod tests {
+    use walrus_testing::cluster::TestCluster;
     use walrus_wire::response;
 
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     #[test]
     fn negative_timestamps_depend_on_the_version() {

@@ -1,10 +1,9 @@
 //! Metadata, versions 0 to 12: brokers, topics and partition leaders. Creates missing topics if the
 //! client and the settings allow it.
 //!
-//! `view.rs` describes a topic, `describe.rs` serves DescribeTopicPartitions.
+//! `view.rs` describes a topic.
 
-mod describe;
-mod view;
+pub mod view;
 
 use std::sync::Arc;
 
@@ -21,7 +20,6 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-pub use self::describe::begin as describe;
 use walrus_broker::partition::follower_events::is_cut_off;
 
 use self::view::{ClusterView, refused, show};
@@ -44,7 +42,7 @@ const CLUSTER_OPERATIONS_IN: std::ops::RangeInclusive<i16> = 8..=10;
 
 /// All operations on a cluster, which Kafka returns without an authorizer: one bit for each
 /// `AclOperation` by its code (5 Create, 7 Alter to 12 IdempotentWrite).
-pub(super) const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
+pub const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 
 /// One topic of a request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,7 +117,7 @@ pub async fn begin(
 }
 
 /// The state of the cluster for a client that connected to `local`.
-fn see(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoint) -> ClusterView {
+pub fn see(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoint) -> ClusterView {
     ClusterView {
         metadata,
         lost: frontend.failed_nodes(),
@@ -273,10 +271,10 @@ fn answer(
 #[cfg(test)]
 mod tests {
     use walrus_replication::isr::Shown;
+    use walrus_testing::cluster::TestCluster;
     use walrus_wire::{kafka_protocol::error::ResponseError, response};
 
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     fn ask(names: &[&'static str], ids: &[Uuid]) -> MetadataRequest {
         let named = names.iter().map(|name| {

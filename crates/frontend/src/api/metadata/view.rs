@@ -27,14 +27,14 @@ const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
 
 /// The state of the cluster, as this node sees it.
 #[derive(Debug)]
-pub(super) struct ClusterView {
-    pub(super) metadata: Arc<Metadata>,
+pub struct ClusterView {
+    pub metadata: Arc<Metadata>,
     /// Nodes that failed a moment ago.
-    pub(super) lost: Vec<NodeId>,
+    pub lost: Vec<NodeId>,
     /// Replicas that lag.
-    pub(super) lag: Shown,
+    pub lag: Shown,
     /// Nodes without the listener that the client uses.
-    pub(super) without_listener: Vec<NodeId>,
+    pub without_listener: Vec<NodeId>,
 }
 
 impl ClusterView {
@@ -46,7 +46,7 @@ impl ClusterView {
 }
 
 /// An existing topic.
-pub(super) fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
+pub fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
     let partitions = topic.partitions().iter();
     let partitions = partitions.map(|(index, chain)| {
         let id = TopicPartition { topic: topic.id, partition: *index };
@@ -60,11 +60,7 @@ pub(super) fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
 }
 
 /// A topic with an error.
-pub(super) fn refused(
-    name: Option<TopicName>,
-    id: Uuid,
-    refusal: &Refusal,
-) -> MetadataResponseTopic {
+pub fn refused(name: Option<TopicName>, id: Uuid, refusal: &Refusal) -> MetadataResponseTopic {
     let is_internal = name.as_ref().is_some_and(|name| topics::is_internal(name));
     MetadataResponseTopic::default()
         .with_error_code(refusal.code.code())
@@ -74,7 +70,7 @@ pub(super) fn refused(
 }
 
 /// Sets the operations on existing topics that the client may do.
-pub(super) fn tell_operations(access: &Access, topics: &mut [MetadataResponseTopic]) {
+pub fn tell_operations(access: &Access, topics: &mut [MetadataResponseTopic]) {
     for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
         let name = topic.name.as_ref().map_or("", |name| name.as_str());
         topic.topic_authorized_operations =
@@ -123,11 +119,10 @@ fn partition(seen: &ClusterView, of: TopicPartition, open: &Open) -> MetadataRes
 #[cfg(test)]
 mod tests {
     use walrus_replication::isr::{Edition, OutOfSync, Published};
-    use walrus_testing::metadata as fake;
+    use walrus_testing::{cluster::TestCluster, metadata as fake};
     use walrus_types::{Epoch, PartitionIndex, StorageId};
 
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     fn one_partition() -> (ClusterView, TopicPartition, Open) {
         let TestCluster { metadata, .. } = TestCluster::with_topics(&[("t", 1)]);

@@ -29,12 +29,12 @@ const MEMBERS_PER_COMMAND_MAX: usize = 40_000;
 
 /// A topic that was created, or was only validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Created {
+pub struct Created {
     /// Nil if it was only validated.
-    pub(super) id: TopicId,
-    pub(super) planned: PlannedTopic,
+    pub id: TopicId,
+    pub planned: PlannedTopic,
     /// Replicas of its first segments.
-    pub(super) replicas: usize,
+    pub replicas: usize,
 }
 
 /// Creates topics with the cluster's defaults, for clients that use a missing topic. Returns
@@ -87,7 +87,7 @@ pub async fn find_or_create(
 
 /// Checks the topics of a request and creates the valid ones. Returns results in the order of
 /// `topics`.
-pub(super) async fn create(
+pub async fn create(
     broker: &Broker,
     topics: &[CreatableTopic],
     validate_only: bool,
@@ -275,11 +275,11 @@ fn names_given_twice(topics: &[CreatableTopic]) -> SortedMap<&TopicName, usize> 
 mod tests {
     use walrus_broker::nodes;
     use walrus_metadata::Fence;
+    use walrus_testing::cluster::TestCluster;
     use walrus_types::{BrokerEpoch, NodeId};
     use walrus_wire::kafka_protocol::error::ResponseError;
 
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     fn planned(name: &str) -> PlannedTopic {
         PlannedTopic {
@@ -358,7 +358,7 @@ mod tests {
     #[test]
     fn topics_share_a_command_up_to_its_size_limit() {
         let topic = |at: usize, partitions: usize, members: usize| {
-            let one = crate::api::test_cluster::placement();
+            let one = walrus_testing::cluster::placement();
             let one = Placement { replicas: vec![one.replicas[0]; members], ..one };
             Placed { at, id: TopicId(Uuid::nil()), partitions: vec![one; partitions] }
         };

@@ -1,22 +1,16 @@
-//! CreateTopics, CreatePartitions and DeleteTopics.
+//! Creates topics, for CreateTopics and for clients that use a topic which does not exist.
 //!
-//! Requests are checked with Kafka's rules and messages against this node's copy of the metadata.
+//! New topics are checked with Kafka's rules and messages against this node's copy of the metadata.
 //! The metadata checks the command again when it is applied, so a change in between causes an
 //! error, never a wrong topic. `plan.rs` checks new topics, `place.rs` places their partitions.
 
-mod add_partitions;
-mod create;
-mod creation;
-mod delete;
+pub mod creation;
 mod names;
-mod place;
-mod plan;
+pub mod place;
+pub mod plan;
 
 pub use self::{
-    add_partitions::begin as add_partitions,
-    create::begin as create,
     creation::{create_with_defaults, find_or_create},
-    delete::begin as delete,
     names::{check as check_name, is_internal},
     plan::{check_config, check_together},
 };

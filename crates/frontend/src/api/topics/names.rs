@@ -72,8 +72,9 @@ fn in_metrics(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use walrus_testing::cluster::TestCluster;
+
     use super::*;
-    use crate::api::test_cluster::TestCluster;
 
     #[test]
     fn topic_names_follow_kafka_s_rules() {

@@ -12,29 +12,26 @@ use crate::codes::Refusal;
 
 /// How often new partitions are placed again if a node joined or left before their command was
 /// applied. After that the client gets an error.
-pub(super) const PLACEMENT_RETRIES_MAX: usize = 3;
+pub const PLACEMENT_RETRIES_MAX: usize = 3;
 
 /// New partitions of one topic.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct PartitionsToPlace<'a> {
-    pub(super) topic: TopicId,
+pub struct PartitionsToPlace<'a> {
+    pub topic: TopicId,
     /// Number of existing partitions.
-    pub(super) has: usize,
+    pub has: usize,
     /// Number of new partitions.
-    pub(super) more: usize,
+    pub more: usize,
     /// The replication factor. With fewer nodes there are fewer replicas.
-    pub(super) target: u8,
+    pub target: u8,
     /// `min.insync.replicas`.
-    pub(super) min_insync: i64,
+    pub min_insync: i64,
     /// The nodes of each partition, if the client chose them; otherwise empty.
-    pub(super) assigned: &'a [Vec<NodeId>],
+    pub assigned: &'a [Vec<NodeId>],
 }
 
 /// Places all new partitions.
-pub(super) fn place(
-    nodes: &Nodes,
-    wanted: PartitionsToPlace<'_>,
-) -> Result<Vec<Placement>, Refusal> {
+pub fn place(nodes: &Nodes, wanted: PartitionsToPlace<'_>) -> Result<Vec<Placement>, Refusal> {
     let PartitionsToPlace { topic, has, more, target, min_insync, assigned } = wanted;
     let min_insync = usize::try_from(min_insync).unwrap_or(1);
     if !assigned.is_empty() {

@@ -21,18 +21,18 @@ use super::names::{self, Collisions};
 use crate::codes::Refusal;
 
 /// Most partitions that one request can create, as in Kafka.
-pub(super) const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
+pub const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
 
 /// A valid new topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PlannedTopic {
-    pub(super) name: String,
-    pub(super) partitions: usize,
+pub struct PlannedTopic {
+    pub name: String,
+    pub partitions: usize,
     /// The replication factor, which may exceed the number of nodes.
-    pub(super) replicas_target: u8,
+    pub replicas_target: u8,
     /// The nodes of each partition, if the client chose them; otherwise empty.
-    pub(super) assigned: Vec<Vec<NodeId>>,
-    pub(super) configs: SortedMap<String, String>,
+    pub assigned: Vec<Vec<NodeId>>,
+    pub configs: SortedMap<String, String>,
 }
 
 /// Checks the topics of a request against the cluster and against each other.
@@ -190,12 +190,12 @@ pub(super) fn alive(metadata: &Metadata) -> impl Iterator<Item = NodeId> {
 }
 
 /// Converts broker ids.
-pub(super) fn nodes_of(brokers: &[BrokerId]) -> Vec<NodeId> {
+pub fn nodes_of(brokers: &[BrokerId]) -> Vec<NodeId> {
     brokers.iter().map(|broker| NodeId(broker.0)).collect()
 }
 
 /// Checks manual assignments. Returns the number of replicas, which must be the same for all.
-pub(super) fn check_assignments<'r>(
+pub fn check_assignments<'r>(
     lists: impl Iterator<Item = &'r [BrokerId]>,
     metadata: &Metadata,
 ) -> Result<u8, Refusal> {

@@ -1,7 +1,7 @@
 //! The requests of producers to their transaction coordinator.
 //!
 //! TxnOffsetCommit goes to a group coordinator and is in `api/groups/`, the requests of tools are in
-//! `api/tools/`.
+//! `walrus-kafka-admin`.
 
 mod add;
 mod end;

@@ -10,6 +10,7 @@ use walrus_storage::{
     store::StoreConfig,
     wal::WalConfig,
 };
+use walrus_testing::cluster::TestCluster;
 use walrus_types::{
     Epoch,
     batch::{build, plain_header, set_log_append_time, set_place},
@@ -17,7 +18,6 @@ use walrus_types::{
 use walrus_wire::records::{NewRecord, build_batch};
 
 use super::*;
-use crate::api::test_cluster::TestCluster;
 
 /// A batch with the base offset 10 and one record per timestamp.
 fn batch_of(timestamps: &[i64]) -> Vec<u8> {

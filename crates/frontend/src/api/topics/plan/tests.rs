@@ -1,9 +1,9 @@
 //! Tables of valid and invalid CreateTopics requests.
 
+use walrus_testing::cluster::TestCluster;
 use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
 
 use super::*;
-use crate::api::test_cluster::TestCluster;
 
 fn topic(name: &'static str, partitions: i32, replicas: i16) -> CreatableTopic {
     CreatableTopic::default()
