@@ -5,11 +5,11 @@
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use twox_hash::XxHash3_128;
 use walrus_metadata::{Archived, Digest};
 use walrus_types::{
     Epoch, Offset, SegmentId, TimestampMs,
     batch::{self, BatchHeader},
+    hash::Hasher,
     limits::BATCH_BYTES_MAX,
     planted,
 };
@@ -163,7 +163,7 @@ pub fn select(
 /// Checks the batches of a segment in order, and computes their digest and index.
 pub struct Summary {
     epoch: Epoch,
-    hasher: Box<XxHash3_128>,
+    hasher: Hasher,
     index: Index,
     end: Offset,
     max_timestamp: TimestampMs,
@@ -196,7 +196,7 @@ impl Summary {
     }
 
     pub fn digest(&self) -> Digest {
-        self.hasher.finish_128().into()
+        self.hasher.finish().into()
     }
 
     pub const fn end(&self) -> Offset {

@@ -3,9 +3,8 @@
 //! Every node reaches the same order from the metadata. The first replica uploads; a later one does
 //! when it has nothing else to do and the segment has waited. Two uploads write the same records.
 
-use twox_hash::XxHash3_128;
 use walrus_metadata::{Metadata, Partition as Chain, ReplicaId, Sealed};
-use walrus_types::SegmentId;
+use walrus_types::{SegmentId, hash::hash_128};
 
 /// The place of `me` in the order, from 0; `None` if it has nothing to upload. The leader of the
 /// partition comes last, because it serves the clients.
@@ -20,7 +19,7 @@ pub fn turn(
     }
     let place = |replica: ReplicaId| {
         let numbers = [id.partition.partition.0, id.epoch.0, replica.node.0].map(i32::to_le_bytes);
-        let spread = XxHash3_128::oneshot(numbers.as_flattened());
+        let spread = hash_128(numbers.as_flattened());
         (replica.node == chain.open().leader.node, spread)
     };
     let serves = |one: &&ReplicaId| metadata.node(one.node).is_some_and(|node| node.state.serves());

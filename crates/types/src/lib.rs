@@ -8,6 +8,7 @@
 pub mod batch;
 pub mod chance;
 pub mod fields;
+pub mod hash;
 mod ids;
 pub mod limits;
 pub mod marker;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use twox_hash::XxHash3_64;
+use walrus_types::hash::hash_64;
 
 use super::{Walrus, WalrusError};
 use crate::{
@@ -167,5 +167,5 @@ fn lock(dir: &Path) -> Result<File, WalrusError> {
 /// The folder of a key. Its name is short, readable and different for every key.
 fn key_dir(data_dir: &Path, key: &str) -> PathBuf {
     let plain = key.chars().filter(char::is_ascii_alphanumeric).take(32).collect::<String>();
-    data_dir.join(format!("{plain}-{:016x}", XxHash3_64::oneshot(key.as_bytes())))
+    data_dir.join(format!("{plain}-{:016x}", hash_64(key.as_bytes())))
 }

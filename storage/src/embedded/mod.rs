@@ -36,9 +36,8 @@ use std::{collections::HashMap, fs::File, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use twox_hash::XxHash3_128;
 use uuid::Uuid;
-use walrus_types::{TopicId, sorted};
+use walrus_types::{TopicId, hash::hash_128, sorted};
 
 use self::{builder::Options, topic::Topic};
 pub use self::{
@@ -155,7 +154,7 @@ impl Walrus {
         if let Some(topic) = topics.get(name) {
             return Ok(Arc::clone(topic));
         }
-        let id = TopicId(Uuid::from_u128(XxHash3_128::oneshot(name.as_bytes())));
+        let id = TopicId(Uuid::from_u128(hash_128(name.as_bytes())));
         let topic = Arc::new(Topic::open(&self.store, id, self.options)?);
         topics.insert(name.to_owned(), Arc::clone(&topic));
         Ok(topic)

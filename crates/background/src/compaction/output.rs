@@ -4,7 +4,6 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use twox_hash::XxHash3_128;
 use walrus_broker::{
     Broker,
     peer::PeerError,
@@ -13,7 +12,7 @@ use walrus_broker::{
 };
 use walrus_metadata::{Digest, Replace, ReplicaId, SegmentKey};
 use walrus_replication::ProducerTable;
-use walrus_types::{Offset, SegmentId, TimestampMs, batch};
+use walrus_types::{Offset, SegmentId, TimestampMs, batch, hash::Hasher};
 
 /// Batches are sent in pieces of about this size. Producers share a flush with one piece at most.
 pub(super) const PIECE_BYTES: usize = 256 << 10;
@@ -27,7 +26,7 @@ pub(super) struct Output {
     replicas: Vec<ReplicaId>,
     bytes: u64,
     max_timestamp: TimestampMs,
-    hash: XxHash3_128,
+    hash: Hasher,
 }
 
 impl Output {
@@ -38,7 +37,7 @@ impl Output {
             replicas,
             bytes: 0,
             max_timestamp: TimestampMs::NONE,
-            hash: XxHash3_128::new(),
+            hash: Hasher::default(),
         }
     }
 
@@ -72,7 +71,7 @@ impl Output {
         table: &ProducerTable,
         (inputs, max_timestamp): (Vec<SegmentKey>, TimestampMs),
     ) -> Result<Replace, PeerError> {
-        let digest = Digest::from(self.hash.finish_128());
+        let digest = Digest::from(self.hash.finish());
         self.send(broker, Some((self.bytes, digest)), table.encode().into()).await?;
         let max_timestamp = walrus_types::time::believed(self.max_timestamp, max_timestamp);
         Ok(Replace { inputs, bytes: self.bytes, max_timestamp, digest, replicas: self.replicas })

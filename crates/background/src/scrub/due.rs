@@ -3,8 +3,7 @@
 //! So the checks are spread evenly, and a broker that restarts often needs no saved position to
 //! reach all segments. A moment at which the broker is down is skipped until the next period.
 
-use twox_hash::XxHash3_128;
-use walrus_types::{NodeId, SegmentId, TimestampMs};
+use walrus_types::{NodeId, SegmentId, TimestampMs, hash::Hasher};
 
 /// Whether the segment's moment lies after `since` and not after `now`.
 pub(super) fn is_due(
@@ -16,12 +15,12 @@ pub(super) fn is_due(
         return false;
     }
     // With the node, so that the replicas of a segment are checked at different times.
-    let mut hash = XxHash3_128::new();
+    let mut hash = Hasher::default();
     hash.write(id.partition.topic.0.as_bytes());
     for number in [node.0, id.partition.partition.0, id.epoch.0] {
         hash.write(&number.to_le_bytes());
     }
-    let moment = i128::try_from(hash.finish_128() % u128::from(period_ms)).unwrap_or(0);
+    let moment = i128::try_from(hash.finish() % u128::from(period_ms)).unwrap_or(0);
     let periods = |at: TimestampMs| (i128::from(at.0) - moment).div_euclid(i128::from(period_ms));
     periods(now) > periods(since)
 }

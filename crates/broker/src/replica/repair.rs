@@ -22,14 +22,13 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tracing::{debug, info, warn};
-use twox_hash::XxHash3_128;
 use walrus_metadata::{Digest, Sealed};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::{
     segment::{AppendError, CHUNK_BYTES_MAX, CutError, Purpose, ReadError, Segment, StateError},
     wal::Done,
 };
-use walrus_types::{Offset, SegmentId, SortedMap, SortedSet, batch::BatchHeader};
+use walrus_types::{Offset, SegmentId, SortedMap, SortedSet, batch::BatchHeader, hash::Hasher};
 
 use super::{
     Replicas,
@@ -404,7 +403,7 @@ pub(super) fn read_back(
     segment: &Segment,
     (end, length, known): (Offset, u64, Option<Digest>),
 ) -> Result<Whole, PeerError> {
-    let (mut next, mut bytes, mut hash) = (segment.id().base, 0_u64, XxHash3_128::new());
+    let (mut next, mut bytes, mut hash) = (segment.id().base, 0_u64, Hasher::default());
     while next < end {
         let chunk = segment.read(next, end, CHUNK_BYTES_MAX).map_err(PeerError::failed)?;
         if chunk.total == 0 {
@@ -417,7 +416,7 @@ pub(super) fn read_back(
         bytes += u64::try_from(chunk.total).expect("a length fits");
         next = chunk.next;
     }
-    let digest = Digest::from(hash.finish_128());
+    let digest = Digest::from(hash.finish());
     if bytes != length {
         let why = format!("the copy has {bytes} bytes, the sealed segment {length}");
         return Err(PeerError::Failed(why));

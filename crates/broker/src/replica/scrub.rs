@@ -4,13 +4,12 @@
 use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use twox_hash::XxHash3_128;
 use walrus_backup::names::Object;
 use walrus_metadata::{Digest, ReplicaId, Sealed};
 use walrus_storage::segment::{
     Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment,
 };
-use walrus_types::{Offset, SegmentId, batch};
+use walrus_types::{Offset, SegmentId, batch, hash::Hasher};
 
 use super::{
     Pace, Replicas,
@@ -154,14 +153,14 @@ impl Replicas {
         source: Source,
         digest: Digest,
     ) -> Result<(), PeerError> {
-        let (mut hasher, mut from) = (Box::<XxHash3_128>::default(), id.base);
+        let (mut hasher, mut from) = (Hasher::default(), id.base);
         while from < end {
             let batches = self.batches_of(source, id, from..end).await?;
             hasher.write(&batches);
             let last = batch::batches(&batches).flatten().last().map(|(header, _)| header.end());
             from = last.filter(|last| *last > from).ok_or_else(|| lacks(from))?;
         }
-        let is_same = Digest::from(hasher.finish_128()) == digest;
+        let is_same = Digest::from(hasher.finish()) == digest;
         is_same.then_some(()).ok_or_else(|| PeerError::failed(OTHER_DIGEST))
     }
 

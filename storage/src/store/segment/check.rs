@@ -5,8 +5,7 @@
 
 use std::{fmt, io, sync::Arc};
 
-use twox_hash::XxHash3_128;
-use walrus_types::Offset;
+use walrus_types::{Offset, hash::Hasher};
 
 use super::{
     ReadError, Segment, index_file,
@@ -66,7 +65,7 @@ pub struct Check {
     /// Whether `end` has the right offset.
     is_end_known: bool,
     window: Vec<u8>,
-    hasher: Box<XxHash3_128>,
+    hasher: Hasher,
     found: Checked,
 }
 
@@ -97,7 +96,7 @@ impl Segment {
             end,
             is_end_known: !known.end_damaged,
             window: Vec::new(),
-            hasher: Box::default(),
+            hasher: Hasher::default(),
             found: Checked::default(),
         }))
     }
@@ -195,7 +194,7 @@ impl Check {
     #[must_use]
     pub fn finish(mut self) -> Checked {
         assert!(self.next.position >= self.end.position, "the check is not complete");
-        self.found.digest = self.found.damaged.is_empty().then(|| self.hasher.finish_128());
+        self.found.digest = self.found.damaged.is_empty().then(|| self.hasher.finish());
         self.found
     }
 

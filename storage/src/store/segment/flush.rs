@@ -139,7 +139,7 @@ impl Segment {
                 end: known.end.offset,
                 bytes: known.end.position,
                 max_timestamp: known.end.max_before,
-                digest: digest.map(|digest| digest.hasher.finish_128()).or(known.digest),
+                digest: digest.map(|digest| digest.hasher.finish()).or(known.digest),
             }));
         }
         let stored = if at == 0 { 0 } else { work.index.stored };
@@ -181,7 +181,7 @@ impl Segment {
             if let Some(known) = known
                 && let Some(digest) = digest.filter(|d| d.position == known.end.position)
             {
-                known.digest = Some(digest.hasher.finish_128());
+                known.digest = Some(digest.hasher.finish());
             }
         }
     }

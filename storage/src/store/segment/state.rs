@@ -12,10 +12,12 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use twox_hash::XxHash3_128;
-use walrus_types::{Offset, TimestampMs};
+use walrus_types::{Offset, TimestampMs, hash::Hasher};
 
-use super::{index::Index, index::Spot, sizes::in_file};
+use super::{
+    index::{Index, Spot},
+    sizes::in_file,
+};
 use crate::store::read_ahead::Ahead;
 
 /// A segment's extent.
@@ -52,7 +54,7 @@ impl TailBatch {
 
 /// The digest of the log from its first byte to `position`.
 pub(crate) struct Digest {
-    pub(crate) hasher: Box<XxHash3_128>,
+    pub(crate) hasher: Hasher,
     pub(crate) position: u64,
 }
 
@@ -123,7 +125,7 @@ impl Work {
             file_cut: None,
             index: Index::new(position, interval_bytes),
             index_file: IndexFile::Unknown,
-            digest: (position == 0).then(|| Digest { hasher: Box::default(), position: 0 }),
+            digest: (position == 0).then(|| Digest { hasher: Hasher::default(), position: 0 }),
             state: None,
             state_number: 0,
             state_durable: None,
