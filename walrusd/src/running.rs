@@ -212,23 +212,8 @@ async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks)
         drop(frontend.raft.watch().wait_for(|metadata| !frontend.awaits_restore(metadata)).await);
     }
     let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
-    join_all(clients.iter().map(|port| accept_at(port, &admission, (frontend, tasks)))).await;
-}
-
-async fn accept_at(
-    (id, port): &ClientPort,
-    admission: &Arc<listener::Admission>,
-    (frontend, tasks): (&Arc<Frontend>, &Tasks),
-) {
-    loop {
-        let (stream, peer, admitted) = listener::accept(port, admission, &frontend.metrics).await;
-        let (frontend, id) = (Arc::clone(frontend), *id);
-        tasks.spawn("connection", async move {
-            let connected = frontend.metrics.connected();
-            connection::serve(frontend, id, (stream, peer)).await;
-            drop((connected, admitted));
-        });
-    }
+    join_all(clients.iter().map(|port| connection::accept(port, &admission, (frontend, tasks))))
+        .await;
 }
 
 /// Waits until the log or the metadata has failed, and returns the reason.

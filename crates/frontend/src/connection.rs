@@ -5,12 +5,15 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
-    net::TcpStream,
+    net::{TcpListener, TcpStream},
     sync::mpsc,
     time::{Instant, sleep, timeout, timeout_at},
 };
 use tracing::{debug, info, warn};
-use walrus_broker::frames::{Frame, FrameError, FrameReader};
+use walrus_broker::{
+    frames::{Frame, FrameError, FrameReader},
+    tasks::Tasks,
+};
 use walrus_types::limits;
 use walrus_wire::{
     frame::{self, FrameLimits, LENGTH_BYTES, Measure},
@@ -25,6 +28,7 @@ use crate::{
         client::Client,
         encryption,
         held_reply::HeldReply,
+        listener::{self, Admission},
         local_endpoint::{ListenerId, LocalEndpoint},
         replies::{self, Reply},
     },
@@ -42,18 +46,28 @@ const LOGIN_BYTES_MAX: usize = 64 << 10;
 /// connection.
 const LAST_REPLY_MAX: Duration = Duration::from_secs(1);
 
-/// Serves `stream` until the client disconnects, sends something invalid, or the node shuts down.
-///
-/// The future is boxed so that it is compiled, and optimised, in this crate and not in the caller's.
-pub fn serve(
-    frontend: Arc<Frontend>,
-    listener: ListenerId,
-    client: (TcpStream, SocketAddr),
-) -> BoxFuture<'static, ()> {
-    Box::pin(serve_until_closed(frontend, listener, client))
+/// Accepts the clients of one listener while it is polled, and serves each in a task.
+pub fn accept<'a>(
+    (id, port): &'a (ListenerId, TcpListener),
+    admission: &'a Arc<Admission>,
+    (frontend, tasks): (&'a Arc<Frontend>, &'a Tasks),
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        loop {
+            let (stream, peer, admitted) =
+                listener::accept(port, admission, &frontend.metrics).await;
+            let (frontend, id) = (Arc::clone(frontend), *id);
+            tasks.spawn("connection", async move {
+                let connected = frontend.metrics.connected();
+                serve(frontend, id, (stream, peer)).await;
+                drop((connected, admitted));
+            });
+        }
+    })
 }
 
-async fn serve_until_closed(
+/// Serves `stream` until the client disconnects, sends something invalid, or the node shuts down.
+async fn serve(
     frontend: Arc<Frontend>,
     listener: ListenerId,
     (stream, peer): (TcpStream, SocketAddr),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::{StreamExt as _, stream};
+use futures::{StreamExt as _, future::BoxFuture, stream};
 use walrus_types::{PartitionIndex, TopicPartition};
 
 use super::{Partition, load, roll, unavailable::Unavailable};
@@ -22,12 +22,22 @@ impl Broker {
         if let Some(partition) = self.partitions().loaded(id) {
             return Ok(partition);
         }
-        topic.topic.partition(id.partition).ok_or(Unavailable::Unknown)?;
-        let partition = self.partitions().get_or_load(id, load::load(self, topic, id)).await?;
-        // A roll may have been applied between the lookup and the load: no partition was there
-        // to be updated.
-        roll::settle(self, &partition, partition.marks().epoch).await;
-        Ok(partition)
+        self.load_partition(topic, id).await
+    }
+
+    fn load_partition<'a>(
+        self: &'a Arc<Self>,
+        topic: &'a TopicView,
+        id: TopicPartition,
+    ) -> BoxFuture<'a, Result<Arc<Partition>, Unavailable>> {
+        Box::pin(async move {
+            topic.topic.partition(id.partition).ok_or(Unavailable::Unknown)?;
+            let partition = self.partitions().get_or_load(id, load::load(self, topic, id)).await?;
+            // A roll may have been applied between the lookup and the load: no partition was there
+            // to be updated.
+            roll::settle(self, &partition, partition.marks().epoch).await;
+            Ok(partition)
+        })
     }
 
     /// Like [`Broker::partition`], but fails without a lease: the high watermark is then up to

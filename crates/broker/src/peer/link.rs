@@ -228,51 +228,57 @@ impl Links {
         Ok(Arc::clone(links.entry(place).or_default()))
     }
 
-    async fn live(
-        &self,
-        link: &Link,
-        (host, port): (&str, u16),
+    fn live<'a>(
+        &'a self,
+        link: &'a Link,
+        (host, port): (&'a str, u16),
         lane: Lane,
-    ) -> Result<Arc<Live>, CallError> {
-        let mut live = Arc::clone(&link.live).lock_owned().await;
-        let me = self.me();
-        let is_known = |peer: &PeerIdentity| peer.level.0 >= self.needs.load(Ordering::Relaxed);
-        let is_good = |live: &&Arc<Live>| live.is_open() && live.said == me && is_known(&live.peer);
-        if let Some(live) = live.as_ref().filter(is_good) {
-            return Ok(Arc::clone(live));
-        }
-        *live = None;
-        let not_sent =
-            |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
-        let links = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
-        let at = host.to_owned();
-        // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
-        // for the next request.
-        let connecting = tokio::spawn(async move {
-            let opened = links.open(me, (&at, port), lane).await?;
-            debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
-            Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
-        });
-        let connected = connecting.await.map_err(|why| not_sent(&why))?;
-        connected.map_err(|why| not_sent(&why))
+    ) -> BoxFuture<'a, Result<Arc<Live>, CallError>> {
+        Box::pin(async move {
+            let mut live = Arc::clone(&link.live).lock_owned().await;
+            let me = self.me();
+            let is_known = |peer: &PeerIdentity| peer.level.0 >= self.needs.load(Ordering::Relaxed);
+            let is_good =
+                |live: &&Arc<Live>| live.is_open() && live.said == me && is_known(&live.peer);
+            if let Some(live) = live.as_ref().filter(is_good) {
+                return Ok(Arc::clone(live));
+            }
+            *live = None;
+            let not_sent =
+                |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
+            let links = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
+            let at = host.to_owned();
+            // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
+            // for the next request.
+            let connecting = tokio::spawn(async move {
+                let opened = links.open(me, (&at, port), lane).await?;
+                debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
+                Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
+            });
+            let connected = connecting.await.map_err(|why| not_sent(&why))?;
+            connected.map_err(|why| not_sent(&why))
+        })
     }
 
     /// Connects to `host:port` and introduces this broker as `me`.
-    pub(super) async fn open(
-        &self,
+    pub(super) fn open<'a>(
+        &'a self,
         me: PeerIdentity,
-        (host, port): (&str, u16),
+        (host, port): (&'a str, u16),
         lane: Lane,
-    ) -> Result<Opened, ConnectError> {
-        let budget = Arc::clone(&self.budget);
-        let connecting = connect((me, budget, self.tls.as_deref()), (host, port), lane);
-        let opened = timeout(CONNECT_MAX, connecting).await.unwrap_or(Err(ConnectError::Late))?;
-        let needs = FeatureLevel(self.needs.load(Ordering::Relaxed));
-        if opened.peer.level < needs {
-            return Err(HelloRefusal::old_program(&opened.peer, needs).into());
-        }
-        self.note(opened.peer);
-        Ok(opened)
+    ) -> BoxFuture<'a, Result<Opened, ConnectError>> {
+        Box::pin(async move {
+            let budget = Arc::clone(&self.budget);
+            let connecting = connect((me, budget, self.tls.as_deref()), (host, port), lane);
+            let opened =
+                timeout(CONNECT_MAX, connecting).await.unwrap_or(Err(ConnectError::Late))?;
+            let needs = FeatureLevel(self.needs.load(Ordering::Relaxed));
+            if opened.peer.level < needs {
+                return Err(HelloRefusal::old_program(&opened.peer, needs).into());
+            }
+            self.note(opened.peer);
+            Ok(opened)
+        })
     }
 }
 

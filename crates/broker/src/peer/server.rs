@@ -152,7 +152,15 @@ impl Drop for ReportEnded {
 }
 
 /// Accepts connections while it is polled, with TLS if there is a certificate.
-pub async fn accept(
+pub fn accept(
+    port: (TcpListener, Option<Arc<PeerTls>>),
+    handler: Arc<dyn PeerHandler>,
+    tasks: Tasks,
+) -> BoxFuture<'static, ()> {
+    Box::pin(accept_all(port, handler, tasks))
+}
+
+async fn accept_all(
     (listener, tls): (TcpListener, Option<Arc<PeerTls>>),
     handler: Arc<dyn PeerHandler>,
     tasks: Tasks,

@@ -6,6 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use tracing::{debug, warn};
 use walrus_backup::names::Object;
 use walrus_metadata::{Metadata, Partition as Chain, Sealed, SegmentKey};
@@ -43,19 +44,21 @@ impl Replicas {
 
     /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does
     /// not have it.
-    pub async fn fetch_producers(
-        self: &Arc<Self>,
+    pub fn fetch_producers<'a>(
+        self: &'a Arc<Self>,
         id: TopicPartition,
         base: Offset,
-    ) -> Result<ProducerTable, PeerError> {
-        let replicas = Arc::clone(self);
-        if let Some(table) = blocking(move || replicas.producers_at(id, base)).await? {
-            return Ok(table);
-        }
-        match self.ask_for_table(id, base).await {
-            Ok(table) => Ok(table),
-            Err(why) => self.table_from_bucket(id, base).await?.ok_or(why),
-        }
+    ) -> BoxFuture<'a, Result<ProducerTable, PeerError>> {
+        Box::pin(async move {
+            let replicas = Arc::clone(self);
+            if let Some(table) = blocking(move || replicas.producers_at(id, base)).await? {
+                return Ok(table);
+            }
+            match self.ask_for_table(id, base).await {
+                Ok(table) => Ok(table),
+                Err(why) => self.table_from_bucket(id, base).await?.ok_or(why),
+            }
+        })
     }
 
     /// The state at the end of the newest segment before `base` that the bucket has, with the

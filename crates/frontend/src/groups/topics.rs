@@ -1,13 +1,18 @@
 //! The topics of the metadata, for coordinators that assign partitions.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use tokio::sync::watch;
 use walrus_groups::{TopicShape, Topics};
 use walrus_metadata::Metadata;
 
-#[derive(Debug)]
 pub(super) struct CurrentTopics(pub(super) watch::Receiver<Arc<Metadata>>);
+
+impl fmt::Debug for CurrentTopics {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CurrentTopics").finish_non_exhaustive()
+    }
+}
 
 impl Topics for CurrentTopics {
     fn find(&self, name: &str) -> Option<TopicShape> {
