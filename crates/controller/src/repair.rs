@@ -13,8 +13,8 @@
 //! ```
 //!
 //! Contains the copies in progress and the recent load of each node, so that producers keep their
-//! share of disks and network. The broker's `controller/repair.rs` has the copies made, and the
-//! metadata checks each change of a replica set.
+//! share of disks and network. `walrus-background` has the copies made, and the metadata checks
+//! each change of a replica set.
 
 use walrus_replication::{ReplicaId, UptimeMs};
 use walrus_types::{NodeId, SegmentId, SortedMap, sorted};

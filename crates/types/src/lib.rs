@@ -3,7 +3,7 @@
 //! Owns no I/O, no clock and no state. Where to read next: [`batch`] draws the one byte format that
 //! crosses all layers, [`limits`] names every bound, [`planted`] lists the bugs that tests plant,
 //! [`chance`] is their seeded random generator, [`time`] formats timestamps and recognises
-//! impossible ones, [`sorted`] has the ordered map and set.
+//! impossible ones, [`sorted`] has the ordered map and set, [`hash`] the hash of digests.
 
 pub mod batch;
 pub mod chance;

@@ -4,15 +4,17 @@ use anyhow::Result;
 
 use crate::sources::files;
 
-/// The folders whose code is optimised for the README's first command.
-const FOLDERS: [&str; 15] = [
+/// The folders of the broker that the README's first command builds.
+const FOLDERS: [&str; 17] = [
     "crates/admin/src/",
+    "crates/background/src/",
     "crates/backup/src/",
     "crates/broker/src/",
     "crates/compaction/src/",
     "crates/controller/src/",
     "crates/frontend/src/",
     "crates/groups/src/",
+    "crates/kafka-admin/src/",
     "crates/metadata/src/",
     "crates/operator/src/",
     "crates/quotas/src/",
