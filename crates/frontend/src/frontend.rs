@@ -24,12 +24,12 @@ use walrus_tls::Acceptor;
 use walrus_types::{
     Epoch, NodeId, StorageId, TopicId, TopicPartition, limits::CHANGES_PER_COMMAND_MAX,
 };
-use walrus_wire::{Api, frame::FrameLimits, kafka_protocol::error::ResponseError};
+use walrus_wire::{Api, CheckedBody, frame::FrameLimits, kafka_protocol::error::ResponseError};
 
 use crate::{
     access::{Access, Authorizer},
     api::{
-        AdminRequests,
+        Head,
         failed_nodes::ControllerAge,
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
@@ -48,6 +48,7 @@ use crate::{
         client::Client,
         clients::Clients,
         local_endpoint::{ListenerId, LocalEndpoint},
+        replies::Reply,
     },
     producer_ids::ProducerIds,
     text::Queues,
@@ -60,6 +61,11 @@ use crate::{
 const FETCH_BUDGET_WAIT: Duration = Duration::from_millis(500);
 /// How long responses still contain a failed node, to which clients may be connected.
 const SHOWN_LONGER: Duration = Duration::from_secs(5);
+
+/// Processes a request of Kafka's Admin client until the next one of the connection may start.
+/// `walrus-kafka-admin` has this function.
+pub type AdminRequests =
+    for<'a> fn(&'a Arc<Frontend>, &'a Client, Head, CheckedBody) -> BoxFuture<'a, Reply>;
 
 /// Operations of the admin API that Kafka's tools can request too.
 pub trait ServesOperators: Send + Sync {

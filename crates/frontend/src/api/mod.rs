@@ -22,10 +22,10 @@ pub mod versions;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::FutureExt as _;
 use tracing::{debug, info, warn};
 use walrus_quotas::Kind;
-use walrus_wire::{Api, Body, CheckedBody, Request, RequestError};
+use walrus_wire::{Api, Body, Request, RequestError};
 
 pub use self::head::Head;
 
@@ -34,10 +34,6 @@ use crate::{
     net::{client::Client, replies::Reply},
     throttle::Throttle,
 };
-
-/// Like [`begin`], for a request of Kafka's Admin client. `walrus-kafka-admin` has this function.
-pub type AdminRequests =
-    for<'a> fn(&'a Arc<Frontend>, &'a Client, Head, CheckedBody) -> BoxFuture<'a, Reply>;
 
 /// Processes one request until the next one of the connection may start.
 pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) -> Reply {
