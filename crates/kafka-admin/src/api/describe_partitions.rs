@@ -11,8 +11,8 @@ use walrus_frontend::{
     api::{
         Head,
         metadata::{
-            see,
             view::{self, ClusterView, refused, show},
+            view_for,
         },
         topics,
     },
@@ -42,7 +42,7 @@ pub(crate) fn begin(
     head: Head,
     request: &DescribeTopicPartitionsRequest,
 ) -> Reply {
-    let seen = see(frontend, frontend.metadata(), local);
+    let seen = view_for(frontend, frontend.metadata(), local);
     head.ready(&page(&seen, &head.access, request))
 }
 

@@ -99,7 +99,7 @@ pub async fn begin(
     };
     let began = Instant::now();
     let mut leader_wait = frontend.leader_wait(began);
-    let seen = see(frontend, leader_wait.metadata(), asked.local);
+    let seen = view_for(frontend, leader_wait.metadata(), asked.local);
     if leader_wait.time(is_led_by_lost(&seen, asked.wanted.as_deref())).is_none() {
         return head.ready(&respond(frontend, &seen, asked));
     }
@@ -107,7 +107,7 @@ pub async fn begin(
     Reply::later(async move {
         let mut leader_wait = frontend.leader_wait(began);
         let seen = loop {
-            let seen = see(&frontend, leader_wait.metadata(), asked.local);
+            let seen = view_for(&frontend, leader_wait.metadata(), asked.local);
             if !leader_wait.wait(is_led_by_lost(&seen, asked.wanted.as_deref())).await {
                 break seen;
             }
@@ -117,7 +117,7 @@ pub async fn begin(
 }
 
 /// The state of the cluster for a client that connected to `local`.
-pub fn see(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoint) -> ClusterView {
+pub fn view_for(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoint) -> ClusterView {
     ClusterView {
         metadata,
         lost: frontend.failed_nodes(),
