@@ -55,3 +55,13 @@ pub enum Format {
     /// The values byte for byte, with nothing between them
     Raw,
 }
+
+impl From<Format> for walrus_lines::Format {
+    fn from(format: Format) -> Self {
+        match format {
+            Format::Text => Self::Text,
+            Format::Json => Self::Json,
+            Format::Raw => Self::Raw,
+        }
+    }
+}

@@ -1,10 +1,9 @@
 //! Formats replies of the text protocol. No I/O.
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use walrus_admin::{API_VERSION, printable, printable_bytes};
 use walrus_wire::text::{Command, Reply};
-
-use crate::cmd::consume::base64;
 
 /// Format of the replies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,7 +93,9 @@ fn document(command: &Command<'_>, reply: &Reply<'_>) -> Value {
             match (value, str::from_utf8(payload)) {
                 (Some(value), _) => document["payload"] = value,
                 (None, Ok(text)) => document["payload"] = json!(text),
-                (None, Err(_binary)) => document["payload_base64"] = json!(base64(payload)),
+                (None, Err(_binary)) => {
+                    document["payload_base64"] = json!(BASE64_STANDARD.encode(payload));
+                }
             }
         }
     }

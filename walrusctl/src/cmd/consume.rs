@@ -1,8 +1,5 @@
 //! `walrusctl consume`.
 
-mod printer;
-mod shape;
-
 use std::{
     collections::BTreeMap,
     io::{self, IsTerminal as _},
@@ -17,12 +14,8 @@ use tokio::{
 };
 use walrus_client::Client;
 use walrus_kafka::{At, Client as Kafka, Reader};
+use walrus_lines::{PrintError, Printed, Shape, print};
 
-pub(super) use self::shape::base64;
-use self::{
-    printer::{Printed, print},
-    shape::Shape,
-};
 use super::kafka::connect;
 use crate::{
     cli::{Consume, Format, Start},
@@ -185,7 +178,7 @@ async fn show(
     let to_terminal = io::stdout().is_terminal();
     let default = if console.is_json() { Format::Json } else { Format::Text };
     let shape = Shape {
-        format: what.format.unwrap_or(default),
+        format: what.format.unwrap_or(default).into(),
         separator: what.key_separator.clone(),
         escapes: to_terminal,
     };
@@ -212,7 +205,7 @@ async fn show(
     loop {
         tokio::select! {
             printed = told.recv() => match printed {
-                Some(printed) => reading.add(console, &what.topic, &printed?),
+                Some(printed) => reading.add(console, &what.topic, &printed.map_err(not_printed)?),
                 None => break,
             },
             _ = interrupts.recv() => {
@@ -237,6 +230,17 @@ async fn show(
     }
     // Every page is written; only the reader can still have an error.
     reads.await.map_or(Ok(()), |read| read.map_err(Failure::from))
+}
+
+fn not_printed(why: PrintError) -> Failure {
+    match why {
+        PrintError::Output(why) => {
+            let closed = why.kind() == io::ErrorKind::BrokenPipe;
+            let exit = if closed { Exit::Pipe } else { Exit::Failed };
+            Failure::new(exit, "cannot write to standard output", why)
+        }
+        PrintError::Records(why) => why.into(),
+    }
 }
 
 #[cfg(test)]

@@ -9,16 +9,16 @@ use walrus_types::limits::BATCH_BYTES_MAX;
 /// Size of one read.
 const BLOCK_BYTES: usize = 256 << 10;
 /// Maximum number of blocks in the queue.
-pub(super) const BLOCKS_AHEAD: usize = 4;
+pub const BLOCKS_AHEAD: usize = 4;
 /// The longest line. No topic accepts a larger record.
 const LINE_BYTES_MAX: usize = BATCH_BYTES_MAX;
 
 /// Whole lines with their ends; the last line of the input may lack its own.
-pub(super) type Block = Vec<u8>;
+pub type Block = Vec<u8>;
 
 /// Sends blocks until the input ends or the receiver is dropped. A complete line is sent at once,
 /// so that a record does not wait for the next one.
-pub(super) fn read(mut input: impl Read, blocks: &mpsc::Sender<io::Result<Block>>) {
+pub fn read(mut input: impl Read, blocks: &mpsc::Sender<io::Result<Block>>) {
     let mut buffer = vec![0; BLOCK_BYTES];
     // Start of a line whose end was not read yet.
     let mut begun = Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn read(mut input: impl Read, blocks: &mpsc::Sender<io::Result<Block>
 }
 
 /// The lines of a block without their ends, LF or CRLF.
-pub(super) fn lines(block: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn lines(block: &[u8]) -> impl Iterator<Item = &[u8]> {
     let mut rest = block;
     std::iter::from_fn(move || {
         if rest.is_empty() {

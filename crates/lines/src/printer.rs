@@ -5,37 +5,48 @@ use std::io::{self, Write as _};
 use tokio::sync::mpsc;
 use walrus_kafka::Page;
 
-use super::shape::Shape;
-use crate::failure::{Exit, Failure};
+use crate::shape::Shape;
 
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 256 << 10;
 
+/// Why a page was not written whole.
+#[derive(Debug)]
+pub enum PrintError {
+    /// Standard output cannot be written.
+    Output(io::Error),
+    /// A batch is damaged.
+    Records(walrus_kafka::Error),
+}
+
 /// The written part of one page.
 #[derive(Debug)]
-pub(super) struct Printed {
-    pub(super) partition: i32,
+pub struct Printed {
+    /// The partition of the page.
+    pub partition: i32,
     /// The offset after the last record that was written.
-    pub(super) next: i64,
-    pub(super) records: u64,
-    pub(super) bytes: u64,
+    pub next: i64,
+    /// The number of records.
+    pub records: u64,
+    /// Their size in the output.
+    pub bytes: u64,
     /// Number of offsets before these records that retention deleted.
-    pub(super) deleted: i64,
+    pub deleted: i64,
 }
 
 /// Writes records until `count` are written or `pages` is closed.
-pub(super) fn print(
+pub fn print(
     shape: &Shape,
     count: Option<u64>,
     mut pages: mpsc::Receiver<Page>,
-    told: &mpsc::Sender<Result<Printed, Failure>>,
+    results: &mpsc::Sender<Result<Printed, PrintError>>,
 ) {
     let mut left = count.unwrap_or(u64::MAX);
     let mut out = Vec::with_capacity(WRITE_BYTES);
     while let Some(page) = pages.blocking_recv().filter(|_| left > 0) {
         let printed = print_page(shape, &page, &mut left, &mut out);
         let failed = printed.is_err();
-        if told.blocking_send(printed).is_err() || failed || left == 0 {
+        if results.blocking_send(printed).is_err() || failed || left == 0 {
             return;
         }
     }
@@ -46,7 +57,7 @@ fn print_page(
     page: &Page,
     left: &mut u64,
     out: &mut Vec<u8>,
-) -> Result<Printed, Failure> {
+) -> Result<Printed, PrintError> {
     let (partition, deleted) = (page.partition, page.deleted);
     let mut printed = Printed { partition, next: page.next, records: 0, bytes: 0, deleted };
     let mut written = Ok(());
@@ -64,18 +75,14 @@ fn print_page(
     });
     // Records before a damaged batch are valid.
     written.and_then(|()| write(out, &mut printed.bytes))?;
-    visited?;
+    visited.map_err(PrintError::Records)?;
     Ok(printed)
 }
 
-fn write(out: &mut Vec<u8>, bytes: &mut u64) -> Result<(), Failure> {
+fn write(out: &mut Vec<u8>, bytes: &mut u64) -> Result<(), PrintError> {
     let mut stdout = io::stdout().lock();
     let written = stdout.write_all(out).and_then(|()| stdout.flush());
     *bytes += u64::try_from(out.len()).unwrap_or(0);
     out.clear();
-    written.map_err(|why| {
-        let closed = why.kind() == io::ErrorKind::BrokenPipe;
-        let exit = if closed { Exit::Pipe } else { Exit::Failed };
-        Failure::new(exit, "cannot write to standard output", why)
-    })
+    written.map_err(PrintError::Output)
 }

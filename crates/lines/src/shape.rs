@@ -1,24 +1,35 @@
 //! Formats a record as text, as JSON or as raw bytes.
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeMap as _};
 use walrus_admin::printable_bytes;
 use walrus_kafka::Record;
 
-use crate::cli::Format;
+/// The format of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    /// The value and the end of a line.
+    Text,
+    /// One JSON document and the end of a line.
+    Json,
+    /// Only the value.
+    Raw,
+}
 
 /// The format of all records of a command.
 #[derive(Debug, Clone)]
-pub(super) struct Shape {
-    pub(super) format: Format,
+pub struct Shape {
+    /// Text, JSON or raw bytes.
+    pub format: Format,
     /// Text between key and value. Without it, keys are not shown.
-    pub(super) separator: Option<String>,
+    pub separator: Option<String>,
     /// Whether control characters are escaped.
-    pub(super) escapes: bool,
+    pub escapes: bool,
 }
 
 impl Shape {
     /// Appends a record.
-    pub(super) fn write(
+    pub(crate) fn write(
         &self,
         (topic, partition): (&str, i32),
         record: &Record<'_>,
@@ -95,22 +106,10 @@ fn part<M: serde::ser::SerializeMap>(
     match bytes.map(|bytes| (bytes, str::from_utf8(bytes))) {
         None => map.serialize_entry(text, &()),
         Some((_, Ok(valid))) => map.serialize_entry(text, valid),
-        Some((bytes, Err(_binary))) => map.serialize_entry(base64_name, &base64(bytes)),
-    }
-}
-
-pub(in crate::cmd) fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for three in bytes.chunks(3) {
-        let byte = |at: usize| u32::from(three.get(at).copied().unwrap_or(0));
-        let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
-        for at in 0..4 {
-            let digit = usize::try_from(bits >> (18 - 6 * at) & 63).unwrap_or(0);
-            text.push(if at <= three.len() { char::from(DIGITS[digit]) } else { '=' });
+        Some((bytes, Err(_binary))) => {
+            map.serialize_entry(base64_name, &BASE64_STANDARD.encode(bytes))
         }
     }
-    text
 }
 
 #[cfg(test)]
@@ -167,14 +166,5 @@ mod tests {
             "\n"
         );
         assert_eq!(line, expected);
-    }
-
-    #[test]
-    fn base64_is_padded_to_four() {
-        for (bytes, expected) in
-            [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg==")]
-        {
-            assert_eq!(base64(bytes.as_bytes()), expected);
-        }
     }
 }

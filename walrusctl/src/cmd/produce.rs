@@ -1,7 +1,5 @@
 //! `walrusctl produce`.
 
-mod lines;
-
 use std::{
     fs::File,
     io::{self, IsTerminal as _},
@@ -10,12 +8,12 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use memchr::memmem;
 use serde::Serialize;
 use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
 use walrus_admin::Kind;
 use walrus_client::Client;
-use walrus_kafka::{NewRecord, Producer, Writing};
+use walrus_kafka::{Producer, Writing};
+use walrus_lines::{BLOCKS_AHEAD, Block, SendError, Sender};
 use walrus_types::TimestampMs;
 
 use super::kafka::connect;
@@ -109,50 +107,38 @@ fn interrupted() -> Failure {
 }
 
 /// Starts to read the input, on a thread of its own: a read cannot be interrupted.
-fn open(file: Option<&Path>) -> Result<mpsc::Receiver<io::Result<lines::Block>>, Failure> {
-    let (sender, blocks) = mpsc::channel(lines::BLOCKS_AHEAD);
+fn open(file: Option<&Path>) -> Result<mpsc::Receiver<io::Result<Block>>, Failure> {
+    let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
     let file = file.map(|path| {
         let failed = |why| Failure::new(Exit::Usage, path.display(), why);
         File::open(path).map_err(failed)
     });
     let file = file.transpose()?;
     thread::spawn(move || match file {
-        Some(file) => lines::read(file, &sender),
-        None => lines::read(io::stdin().lock(), &sender),
+        Some(file) => walrus_lines::read(file, &sender),
+        None => walrus_lines::read(io::stdin().lock(), &sender),
     });
     Ok(blocks)
 }
 
 async fn send(
     what: &Produce,
-    blocks: &mut mpsc::Receiver<io::Result<lines::Block>>,
+    blocks: &mut mpsc::Receiver<io::Result<Block>>,
     producer: &mut Producer,
     tally: &Tally,
 ) -> Result<(), Failure> {
-    let headers: Vec<(&str, Option<&[u8]>)> =
-        what.headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes()))).collect();
-    let separator = what.key_separator.as_deref().map(memmem::Finder::new);
-    let (mut count, mut bytes) = (0_u64, 0_u64);
+    let mut sender = Sender::new(what.key_separator.as_deref(), &what.headers);
+    let mut bytes = 0_u64;
     let mut pushed = Instant::now();
     while let Some(block) = next(blocks, producer).await? {
         let block =
             block.map_err(|why| Failure::new(Exit::Failed, "cannot read the input", why))?;
-        let timestamp = now();
-        for line in lines::lines(&block) {
-            count += 1;
-            let (key, value) = match &separator {
-                None => (None, line),
-                Some(separator) => {
-                    let (key, value) =
-                        split(line, separator).ok_or_else(|| no_key(count, separator))?;
-                    (Some(key), value)
-                }
-            };
-            let record = NewRecord { timestamp, key, value: Some(value), headers: &headers };
-            producer.send(&record).await?;
-        }
+        sender.send(&block, now(), producer).await.map_err(|why| match why {
+            SendError::NoSeparator => no_key(sender.line(), what),
+            SendError::Kafka(why) => why.into(),
+        })?;
         bytes += u64::try_from(block.len()).unwrap_or(0);
-        tally.at(count, bytes);
+        tally.at(sender.line(), bytes);
         // An input can be slow without ever pausing for LINGER.
         if producer.is_settled() && pushed.elapsed() >= LINGER {
             producer.push().await?;
@@ -165,9 +151,9 @@ async fn send(
 /// Returns the next block. If the input pauses, the pending records are sent as soon as no request
 /// is in flight. So a slow input makes few batches, and a record waits for at most one response.
 async fn next(
-    blocks: &mut mpsc::Receiver<io::Result<lines::Block>>,
+    blocks: &mut mpsc::Receiver<io::Result<Block>>,
     producer: &mut Producer,
-) -> Result<Option<io::Result<lines::Block>>, Failure> {
+) -> Result<Option<io::Result<Block>>, Failure> {
     if let Ok(block) = timeout(LINGER, blocks.recv()).await {
         return Ok(block);
     }
@@ -182,13 +168,8 @@ async fn next(
     }
 }
 
-fn split<'a>(line: &'a [u8], separator: &memmem::Finder<'_>) -> Option<(&'a [u8], &'a [u8])> {
-    let at = separator.find(line)?;
-    Some((&line[..at], &line[at + separator.needle().len()..]))
-}
-
-fn no_key(line: u64, separator: &memmem::Finder<'_>) -> Failure {
-    let separator = String::from_utf8_lossy(separator.needle());
+fn no_key(line: u64, what: &Produce) -> Failure {
+    let separator = what.key_separator.as_deref().unwrap_or_default();
     Failure::new(
         Exit::Usage,
         format_args!("line {line}"),
@@ -200,20 +181,4 @@ fn no_key(line: u64, separator: &memmem::Finder<'_>) -> Failure {
 fn now() -> TimestampMs {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     TimestampMs(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_separator_ends_the_key() {
-        let split = |line: &'static str, separator: &str| {
-            split(line.as_bytes(), &memmem::Finder::new(separator))
-        };
-        assert_eq!(split("a:b:c", ":"), Some((&b"a"[..], &b"b:c"[..])));
-        assert_eq!(split(":b", ":"), Some((&b""[..], &b"b"[..])));
-        assert_eq!(split("a->b", "->"), Some((&b"a"[..], &b"b"[..])));
-        assert_eq!(split("ab", ":"), None);
-    }
 }
