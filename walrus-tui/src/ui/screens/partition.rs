@@ -1,6 +1,7 @@
 //! The screen of one partition: its segments along the offsets, and as a table.
 
 use walrus_admin::partition::{Chain, Segment};
+use walrus_types::sorted;
 
 use super::{
     notice::{nothing_yet, said},
@@ -87,7 +88,7 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
 /// Number of nodes that have a replica of any segment.
 fn copies(chain: &Chain) -> usize {
     let mut nodes: Vec<_> = chain.items.iter().flat_map(|link| link.members.iter()).collect();
-    nodes.sort_unstable();
+    sorted::sort(&mut nodes);
     nodes.dedup();
     nodes.len()
 }
