@@ -103,6 +103,11 @@ impl Audit {
         }
     }
 
+    /// Whether there is an audit log.
+    pub fn is_on(&self) -> bool {
+        self.writer.is_some()
+    }
+
     /// Events that were dropped because the disk was too slow.
     pub fn dropped(&self) -> u64 {
         self.dropped.load(Relaxed)

@@ -58,6 +58,9 @@ pub fn begin<'a>(
 }
 
 fn audit_change(frontend: &Frontend, client: &Client, api: Api, body: &AdminBody) {
+    if !frontend.audit.is_on() {
+        return;
+    }
     let Some(resource) = &changes::subjects(body) else { return };
     let event = Event {
         event: "request",
