@@ -184,3 +184,24 @@ fn a_version_past_the_last_ends_the_connection_and_the_node_goes_on() -> Result<
     ensure!(!advertised(&world)?.is_empty(), "the node ended");
     Ok(())
 }
+
+#[test]
+fn a_name_that_is_not_utf8_ends_the_connection_and_the_node_goes_on() -> Result<()> {
+    let (_folder, world) = start()?;
+    // Both have a list of names in version 1. A request of the Admin client is decoded later.
+    for api in [Api::Metadata, Api::DescribeGroups] {
+        for (name, ends) in [(b'a', false), (0xff, true)] {
+            let mut frame = BytesMut::new();
+            for field in [api.key(), 1, 0, 7, -1, 0, 1, 1] {
+                frame.extend_from_slice(&field.to_be_bytes());
+            }
+            frame.extend_from_slice(&[name]);
+            let mut client = RawClient::connect(world.node.client_address())?;
+            client.send_frame(&frame)?;
+            let is_right = if ends { client.is_closed() } else { client.answer_frame().is_ok() };
+            ensure!(is_right, "{api:?} with the name {name:#x}");
+        }
+    }
+    ensure!(!advertised(&world)?.is_empty(), "the node ended");
+    Ok(())
+}
