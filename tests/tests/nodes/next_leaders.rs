@@ -7,9 +7,12 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use walrus_tests::{Cluster, NodeSettings, folder, raw::RawClient, text::TextClient};
+use walrus_tests::{Cluster, NodeSettings, folder, load::until, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
-    messages::{MetadataRequest, TopicName, metadata_request::MetadataRequestTopic},
+    messages::{
+        ApiVersionsRequest, FindCoordinatorRequest, MetadataRequest, TopicName,
+        metadata_request::MetadataRequestTopic,
+    },
     protocol::StrBytes,
 };
 
@@ -86,4 +89,43 @@ fn kill(cluster: &mut Cluster, victim: i32) -> Result<()> {
         }
     }
     cluster.node_mut(victim).ended().map(drop)
+}
+
+/// The coordinator of a group, or -1 with an error.
+fn coordinator(client: &mut RawClient, group: usize) -> Result<i32> {
+    let key = StrBytes::from_string(format!("g{group}"));
+    Ok(client.ask(2, &FindCoordinatorRequest::default().with_key(key))?.node_id.0)
+}
+
+/// For `send_offsets_to_transaction` it asks three times, and then the call may never return.
+#[test]
+fn librdkafka_finds_a_coordinator_in_three_requests_although_the_controller_was_killed()
+-> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let victim = cluster.controller()?;
+    let mut served = RawClient::connect(cluster.node(victim).client_address())?;
+    let mut client = RawClient::connect(cluster.node(victim % 3 + 1).client_address())?;
+    let software = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("librdkafka"))
+        .with_client_software_version(StrBytes::from_static_str("2.12.1"));
+    client.ask(3, &software)?;
+    let mut group = 0;
+    until("a group that the controller coordinates", || {
+        group += 1;
+        coordinator(&mut client, group).is_ok_and(|node| node == victim)
+    })?;
+    coordinator(&mut served, group)?;
+    cluster.node(victim).signal("KILL")?;
+    ensure!(served.is_closed());
+    let (killed, mut errors) = (Instant::now(), 0);
+    loop {
+        match coordinator(&mut client, group)? {
+            -1 => errors += 1,
+            node if node != victim => return Ok(()),
+            _ => {}
+        }
+        ensure!(errors < 3, "three errors within {:?}", killed.elapsed());
+        ensure!(killed.elapsed() < PATIENCE, "n{victim} is still named");
+    }
 }

@@ -16,7 +16,11 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::{Head, leader_wait::LeaderWait, transactions};
+use super::{
+    Head,
+    leader_wait::{LeaderWait, Tries},
+    transactions,
+};
 use crate::{
     cluster_view::Endpoint,
     codes::Refusal,
@@ -57,10 +61,14 @@ pub fn begin(
         let refused = keys.into_iter().map(|key| (key, Err(refusal.clone())));
         return head.ready(&respond(head.version, refused.collect()));
     }
+    // In send_offsets_to_transaction, librdkafka asks three times for the coordinator of the group.
+    // After three errors it waits, without a timeout, until one of its connections changes.
+    let stops_asking = kind == GROUP && client.is_librdkafka();
+    let tries = if stops_asking { Tries::Few } else { Tries::Unlimited };
     let (frontend, local, began) = (Arc::clone(frontend), client.local, Instant::now());
     Reply::later(async move {
         let endpoints = frontend.endpoints(local);
-        let mut leader_wait = frontend.leader_wait(began);
+        let mut leader_wait = frontend.leader_wait(began).with_tries(tries);
         let mut found = Vec::with_capacity(keys.len());
         for key in keys {
             let access = &head.access;

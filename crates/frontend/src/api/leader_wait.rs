@@ -23,19 +23,33 @@ use walrus_broker::Broker;
 use walrus_metadata::Metadata;
 use walrus_types::StorageId;
 
-/// The longest delay of a response.
+/// The longest delay of a response to a client that asks until it gets a leader.
 const HELD_MAX: Duration = Duration::from_millis(100);
+/// The same for a client that stops asking after three errors. Three such delays are longer than
+/// responses leave out a failed node.
+const HELD_FOR_FEW_TRIES_MAX: Duration = Duration::from_secs(2);
 /// Most responses that wait at once. Further ones are sent immediately, without a leader.
 const HELD_AT_ONCE_MAX: usize = 10_000;
 /// A new controller decides nothing earlier than this after the old one failed: first the voters
 /// wait for their election timeout (`election_timeout_min` in `crates/raft`).
 const NEXT_CONTROLLER_AFTER: Duration = Duration::from_millis(300);
 
+/// How often a client asks while there is no leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tries {
+    /// Until it gets one.
+    Unlimited,
+    /// Three times. Then it may wait for ever, so its response also waits for a new controller.
+    Few,
+}
+
 /// The input of [`wait_time`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Situation {
     /// Whether the response contains a partition or group that a failed node led.
     pub names_lost: bool,
+    /// How often the client asks.
+    pub tries: Tries,
     /// How long ago the controller failed, if it did.
     pub controller_lost_for: Option<Duration>,
     /// How long this response has waited.
@@ -46,7 +60,11 @@ pub struct Situation {
 
 /// How long the response waits for the next change of the metadata; `None`: it is sent now.
 pub fn wait_time(facts: Situation) -> Option<Duration> {
-    let left = HELD_MAX.checked_sub(facts.held_for).filter(|left| !left.is_zero())?;
+    let held_max = match facts.tries {
+        Tries::Unlimited => HELD_MAX,
+        Tries::Few => HELD_FOR_FEW_TRIES_MAX,
+    };
+    let left = held_max.checked_sub(facts.held_for).filter(|left| !left.is_zero())?;
     // Without a controller no leader is elected. Waiting would only delay other responses of the
     // connection.
     let no_decision_for = facts
@@ -87,6 +105,7 @@ pub struct LeaderWait<'a> {
     broker: &'a Broker,
     waiting: &'a WaitingResponses,
     began: Instant,
+    tries: Tries,
     views: watch::Receiver<Arc<Metadata>>,
 }
 
@@ -94,7 +113,13 @@ impl<'a> LeaderWait<'a> {
     /// `began` is when the request arrived. Time that it waited for earlier requests of its
     /// connection counts.
     pub fn new(broker: &'a Broker, waiting: &'a WaitingResponses, began: Instant) -> Self {
-        Self { broker, waiting, began, views: broker.raft.watch() }
+        Self { broker, waiting, began, tries: Tries::Unlimited, views: broker.raft.watch() }
+    }
+
+    /// The same for a client that asks as often as `tries` says.
+    #[must_use]
+    pub fn with_tries(self, tries: Tries) -> Self {
+        Self { tries, ..self }
     }
 
     /// The current metadata. [`Self::wait`] waits for changes after this call.
@@ -111,6 +136,7 @@ impl<'a> LeaderWait<'a> {
         let controller = controller.and_then(|disk| self.views.borrow().node_of(disk));
         wait_time(Situation {
             names_lost,
+            tries: self.tries,
             controller_lost_for: controller
                 .and_then(|node| self.broker.leader_context().lost_for(node)),
             held_for: self.began.elapsed(),
@@ -135,10 +161,12 @@ mod tests {
         let ms = Duration::from_millis;
         let lost = Situation {
             names_lost: true,
+            tries: Tries::Unlimited,
             controller_lost_for: None,
             held_for: ms(0),
             others_held: 0,
         };
+        let few = Situation { tries: Tries::Few, ..lost };
         for (facts, held) in [
             (lost, Some(100)),
             (Situation { names_lost: false, ..lost }, None),
@@ -151,6 +179,9 @@ mod tests {
             (Situation { controller_lost_for: Some(ms(200)), ..lost }, None),
             (Situation { controller_lost_for: Some(ms(201)), ..lost }, Some(100)),
             (Situation { controller_lost_for: Some(ms(900)), ..lost }, Some(100)),
+            (Situation { controller_lost_for: Some(ms(0)), ..few }, Some(2_000)),
+            (Situation { held_for: ms(2_000), ..few }, None),
+            (Situation { names_lost: false, ..few }, None),
         ] {
             assert_eq!(wait_time(facts), held.map(ms), "{facts:?}");
         }

@@ -65,11 +65,8 @@ pub async fn fetch(
     head: Head,
     request: OffsetFetchRequest,
 ) -> Reply {
-    // Libraries around it send a name of their own. Older versions do not know unstable offsets.
-    let has_its_name =
-        |software: String| software.contains("rdkafka") || software.starts_with("confluent-kafka");
-    let is_librdkafka =
-        head.version >= STABLE_SINCE && client.connection.software().is_some_and(has_its_name);
+    // Older versions do not know unstable offsets.
+    let is_librdkafka = head.version >= STABLE_SINCE && client.is_librdkafka();
     if head.version < MANY_SINCE {
         let topics = request.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
