@@ -28,7 +28,7 @@ pub struct Printed {
     pub next: i64,
     /// The number of records.
     pub records: u64,
-    /// Their size in the output.
+    /// The number of bytes that were written to standard output.
     pub bytes: u64,
     /// Number of offsets before these records that retention deleted.
     pub deleted: i64,

@@ -25,8 +25,8 @@ use walrus_types::StorageId;
 
 /// The longest delay of a response to a client that asks until it gets a leader.
 const HELD_MAX: Duration = Duration::from_millis(100);
-/// The same for a client that stops asking after three errors. Three such delays are longer than
-/// responses leave out a failed node.
+/// The longest delay for a client that stops asking after three errors. Three of them must last
+/// longer than `HIDDEN_MAX` in `failed_nodes.rs`.
 const HELD_FOR_FEW_TRIES_MAX: Duration = Duration::from_secs(2);
 /// Most responses that wait at once. Further ones are sent immediately, without a leader.
 const HELD_AT_ONCE_MAX: usize = 10_000;
