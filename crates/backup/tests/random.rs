@@ -186,7 +186,7 @@ impl World {
                 let seen = self.metadata.partition(plan.id).unwrap().open().key.epoch;
                 let chain = restored.partition(plan.id).unwrap();
                 assert!(chain.open().key.epoch > seen, "clients know epoch {seen}");
-                assert_eq!(chain.epoch_end(seen).end, Some(plan.end), "clients must see the cut");
+                assert_eq!(chain.lost_from(seen), Some(plan.end), "clients must see the cut");
             }
         }
     }

@@ -325,24 +325,18 @@ impl Frontend {
         code: ResponseError,
         partition: TopicPartition,
     ) -> Option<(NodeId, Epoch)> {
-        let me = self.identity.node;
-        match code {
-            ResponseError::RequestTimedOut => {
-                let metadata = self.metadata();
-                let open = metadata.partition(partition)?.open();
-                let moved = open.leader.node != me && metadata.may_lead(open.leader);
-                moved.then_some((open.leader.node, open.key.epoch))
-            }
+        let metadata = self.metadata();
+        let chain = metadata.partition(partition)?;
+        let leader = chain.open().leader;
+        let helps = match code {
+            ResponseError::RequestTimedOut => leader.node != self.identity.node,
             ResponseError::NotLeaderOrFollower
             | ResponseError::FencedLeaderEpoch
-            | ResponseError::UnknownLeaderEpoch => {
-                let metadata = self.metadata();
-                let open = metadata.partition(partition)?.open();
-                // While a segment is being sealed, the next leader is not decided yet.
-                metadata.may_lead(open.leader).then_some((open.leader.node, open.key.epoch))
-            }
-            _ => None,
-        }
+            | ResponseError::UnknownLeaderEpoch => true,
+            _ => false,
+        };
+        // While a segment is being sealed, the next leader is not decided yet.
+        (helps && metadata.may_lead(leader)).then_some((leader.node, chain.leader_epoch()))
     }
 
     /// The addresses of the brokers for a client that connected to `local`.

@@ -1,33 +1,28 @@
-//! Which leader epochs of Kafka clients are still valid (KIP-320).
+//! The leader epochs that Kafka clients see (KIP-320). Every request takes them from here.
 //!
-//! Every segment has a leader epoch of its own, so the epoch rises with each roll. While the leader
-//! stays the same, this means nothing to clients: all records that they have read are still in the
-//! log, and they send their requests to the right node. So an epoch is valid as long as the
-//! leadership that it belongs to.
+//! Each segment has an epoch of its own, so that epoch rises with each roll. Clients see the first
+//! epoch of the *leadership*: the row of segments that one node leads without a break.
 //!
 //! ```text
-//!  epoch      3      4      5   |   8      9     10
-//!  leader     A      A      A   |   B      B      B      the leadership of B: 8 to 10
-//!                               ^ another leader, or records were lost
+//!  epoch of the segment     3      4      5   |   8      9     10
+//!  leader                   A      A      A   |   B      B      B
+//!  clients see              3      4      5   |   8      8      8
+//!                                             ^ another leader, or records were lost
 //! ```
+//!
+//! **A client learns of a truncation only where records were lost.** Consumers read committed
+//! records, and only a lossy seal or a restore takes those away. So [`Partition::lost_from`] looks at
+//! these alone, and holds for whatever epoch a client or a committed offset has.
 //!
 //! `docs/internals/epochs.md` describes the effect on each request.
 
-use walrus_types::Epoch;
+use walrus_types::{Epoch, Offset};
 
 use crate::{
+    features::{Feature, Features},
     partition::Partition,
-    segment::{Reason, Segment, SegmentKey},
+    segment::{Open, Reason, Segment, SegmentKey},
 };
-
-/// The epochs in which one node has led a partition without interruption.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Leadership {
-    /// The first epoch.
-    pub since: Epoch,
-    /// The epoch of the open segment.
-    pub current: Epoch,
-}
 
 /// The result of the check of a client's leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,67 +35,80 @@ pub enum ClientEpoch {
     Ahead,
 }
 
-impl Leadership {
+impl Partition {
+    /// The leader epoch that clients get with the leader. It never falls.
+    pub fn leader_epoch(&self) -> Epoch {
+        self.led_since.unwrap_or(self.open.key.epoch)
+    }
+
     /// Checks the epoch that a client sent. A negative one means that it sent none.
-    pub fn judge(self, given: i32) -> ClientEpoch {
-        if given > self.current.0 {
+    pub fn judge(&self, given: i32) -> ClientEpoch {
+        if given > self.open.key.epoch.0 {
             ClientEpoch::Ahead
-        } else if given < 0 || given >= self.since.0 {
+        } else if given < 0 || self.is_led_since(Epoch(given)) {
             ClientEpoch::Holds
         } else {
             ClientEpoch::Fenced
         }
     }
-}
 
-/// The end of a leader epoch, for OffsetForLeaderEpoch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EpochEnd {
-    /// The epoch to which the end belongs.
-    pub epoch: Epoch,
-    /// The end offset of its leadership; `None` for the current one, whose end only the leader
-    /// knows.
-    pub end: Option<walrus_types::Offset>,
-}
-
-impl Partition {
-    /// The current leadership, as far as the chain shows it.
-    pub fn leadership(&self) -> Leadership {
-        let mut links = self.chain();
-        let mut before = links.next().expect("a chain has an open segment");
-        let mut since = before.key().epoch;
-        for link in links {
-            if !self.goes_on(before, link) {
-                since = link.key().epoch;
+    /// The epoch of the record at `offset`, for a client whose epoch `known` holds. It does not fall
+    /// along the log, because librdkafka commits no offset with a lower epoch than the last one. And
+    /// it is not newer than the client knows, or the Java consumer stops to ask for metadata.
+    pub fn epoch_at(&self, offset: Offset, known: i32, features: Features) -> Option<Epoch> {
+        let newest = match self.segment_at(offset)? {
+            // Compaction gives a segment the oldest epoch of those that it has joined.
+            Segment::Sealed(key, sealed) if key.revision > 0 => {
+                Epoch(self.segment_at(sealed.end)?.key().epoch.0 - 1)
             }
-            before = link;
-        }
-        Leadership { since, current: self.open().key.epoch }
+            link => link.key().epoch,
+        };
+        let is_known = known >= 0 && features.allows(Feature::LeadershipEpochs);
+        let limit = self.led_since.or(is_known.then_some(Epoch(known)));
+        Some(limit.map_or(newest, |limit| limit.min(newest)))
     }
 
-    /// The end of the leadership that the greatest epoch up to `asked` belongs to. For an epoch
-    /// whose segments were empty, this is the epoch before it.
-    ///
-    /// An epoch before the whole chain may belong to the first leadership of the chain. If it
-    /// cannot, its end is the log start offset, as in Kafka's epoch cache.
-    pub fn epoch_end(&self, asked: Epoch) -> EpochEnd {
-        let mut links = self.chain().peekable();
-        let first = *links.peek().expect("a chain has an open segment");
-        if asked < first.key().epoch && !first.reason().is_by_leader() {
-            return EpochEnd { epoch: asked, end: Some(self.log_start()) };
+    /// The offset from which records that a client has read in `epoch` may be lost. `None` if the
+    /// log has all of them.
+    pub fn lost_from(&self, epoch: Epoch) -> Option<Offset> {
+        let seals = self.losses.iter().filter(|(key, _)| epoch <= key.epoch);
+        let restores = self.inherited.iter().map(|one| one.end).filter(|end| {
+            let next = self.segment_at(*end).map(Segment::key);
+            next.is_some_and(|next| next.base == *end && epoch < next.epoch)
+        });
+        // The list of losses ends at the log start offset, and this segment may begin before it.
+        let first = self.chain().next().expect("a chain has an open segment");
+        let is_after_loss = first.reason() == Reason::Unsafe && epoch < first.key().epoch;
+        let earlier = is_after_loss.then_some(self.log_start);
+        seals.map(|(_, loss)| loss.from).chain(restores).chain(earlier).min()
+    }
+
+    /// Records the leadership after a roll: `before` was the open segment.
+    pub(crate) fn note_leadership(&mut self, before: &Open) {
+        self.led_since = Some(if self.goes_on(Segment::Open(before), Segment::Open(&self.open)) {
+            self.led_since.unwrap_or(before.key.epoch)
+        } else {
+            self.open.key.epoch
+        });
+    }
+
+    fn is_led_since(&self, epoch: Epoch) -> bool {
+        if let Some(since) = self.led_since {
+            return epoch >= since;
         }
-        let (mut epoch, mut before) = (asked.min(first.key().epoch), first);
-        for link in links {
-            let is_past = link.key().epoch > asked;
-            if is_past && !self.goes_on(before, link) {
-                break;
+        // Clients see the epoch of each segment, so theirs is a few segments old at most.
+        let mut link = Segment::Open(&self.open);
+        while link.key().epoch > epoch {
+            let Some((key, sealed)) = self.sealed.last_where(|key| *key < link.key()) else {
+                return link.reason().is_by_leader() && self.lost_from(epoch).is_none();
+            };
+            let before = Segment::Sealed(*key, sealed);
+            if !self.goes_on(before, link) {
+                return false;
             }
-            if !is_past {
-                epoch = link.key().epoch;
-            }
-            before = link;
+            link = before;
         }
-        EpochEnd { epoch, end: before.end() }
+        true
     }
 
     /// Whether both segments belong to one leadership.
@@ -121,7 +129,7 @@ impl Partition {
 
 impl Reason {
     /// Whether the leader itself sealed the segment before this one. Then no records were lost.
-    pub fn is_by_leader(self) -> bool {
+    fn is_by_leader(self) -> bool {
         match self {
             Self::Entries
             | Self::Bytes

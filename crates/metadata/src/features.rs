@@ -42,7 +42,7 @@ impl FeatureLevel {
     /// The level of releases that send none.
     pub const FIRST: Self = Self(1);
     /// The newest level that this program knows.
-    pub const NEWEST: Self = Self(2);
+    pub const NEWEST: Self = Self(3);
 
     /// Whether a node of this level can read what the feature writes.
     pub fn knows(self, feature: Feature) -> bool {
@@ -120,6 +120,9 @@ pub enum Feature {
     DirectWrites,
     /// The metadata has a bucket, and segments without replicas.
     Bucket,
+    /// Snapshots have the first epoch of each partition's leadership, which is the leader epoch
+    /// that clients see. Older nodes show them that of the open segment.
+    Leaderships,
 }
 
 impl Feature {
@@ -138,6 +141,7 @@ impl Feature {
             | Self::ConsumerGroups
             | Self::DirectWrites
             | Self::Bucket => FeatureLevel(2),
+            Self::Leaderships => FeatureLevel(3),
         }
     }
 }

@@ -44,7 +44,7 @@ pub use command::{
 pub use compaction::{Cleaned, Compact, CompactStep, Replace};
 pub use diff::Difference;
 pub use encoding::DecodeError;
-pub use epochs::{ClientEpoch, EpochEnd, Leadership};
+pub use epochs::ClientEpoch;
 pub use features::{Feature, FeatureLevel, Features};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use metadata::Metadata;

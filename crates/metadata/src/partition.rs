@@ -52,15 +52,24 @@ pub struct Partition {
     pub(crate) assignment: Option<Arc<Assignment>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
     pub(crate) inherited: Arc<[Inherited]>,
+    /// The first epoch of the leadership (`epochs.rs`). `None` until the first roll at a feature
+    /// level that records it.
+    pub(crate) led_since: Option<Epoch>,
 }
 
 impl Partition {
     /// A partition without records.
     pub(crate) fn new(open: Open) -> Self {
-        let log_start = open.key.base;
-        let (sealed, losses) = (Map::default(), Map::default());
-        let inherited = Arc::default();
-        Self { sealed, open, log_start, losses, assignment: None, compaction: None, inherited }
+        Self {
+            sealed: Map::default(),
+            log_start: open.key.base,
+            open,
+            losses: Map::default(),
+            assignment: None,
+            compaction: None,
+            inherited: Arc::default(),
+            led_since: None,
+        }
     }
 
     /// The segment that accepts appends.
@@ -291,6 +300,9 @@ impl Partition {
         }
         if open.write_quorum == 0 || usize::from(open.write_quorum) > open.replicas.len() {
             return Err("a write quorum does not fit its replicas");
+        }
+        if !(Epoch::FIRST..=open.key.epoch).contains(&self.leader_epoch()) {
+            return Err("a leadership begins after its open segment");
         }
         if self.losses.len() > LOSSES_MAX {
             return Err("a partition has too many losses");

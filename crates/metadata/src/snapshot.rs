@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
@@ -44,7 +44,7 @@ const CRC_BYTES: usize = 4;
 /// the partitions that were compacted.
 type Levelled = (Image, Security, Quotas, Vec<(TopicPartition, Compaction)>);
 
-/// Follows [`Levelled`], unless it is empty.
+/// Follows [`Levelled`], unless it is empty and nothing follows it.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 struct BucketImage {
     bucket: Option<Bucket>,
@@ -53,6 +53,9 @@ struct BucketImage {
     folders: Vec<u8>,
     inherited: Vec<(TopicPartition, Vec<Inherited>)>,
 }
+
+/// Follows [`BucketImage`] since feature level 3, unless it is empty: where leaderships began.
+type Leaderships = Vec<(TopicPartition, Epoch)>;
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -154,8 +157,12 @@ impl Metadata {
             VERSIONS.encode(None, &image)
         };
         let bucket = self.bucket_image();
-        if bucket != BucketImage::default() {
-            bytes = postcard::to_extend(&bucket, bytes).expect("plain data can always be encoded");
+        let leaderships: Leaderships =
+            self.partitions().filter_map(|(id, chain)| Some((id, chain.led_since?))).collect();
+        if !leaderships.is_empty() {
+            bytes = extended(bytes, &(bucket, leaderships));
+        } else if bucket != BucketImage::default() {
+            bytes = extended(bytes, &bucket);
         }
         bytes.extend(batch::crc32c(&bytes).to_le_bytes());
         bytes
@@ -189,10 +196,8 @@ impl Metadata {
         } else {
             ((VERSIONS.decode(body)?, Security::default(), Quotas::default(), Vec::new()), &[][..])
         };
-        let BucketImage { bucket, staged, folders, inherited } = match rest {
-            [] => BucketImage::default(),
-            rest => whole(postcard::take_from_bytes(rest).map_err(DecodeError::from)?)?,
-        };
+        let (BucketImage { bucket, staged, folders, inherited }, rest) = optional(rest)?;
+        let leaderships: Leaderships = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
@@ -209,9 +214,24 @@ impl Metadata {
                 .ok_or(SnapshotError::Broken("a compacted partition does not exist"))?;
             chain.compaction = Some(Arc::new(compaction));
         }
+        for (id, since) in leaderships {
+            let chain = state
+                .partition_mut(id)
+                .ok_or(SnapshotError::Broken("a leadership has no partition"))?;
+            chain.led_since = Some(since);
+        }
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }
+}
+
+fn extended(bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, bytes).expect("plain data can always be encoded")
+}
+
+/// A value at the end of a snapshot, which is left out when it is empty, and the bytes after it.
+fn optional<T: DeserializeOwned + Default>(bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
+    if bytes.is_empty() { Ok((T::default(), bytes)) } else { Ok(postcard::take_from_bytes(bytes)?) }
 }
 
 /// Numbers the distinct lists of replicas.

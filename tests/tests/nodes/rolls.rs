@@ -57,25 +57,23 @@ impl Asker {
         Ok(Self(RawClient::connect(node.client_address())?))
     }
 
-    /// Fills `segments` segments; returns the epoch of the next one.
+    /// Fills `segments` segments; returns the leader epoch after them.
     fn fill(&mut self, segments: i32) -> Result<i32> {
-        let next = self.offsets(-1)?.2 + segments;
-        for _ in 0..2 * segments {
+        // A batch more, which waits for the last roll.
+        for _ in 0..=2 * segments {
             let answer = self.0.ask(9, &produce(-1))?;
             let part = &answer.responses[0].partition_responses[0];
             ensure!(part.error_code == 0, "{part:?}");
         }
-        // Where another node leads now, nothing more comes here.
-        let is_over = |(code, _, epoch): (i16, i64, i32)| code != 0 || epoch >= next;
-        until("the last roll", || self.offsets(-1).map_or(true, is_over))?;
         let (code, _, epoch) = self.offsets(-1)?;
         ensure!(code == 0, "error {code}: another node leads");
         Ok(epoch)
     }
 
     /// Error code, and the newest epoch of all batches.
-    fn fetch(&mut self, epoch: i32) -> Result<(i16, i32)> {
+    fn fetch(&mut self, epoch: i32, from: i64) -> Result<(i16, i32)> {
         let partition = FetchPartition::default()
+            .with_fetch_offset(from)
             .with_current_leader_epoch(epoch)
             .with_partition_max_bytes(1 << 20);
         let topic = FetchTopic::default().with_topic(name()).with_partitions(vec![partition]);
@@ -119,7 +117,7 @@ impl Asker {
 
     /// The errors of the three requests that carry an epoch.
     fn codes(&mut self, epoch: i32) -> Result<[Option<ResponseError>; 3]> {
-        let all = [self.fetch(epoch)?.0, self.offsets(epoch)?.0, self.end_of(1, epoch)?.0];
+        let all = [self.fetch(epoch, 0)?.0, self.offsets(epoch)?.0, self.end_of(1, epoch)?.0];
         Ok(all.map(ResponseError::try_from_code))
     }
 }
@@ -136,21 +134,19 @@ fn a_client_needs_no_new_epoch_while_the_leader_stays() -> Result<()> {
     let mut client = Asker::of(&node)?;
     let first = client.offsets(-1)?.2;
     let last = client.fill(5)?;
-    ensure!(last >= first + 5, "epochs {first} to {last}");
-    for epoch in [-1, first, first + 2, last] {
+    ensure!(last == first, "epoch {first}, and {last} after some rolls");
+    // Clients of older versions have seen the epochs of segments.
+    for epoch in [-1, first, first + 2] {
         ensure!(client.codes(epoch)? == [None; 3], "epoch {epoch}: {:?}", client.codes(epoch)?);
-    }
-    // Nor does a client see one: it would ask for metadata.
-    for epoch in [first, first + 2] {
-        let seen = (client.fetch(epoch)?.1, client.offsets(epoch)?.2);
-        ensure!(seen.0 <= epoch && seen.1 <= epoch, "{seen:?} and it knows {epoch}");
+        let seen = (client.fetch(epoch, 50)?.1, client.offsets(epoch)?.2);
+        ensure!(seen == (first, first), "{seen:?} and it knows {epoch}");
     }
     // What was read in the first epoch is all there.
-    ensure!(client.end_of(first, last)? == (0, 50), "{:?}", client.end_of(first, last)?);
+    ensure!(client.end_of(first, last)? == (0, 55), "{:?}", client.end_of(first, last)?);
     let fenced = [Some(ResponseError::FencedLeaderEpoch); 3];
     ensure!(client.codes(first - 1)? == fenced, "{:?}", client.codes(first - 1)?);
     let unknown = [Some(ResponseError::UnknownLeaderEpoch); 3];
-    ensure!(client.codes(last + 1)? == unknown, "{:?}", client.codes(last + 1)?);
+    ensure!(client.codes(last + 100)? == unknown, "{:?}", client.codes(last + 100)?);
     Ok(())
 }
 
@@ -186,7 +182,7 @@ fn a_client_is_fenced_when_another_node_leads() -> Result<()> {
     // Its consumers learn that what they have read is there.
     let current = client.fill(2)?;
     let found = client.end_of(known, current)?;
-    ensure!(found == (0, end), "{found:?} and it ended at {end}");
+    ensure!(current > known && found.0 == 0 && found.1 >= end, "{found:?}; it has read to {end}");
     Ok(())
 }
 

@@ -82,14 +82,14 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
         }
     }
     let before = world.features(1)?;
-    ensure!(before["finalized"] == 1 && before["newest"] == 2, "{before}");
+    ensure!(before["finalized"] == 1 && before["newest"] == 3, "{before}");
     ensure!(before["missing"] == Value::Array(vec![]), "{before}");
 
     let (status, body) = world.finish(3)?;
     ensure!(status == 200, "{body}");
     for id in world.cluster.ids() {
         until("the new level at every node", || {
-            world.features(id).is_ok_and(|found| found["finalized"] == 2)
+            world.features(id).is_ok_and(|found| found["finalized"] == 3)
         })?;
     }
     world.load.goes_on("at the new level")?;
@@ -109,9 +109,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let logged = node.log().len();
     node.becomes(Some(world.released.clone()));
     node.spawn()?;
-    ensure!(!node.ended()?.success(), "the released version opened a folder of level 2");
+    ensure!(!node.ended()?.success(), "the released version opened a folder of level 3");
     let why = node.log().split_off(logged);
-    ensure!(why.contains("has format 2") && why.contains("\n  next: "), "{why}");
+    ensure!(why.contains("has format 3") && why.contains("\n  next: "), "{why}");
     node.becomes(None);
     node.restart()?;
 
@@ -120,9 +120,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let addresses = Addresses::free(1)?.remove(0);
     let mut late = Node::new(4, &folder.join("n4"), addresses, settings);
     late.spawn()?;
-    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 2");
+    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 3");
     let why = late.log();
-    ensure!(why.contains("feature level 2") && why.contains("start n4 with"), "{why}");
+    ensure!(why.contains("feature level 3") && why.contains("start n4 with"), "{why}");
     whole(&world.cluster, TOPIC, NODES)?;
     Ok(())
 }

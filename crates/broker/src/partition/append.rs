@@ -19,7 +19,7 @@ use tokio::{
 };
 use tracing::error;
 use walrus_controller::liveness::PartitionLease;
-use walrus_metadata::{Leadership, Placement};
+use walrus_metadata::Placement;
 use walrus_replication::{
     Accepted, Acks, Advance, AppendFailure, AppendRefusal, Limits, OpenSegment, PartitionLeader,
     Phase, ReplicaId, UptimeMs, isr::OutOfSync,
@@ -63,8 +63,6 @@ walrus_types::thread_safe! {
 pub(super) struct Core {
     pub(super) leader: PartitionLeader,
     pub(super) open: Arc<Segment>,
-    /// The first epoch since which this broker has led without interruption.
-    pub(super) led_since: Epoch,
     /// `None` when the segment has a single replica.
     pub(super) followers: Option<Followers>,
     /// What followers and the roll mean for this broker's right to lead the segment.
@@ -108,8 +106,6 @@ pub struct Marks {
     pub log_end: Offset,
     /// The epoch of the open segment.
     pub epoch: Epoch,
-    /// The first epoch since which this broker has led without interruption.
-    pub led_since: Epoch,
 }
 
 impl Marks {
@@ -119,18 +115,13 @@ impl Marks {
     pub fn stable_only(self) -> Self {
         Self { high_watermark: self.last_stable.max(self.log_start), ..self }
     }
-
-    /// The range of leader epochs that are valid in client requests.
-    pub const fn leadership(&self) -> Leadership {
-        Leadership { since: self.led_since, current: self.epoch }
-    }
 }
 
 impl Partition {
     /// Leads the empty segment `record`, whose bytes go to `open`.
     pub fn new(
         (id, me, is_read_only): (TopicPartition, ReplicaId, bool),
-        (leader, led_since): (PartitionLeader, Epoch),
+        leader: PartitionLeader,
         (record, open): (&OpenSegment, Arc<Segment>),
         context: Arc<LeaderContext>,
     ) -> Arc<Self> {
@@ -140,7 +131,6 @@ impl Partition {
         let core = Core {
             leader,
             open,
-            led_since,
             followers,
             lease,
             flushed: AckQueue::default(),
@@ -381,7 +371,6 @@ impl Partition {
             last_stable: core.leader.producers().transactions().last_stable(high_watermark),
             log_end: cursors.log_end(),
             epoch: core.leader.epoch(),
-            led_since: core.led_since,
         }
     }
 

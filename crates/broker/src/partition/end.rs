@@ -43,8 +43,6 @@ pub struct Successor {
     pub segment: Arc<Segment>,
     /// Batches past the end of the previous segment, to be written to this one first.
     pub carried: Vec<Bytes>,
-    /// Whether this broker ended the previous segment itself: its leadership is then uninterrupted.
-    pub is_by_leader: bool,
 }
 
 impl Partition {
@@ -151,13 +149,10 @@ impl Partition {
 
     /// Continues with the next segment.
     fn go_on(self: &Arc<Self>, core: &mut Core, end: Offset, next: Successor, now: UptimeMs) {
-        let Successor { record, segment, carried, is_by_leader } = next;
+        let Successor { record, segment, carried } = next;
         let rolled = core.leader.sealed(end, Some(&record), now);
         let Rolled::Leads { carry } = rolled else { unreachable!("a successor was given") };
         core.open = segment;
-        if !is_by_leader {
-            core.led_since = record.epoch;
-        }
         core.followers = Followers::open(self.me(), &record, carry.end, &self.context);
         core.lease = followers::lease(self.me(), &record);
         if core.leader.commits_below_min_insync() {

@@ -89,12 +89,8 @@ pub async fn load(
         leader.set_live(*member, serves);
     }
     let context = Arc::clone(broker.leader_context());
-    // The restart may have added a segment.
-    let metadata = broker.raft.state();
-    let leadership = metadata.partition(id).map(|chain| chain.leadership());
-    let led_since = leadership.map_or(record.epoch, |known| known.since.min(record.epoch));
     let is_read_only = metadata.is_read_only() && !INTERNAL_TOPICS.contains(&&*topic.topic.name);
-    Ok(Partition::new((id, me, is_read_only), (leader, led_since), (&record, segment), context))
+    Ok(Partition::new((id, me, is_read_only), leader, (&record, segment), context))
 }
 
 /// Continues after a restart, when this broker has the only replica of the open segment.

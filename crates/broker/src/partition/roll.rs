@@ -215,8 +215,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
             }
         };
         let segment = broker.store.segment(open.key.of(id));
-        let (record, is_by_leader) = (nodes::open_segment(open), open.reason.is_by_leader());
-        Some(Successor { record, segment, carried, is_by_leader })
+        Some(Successor { record: nodes::open_segment(open), segment, carried })
     } else {
         broker.partitions().remove(partition);
         None

@@ -69,14 +69,7 @@ impl Served {
             let last_stable = transactions.last_stable(high_watermark);
             // The chain has the log start offset.
             let log_start = Offset::ZERO;
-            Marks {
-                log_start,
-                high_watermark,
-                last_stable,
-                log_end: replica.end(),
-                epoch,
-                led_since: epoch,
-            }
+            Marks { log_start, high_watermark, last_stable, log_end: replica.end(), epoch }
         });
         let is_current = |marks: &Marks| {
             from <= marks.log_end

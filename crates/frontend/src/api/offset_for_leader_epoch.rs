@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
-use walrus_broker::{TopicView, partition::EpochDeadline};
+use walrus_broker::{
+    TopicView,
+    partition::{EpochDeadline, served::Served},
+};
 use walrus_metadata::Partition as Chain;
 use walrus_types::{Epoch, Offset};
 use walrus_wire::kafka_protocol::messages::{
@@ -18,7 +21,7 @@ use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
 /// Epoch and end offset of an unknown epoch in the Kafka protocol.
 const UNDEFINED: (i32, i64) = (-1, -1);
 
-/// Returns the end offsets, from the chain of segments and the log end of the open one.
+/// Returns the end offsets.
 pub async fn begin(
     frontend: &Arc<Frontend>,
     head: Head,
@@ -50,25 +53,30 @@ async fn answer_one(
     let topic = topic.map_err(Refusal::clone)?;
     let partition =
         frontend.leased(topic, asked.partition).await.map_err(|why| Refusal::from(&why))?;
-    let known = partition.check_epoch(frontend, asked.current_leader_epoch, patience).await;
+    let led = Served::Leader(Arc::clone(&partition));
+    let known = led.check_epoch(frontend, asked.current_leader_epoch, patience).await;
     known.map_err(|why| Refusal::from(&why))?;
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.
     let log_end = partition.marks().log_end;
     let metadata = frontend.metadata();
     let chain = metadata.partition(partition.id()).ok_or_else(Refusal::unknown_topic)?;
-    Ok(end_of(chain, log_end, asked.leader_epoch))
+    let end = end_of(chain, topic.topic.first_epoch, log_end, Epoch(asked.leader_epoch));
+    Ok(end.map_or(UNDEFINED, |end| (asked.leader_epoch, end.0)))
 }
 
-/// The greatest epoch up to `asked`, and the end of its leadership. As in Kafka the current epoch
-/// ends at the log end, not at the high watermark. Future and negative epochs are undefined.
-fn end_of(chain: &Chain, log_end: Offset, asked: i32) -> (i32, i64) {
-    if asked < 0 || asked > chain.open().key.epoch.0 {
-        return UNDEFINED;
+/// The offset up to which the log has what a client may have read in the epoch `asked`: the log end,
+/// unless records were lost. `None` for future and negative epochs.
+fn end_of(chain: &Chain, first_epoch: Epoch, log_end: Offset, asked: Epoch) -> Option<Offset> {
+    let open = chain.open().key;
+    if asked.0 < 0 || asked > open.epoch {
+        return None;
     }
-    let found = chain.epoch_end(Epoch(asked));
-    let end = found.end.unwrap_or_else(|| log_end.max(chain.open().key.base));
-    (found.epoch.0, end.0)
+    // An earlier epoch is one of a deleted topic with the same name.
+    let lost_from =
+        if asked < first_epoch { Some(chain.log_start()) } else { chain.lost_from(asked) };
+    // The metadata may have a newer segment than the leader's own state.
+    Some(lost_from.unwrap_or(log_end.max(open.base)))
 }
 
 #[cfg(test)]
@@ -78,34 +86,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leadership_ends_at_the_log_end_and_other_epochs_are_undefined() {
-        // Epoch 1: [0, 5), epoch 2 wrote nothing, epoch 3: [5, 9), epoch 4 is open; one leader.
+    fn an_epoch_of_the_topic_ends_at_the_log_end_and_other_epochs_do_not() {
+        // Epoch 1: [0, 5), epoch 2 wrote nothing, epoch 3: [5, 9), epoch 4 is open.
         let mut world = TestCluster::with_topics(&[("t", 1)]);
         for end in [5, 5, 9] {
             world.roll("t", end, 0);
         }
         let chain = world.metadata.partition(world.partition("t")).unwrap();
-        for (asked, expected) in [
-            (-1, UNDEFINED),
-            (i32::MIN, UNDEFINED),
-            (0, (0, 0)),
-            (1, (1, 12)),
-            (2, (1, 12)),
-            (3, (3, 12)),
-            (4, (4, 12)),
-            (5, UNDEFINED),
-            (i32::MAX, UNDEFINED),
+        for (asked, log_end, expected) in [
+            (-1, 12, None),
+            (i32::MIN, 12, None),
+            (0, 12, Some(0)),
+            (1, 12, Some(12)),
+            (2, 12, Some(12)),
+            (4, 12, Some(12)),
+            (4, 8, Some(9)),
+            (5, 12, None),
+            (i32::MAX, 12, None),
         ] {
-            assert_eq!(end_of(chain, Offset(12), asked), expected, "epoch {asked}");
+            let found = end_of(chain, Epoch::FIRST, Offset(log_end), Epoch(asked));
+            assert_eq!(found, expected.map(Offset), "epoch {asked}");
         }
-    }
-
-    #[test]
-    fn an_open_segment_never_ends_before_it_begins() {
-        // The metadata may have a newer segment than the leader's own state.
-        let mut world = TestCluster::with_topics(&[("t", 1)]);
-        world.roll("t", 5, 0);
-        let chain = world.metadata.partition(world.partition("t")).unwrap();
-        assert_eq!(end_of(chain, Offset(4), 2), (2, 5));
     }
 }

@@ -209,6 +209,7 @@ impl Partition {
         };
         self.sealed = chain.sealed.iter().map(sealed).collect();
         self.open.key = SegmentKey::original(chain.open.0, chain.open.1.max(least));
+        self.led_since = None;
         self.log_start = chain.log_start;
         self.inherited = chain.inherited.as_slice().into();
         // Later runs of the compaction have revisions that no earlier owner's object has.

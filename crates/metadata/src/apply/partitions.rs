@@ -4,6 +4,7 @@ use walrus_types::{TimestampMs, planted};
 
 use crate::{
     command::{Prune, Roll},
+    features::Feature,
     metadata::Metadata,
     partition::Partition,
     reply::{CoverageRefusal, PruneRefusal, Pruned, RollRefusal, Rolled},
@@ -40,8 +41,12 @@ impl Metadata {
         let next =
             self.open_segment(key, &roll.next, topic.replicas_target, Some(&open.replicas), why)?;
         let leads = next.leader;
+        let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
         let partition = self.partition_mut(of).expect("it was looked up above");
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
+        if let Some(before) = before {
+            partition.note_leadership(&before);
+        }
         if leads != was {
             self.lease_taken(was);
             self.lease_given(leads);

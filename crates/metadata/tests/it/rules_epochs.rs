@@ -1,34 +1,68 @@
-//! Which leader epochs of clients are valid, and where an epoch ends.
+//! Which leader epochs clients see, which of theirs are valid, and when they learn of a truncation.
 
-use walrus_metadata::{ClientEpoch, Command, Coverage, EpochEnd, Metadata, Reason, Reply, Roll};
+use walrus_metadata::{
+    ClientEpoch, Command, Compact, CompactStep, ConfigResource, Coverage, Metadata, Partition,
+    Reason::{self, Balance, Bytes, Entries, Failover, QuorumLost, Restart, Unsafe},
+    Replace, Reply, Roll, SetConfigs,
+    features::CONFIG,
+};
 use walrus_types::{Epoch, Offset};
 
-use crate::world::{apply, fence, partition, prune, register, replica, roll, sealed, world};
+use crate::world::{NOW, apply, fence, partition, prune, register, replica, roll, sealed, world};
 
 /// Why epoch 1, 2, 3 … ended and where, and which node leads the next one. Ends that repeat are
 /// segments without records.
 type Chain = &'static [(Reason, i64, i32)];
 
-/// The chain of three nodes that this makes; node 1 leads first.
-fn made(rolls: Chain) -> Metadata {
+/// Each with the first epoch of its last leadership.
+const CHAINS: [(Chain, i32); 11] = [
+    (&[], 1),
+    (&[(Entries, 5, 1), (Bytes, 9, 1)], 1),
+    (&[(Entries, 0, 1), (Bytes, 9, 1)], 1),
+    (&[(Entries, 5, 1), (Restart, 5, 1), (QuorumLost, 9, 1)], 1),
+    // Another node leads.
+    (&[(Entries, 5, 1), (Balance, 9, 2)], 3),
+    (&[(Entries, 5, 1), (Balance, 9, 2), (Entries, 12, 2), (Entries, 15, 2)], 3),
+    // It comes back.
+    (&[(Balance, 5, 2), (Balance, 9, 1), (Entries, 12, 1)], 3),
+    // It was fenced and leads again.
+    (&[(Entries, 5, 1), (Failover, 9, 1), (Entries, 12, 1)], 3),
+    (&[(Entries, 5, 1), (Unsafe, 9, 1), (Entries, 12, 1)], 3),
+    (&[(Balance, 5, 2), (Unsafe, 9, 3), (Balance, 12, 1), (Entries, 15, 1)], 4),
+    (&[(Unsafe, 5, 2), (Entries, 9, 2), (Unsafe, 12, 1), (Entries, 15, 1)], 4),
+];
+
+fn finalise(state: &mut Metadata, level: u16) {
+    let changes = vec![(CONFIG.to_owned(), Some(level.to_string()))];
+    let set = SetConfigs { resource: ConfigResource::Cluster, changes };
+    assert_eq!(apply(state, &Command::SetConfigs(vec![set])), Reply::ConfigsSet(vec![Ok(())]));
+}
+
+/// The states of three nodes before and after each roll. Node 1 leads first. The cluster has
+/// feature level 2 until `upgraded_at` rolls are done, and level 3 from then on.
+fn states(rolls: Chain, upgraded_at: usize) -> Vec<Metadata> {
     let mut state = world(3);
+    finalise(&mut state, 2);
+    let mut states = vec![state.clone()];
     let (mut base, mut led, mut broker_epochs) = (0, 1, [1; 4]);
     for (epoch, (reason, end, next)) in (1..).zip(rolls) {
-        let forced = matches!(reason, Reason::Failover | Reason::Unsafe);
+        if states.len() > upgraded_at {
+            finalise(&mut state, 3);
+        }
         let nodes: Vec<i32> = (1..=3).map(|at| (next + at + 1) % 3 + 1).collect();
         let mut roll = Roll {
             sealed: sealed(*end, (end - base).unsigned_abs() * 10),
             reason: *reason,
             ..roll(epoch, *end, &nodes)
         };
-        if forced {
+        if matches!(reason, Failover | Unsafe) {
             // Its leader is fenced, and registers with a new broker epoch.
             let epoch = &mut broker_epochs[usize::try_from(led).unwrap()];
             apply(&mut state, &fence(led, *epoch));
             *epoch += 1;
             apply(&mut state, &Command::Register(register(led, *epoch)));
         }
-        if *reason == Reason::Unsafe {
+        if *reason == Unsafe {
             let holders = vec![replica(1), replica(2), replica(3)];
             roll.coverage = Coverage::Lossy { holders, seen: Offset(end + 1) };
         }
@@ -38,84 +72,139 @@ fn made(rolls: Chain) -> Metadata {
             reply => panic!("{reply:?}"),
         }
         (base, led) = (*end, *next);
+        states.push(state.clone());
+    }
+    states
+}
+
+fn made(rolls: Chain, upgraded_at: usize) -> Metadata {
+    states(rolls, upgraded_at).pop().unwrap()
+}
+
+fn chain(state: &Metadata) -> &Partition {
+    state.partition(partition(1, 0)).unwrap()
+}
+
+/// The state after a compaction has joined all sealed segments that it may join.
+fn compacted(state: &Metadata) -> Metadata {
+    let (before, mut state) = (chain(state), state.clone());
+    let mut step = |run, step| {
+        let compact = Compact { partition: partition(1, 0), run, step };
+        let reply = apply(&mut state, &Command::Compact(Box::new(compact)));
+        assert_eq!(reply, Reply::Compacted(Ok(())));
+    };
+    step(0, CompactStep::Begin(before.open().leader));
+    let keys: Vec<_> = before.sealed().iter().map(|(key, _)| *key).collect();
+    for inputs in keys.chunk_by(|a, b| !before.is_lost_between(*a, *b)) {
+        let (inputs, replicas) = (inputs.to_vec(), before.open().replicas.to_vec());
+        let replace = Replace { inputs, bytes: 1, max_timestamp: NOW, digest: 7.into(), replicas };
+        step(1, CompactStep::Replace(replace));
     }
     state
 }
 
+/// The epoch of the record at `offset`, for a client with current metadata.
+fn epoch_at(state: &Metadata, offset: i64) -> Epoch {
+    let chain = chain(state);
+    chain.epoch_at(Offset(offset), chain.leader_epoch().0, state.features()).unwrap()
+}
+
 #[test]
 fn a_leader_epoch_lasts_while_its_node_leads_and_nothing_is_lost() {
-    use Reason::{Balance, Bytes, Entries, Failover, QuorumLost, Restart, Unsafe};
-    let cases: [(Chain, i32); 10] = [
-        (&[], 1),
-        (&[(Entries, 5, 1), (Bytes, 9, 1)], 1),
-        (&[(Entries, 5, 1), (Restart, 5, 1), (QuorumLost, 9, 1)], 1),
-        // Another node leads.
-        (&[(Entries, 5, 1), (Balance, 9, 2)], 3),
-        (&[(Entries, 5, 1), (Balance, 9, 2), (Entries, 12, 2)], 3),
-        // It comes back, and the other one wrote something, or nothing.
-        (&[(Balance, 5, 2), (Balance, 9, 1), (Entries, 12, 1)], 3),
-        (&[(Balance, 5, 2), (Balance, 5, 1), (Entries, 12, 1)], 1),
-        // It was fenced and leads again.
-        (&[(Entries, 5, 1), (Failover, 9, 1), (Entries, 12, 1)], 3),
-        (&[(Entries, 5, 1), (Unsafe, 9, 1), (Entries, 12, 1)], 3),
-        // The segment that was opened after the loss has no records.
-        (&[(Entries, 5, 1), (Unsafe, 9, 1), (Entries, 9, 1), (Entries, 12, 1)], 4),
-    ];
-    for (rolls, since) in cases {
-        let state = made(rolls);
-        let leadership = state.partition(partition(1, 0)).unwrap().leadership();
+    for (rolls, since) in CHAINS {
         let current = i32::try_from(rolls.len()).unwrap() + 1;
-        assert_eq!((leadership.since.0, leadership.current.0), (since, current), "{rolls:?}");
-        for given in -2..=current + 1 {
-            let expected = match given {
-                given if given < 0 => ClientEpoch::Holds,
-                given if given < since => ClientEpoch::Fenced,
-                given if given <= current => ClientEpoch::Holds,
-                _ => ClientEpoch::Ahead,
-            };
-            assert_eq!(leadership.judge(given), expected, "{given} after {rolls:?}");
+        for (upgraded_at, shown) in [(0, since), (usize::MAX, current)] {
+            let state = made(rolls, upgraded_at);
+            assert_eq!(chain(&state).leader_epoch(), Epoch(shown), "{rolls:?}");
+            // No client has seen epoch 0.
+            for given in (-2..=current + 1).filter(|given| *given != 0) {
+                let expected = match given {
+                    given if given < 0 => ClientEpoch::Holds,
+                    given if given < since => ClientEpoch::Fenced,
+                    given if given <= current => ClientEpoch::Holds,
+                    _ => ClientEpoch::Ahead,
+                };
+                assert_eq!(chain(&state).judge(given), expected, "{given} after {rolls:?}");
+            }
         }
     }
 }
 
 #[test]
-fn a_leader_epoch_ends_where_its_leadership_ends() {
-    use Reason::{Balance, Entries, Unsafe};
-    let ask = |state: &Metadata, asked| {
-        let partition = state.partition(partition(1, 0)).unwrap();
-        let EpochEnd { epoch, end } = partition.epoch_end(Epoch(asked));
-        (epoch.0, end.map(|end| end.0))
-    };
-    // Node 1 wrote [0,5) and [5,9), node 2 [9,12); 4 has no records; node 3 wrote [12,15), of
-    // which some may be lost, and goes on.
-    let mut state = made(&[
-        (Entries, 5, 1),
-        (Balance, 9, 2),
-        (Entries, 12, 2),
-        (Balance, 12, 3),
-        (Unsafe, 15, 3),
-    ]);
-    let whole = [
-        (0, (0, Some(0))),
-        (1, (1, Some(9))),
-        (2, (2, Some(9))),
-        (3, (3, Some(12))),
-        (4, (3, Some(12))),
-        (5, (5, Some(15))),
-        (6, (6, None)),
-        (7, (6, None)),
-    ];
-    for (asked, expected) in whole {
-        assert_eq!(ask(&state, asked), expected, "epoch {asked}");
+fn the_leader_epoch_never_falls_and_survives_snapshots_and_compaction() {
+    for (rolls, _) in CHAINS {
+        for upgraded_at in 0..=rolls.len() {
+            let states = states(rolls, upgraded_at);
+            let shown = states.iter().map(|state| chain(state).leader_epoch());
+            assert!(shown.is_sorted(), "{rolls:?}, upgraded at {upgraded_at}");
+            for state in &states {
+                assert_eq!(Metadata::decode(&state.encode()).as_ref(), Ok(state));
+                assert_eq!(chain(&compacted(state)).leader_epoch(), chain(state).leader_epoch());
+            }
+        }
     }
-    // Epoch 1 was deleted and may have belonged to the same leadership as 2. An epoch before a loss
-    // did not.
-    apply(&mut state, &Command::Prune(vec![prune(6, 7)]));
-    for (asked, expected) in [(0, (0, Some(9))), (1, (1, Some(9))), (2, (2, Some(9)))] {
-        assert_eq!(ask(&state, asked), expected, "epoch {asked}");
+}
+
+#[test]
+fn a_later_read_of_a_later_record_never_has_an_older_epoch() {
+    for (rolls, _) in CHAINS {
+        for upgraded_at in 0..=rolls.len() {
+            let mut states = states(rolls, upgraded_at);
+            states.push(compacted(states.last().unwrap()));
+            for pair in states.windows(2) {
+                for offset in 0..chain(&pair[0]).open().key.base.0 {
+                    let (before, after) = (epoch_at(&pair[0], offset), epoch_at(&pair[1], offset));
+                    let next = epoch_at(&pair[1], offset + 1);
+                    let all = [before, after, next, chain(&pair[1]).leader_epoch()];
+                    assert!(all.is_sorted(), "{all:?} at {offset}, {rolls:?}, {upgraded_at}");
+                }
+            }
+        }
     }
-    apply(&mut state, &Command::Prune(vec![prune(6, 16)]));
-    for (asked, expected) in [(5, (5, Some(16))), (6, (6, None))] {
-        assert_eq!(ask(&state, asked), expected, "epoch {asked}");
+}
+
+#[test]
+fn no_epoch_shows_a_truncation_unless_records_were_lost() {
+    for (rolls, _) in CHAINS {
+        for upgraded_at in 0..=rolls.len() {
+            let plain = made(rolls, upgraded_at);
+            for state in [compacted(&plain), plain] {
+                for asked in 1..=rolls.len() + 1 {
+                    let lost = rolls[asked - 1..].iter().find(|(reason, ..)| *reason == Unsafe);
+                    let found = chain(&state).lost_from(Epoch(i32::try_from(asked).unwrap()));
+                    assert_eq!(found, lost.map(|(_, end, _)| Offset(*end)), "{asked}, {rolls:?}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_client_that_has_read_lost_records_learns_it_and_no_other_does() {
+    for (rolls, _) in CHAINS {
+        for upgraded_at in 0..=rolls.len() {
+            let states = states(rolls, upgraded_at);
+            let last = compacted(states.last().unwrap());
+            for (state, (reason, end, _)) in states.iter().zip(rolls) {
+                // The last record that stays, and the first one that a lossy seal gives up.
+                let lost_from = |offset| chain(&last).lost_from(epoch_at(state, offset));
+                if *end > 0 {
+                    assert!(lost_from(end - 1).is_none_or(|from| from.0 >= *end), "{rolls:?}");
+                }
+                if *reason == Unsafe {
+                    assert_eq!(lost_from(*end), Some(Offset(*end)), "{rolls:?}, {upgraded_at}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_loss_is_known_until_retention_deletes_the_segment_after_it() {
+    let mut state = made(&[(Entries, 5, 1), (Unsafe, 9, 1), (Entries, 12, 1)], 0);
+    for (log_start, expected) in [(9, Some(9)), (10, Some(10)), (12, None)] {
+        apply(&mut state, &Command::Prune(vec![prune(4, log_start)]));
+        assert_eq!(chain(&state).lost_from(Epoch(1)), expected.map(Offset), "from {log_start}");
+        assert_eq!(chain(&state).lost_from(Epoch(3)), None);
     }
 }

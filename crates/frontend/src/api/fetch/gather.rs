@@ -17,10 +17,9 @@ use walrus_broker::{
         served::Served,
     },
 };
-use walrus_metadata::Feature;
 use walrus_quotas::Kind;
 use walrus_storage::segment::HeldFor;
-use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};
+use walrus_types::{NodeId, Offset, TopicPartition, batch};
 use walrus_wire::{
     fetch::{Aborted, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
     kafka_protocol::{
@@ -239,8 +238,8 @@ impl Gathering {
     ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
         if let Served::Leader(partition) = partition {
             partition.check_lease()?;
-            partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
         }
+        partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
         let marks = partition.marks(&self.frontend, wanted.from)?;
         let metadata = self.frontend.metadata();
@@ -296,11 +295,10 @@ impl Gathering {
                     .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
                 records.aborted = listed.collect();
             }
-            let known = wanted.leader_epoch;
-            let is_newer = known >= 0 && place.segment.id().epoch.0 > known;
-            let may = metadata.features().allows(Feature::LeadershipEpochs);
-            records.pieces =
-                if is_newer && may { labelled(chunk.bytes, Epoch(known)) } else { chunk.bytes };
+            records.pieces = match chain.epoch_at(from, wanted.leader_epoch, metadata.features()) {
+                Some(epoch) if epoch != place.segment.id().epoch => labelled(chunk.bytes, epoch),
+                Some(_) | None => chunk.bytes,
+            };
         }
         Ok((records, Some(charge)))
     }

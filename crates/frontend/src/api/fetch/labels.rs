@@ -1,11 +1,5 @@
-//! Sets the leader epoch in the batches that a client fetches.
-//!
-//! A batch is stored with the epoch of its segment, and a roll raises the epoch even if the leader
-//! stays. The Java consumer takes a newer epoch in a batch as a sign of a new leader: after a
-//! commit it requests metadata and fetches nothing until it has it. So the batches that it gets
-//! carry no newer epoch than the client knows. The client can still use that epoch to detect
-//! truncation, because OffsetForLeaderEpoch returns the end of the whole leadership
-//! (`Partition::epoch_end`).
+//! Sets the leader epoch in the batches that a client fetches. They are stored with the epoch of
+//! their segment, and clients see that of `Partition::epoch_at`.
 
 use bytes::{Bytes, BytesMut};
 use walrus_types::{
@@ -16,8 +10,8 @@ use walrus_types::{
 /// Batches up to this size are copied as a whole. Of larger ones only the header is copied.
 const COPIED_BYTES_MAX: usize = 4 << 10;
 
-/// Replaces the epoch of all batches by the one that the client knows.
-pub(super) fn labelled(pieces: Vec<Bytes>, known: Epoch) -> Vec<Bytes> {
+/// Replaces the epoch of all batches.
+pub(super) fn labelled(pieces: Vec<Bytes>, epoch: Epoch) -> Vec<Bytes> {
     let mut labelled = Vec::with_capacity(2 * pieces.len());
     for mut piece in pieces {
         let mut copied = BytesMut::new();
@@ -27,7 +21,7 @@ pub(super) fn labelled(pieces: Vec<Bytes>, known: Epoch) -> Vec<Bytes> {
             let front = batch.split_to(if is_small { batch.len() } else { HEADER_BYTES });
             let at = copied.len();
             copied.extend_from_slice(&front);
-            batch::set_place(&mut copied[at..], header.base_offset, known);
+            batch::set_place(&mut copied[at..], header.base_offset, epoch);
             if !batch.is_empty() {
                 labelled.extend([copied.split().freeze(), batch]);
             }

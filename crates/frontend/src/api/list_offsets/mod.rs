@@ -14,9 +14,10 @@ use walrus_broker::{
         EpochDeadline,
         read::blocking,
         remote_read::{read_anywhere, search_start},
+        served::Served,
     },
 };
-use walrus_metadata::{Feature, Partition as Chain};
+use walrus_metadata::Partition as Chain;
 use walrus_types::{Offset, SortedSet, TimestampMs, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -109,25 +110,16 @@ async fn look_up(
         .leased(topic, partition.partition_index)
         .await
         .map_err(|why| Refusal::from(&why))?;
-    let known = led.check_epoch(frontend, partition.current_leader_epoch, patience).await;
-    known.map_err(|why| Refusal::from(&why))?;
+    let known = partition.current_leader_epoch;
+    let checked = Served::Leader(Arc::clone(&led)).check_epoch(frontend, known, patience).await;
+    checked.map_err(|why| Refusal::from(&why))?;
     // Read the high watermark before the chain, so that the chain covers all committed offsets.
     let marks = if isolation == READ_COMMITTED { led.marks().stable_only() } else { led.marks() };
     let metadata = frontend.metadata();
     let chain = metadata.partition(led.id()).ok_or_else(Refusal::unknown_topic)?;
-    let current = chain.open().key.epoch;
-    // As in Fetch: return no newer epoch than the client knows.
-    let may = metadata.features().allows(Feature::LeadershipEpochs);
-    let known = Some(partition.current_leader_epoch).filter(|known| may && *known >= 0);
-    let label = |epoch: i32| known.map_or(epoch, |known| epoch.min(known));
     let log_start = chain.log_start().max(marks.log_start);
     let found = match asked {
-        OffsetQuery::Latest => {
-            return Ok(Some((
-                FoundOffset::untimed(marks.high_watermark.max(log_start)),
-                label(current.0),
-            )));
-        }
+        OffsetQuery::Latest => Some(FoundOffset::untimed(marks.high_watermark.max(log_start))),
         OffsetQuery::Tiered => Some(chain.bucket_end())
             .filter(|end| topic.config.is_tiered && *end > log_start)
             .map(|end| FoundOffset::untimed(end.plus(-1))),
@@ -145,7 +137,8 @@ async fn look_up(
             blocking(search).await.map_err(|why| Refusal::from(&why))?
         }
     };
-    Ok(found.map(|found| (found, label(epoch_of(chain, found.offset)))))
+    let epoch_at = |offset| chain.epoch_at(offset, known, metadata.features());
+    Ok(found.map(|found| (found, epoch_at(found.offset).map_or(-1, |epoch| epoch.0))))
 }
 
 fn log_of(
@@ -187,11 +180,6 @@ fn asked(timestamp: i64, version: i16) -> Result<OffsetQuery, Refusal> {
     }
 }
 
-/// The leader epoch in which an offset was or will be written.
-fn epoch_of(chain: &Chain, offset: Offset) -> i32 {
-    chain.segment_at(offset).map_or(-1, |link| link.key().epoch.0)
-}
-
 fn answer(
     version: i16,
     index: i32,
@@ -211,7 +199,6 @@ fn answer(
 
 #[cfg(test)]
 mod tests {
-    use walrus_testing::cluster::TestCluster;
     use walrus_wire::response;
 
     use super::*;
@@ -253,17 +240,6 @@ mod tests {
             let topic = ListOffsetsTopicResponse::default().with_partitions(told);
             let response = ListOffsetsResponse::default().with_topics(vec![topic]);
             response::encode(1, version, &response).unwrap();
-        }
-    }
-
-    #[test]
-    fn an_offset_has_the_epoch_of_its_segment() {
-        let mut world = TestCluster::with_topics(&[("t", 1)]);
-        world.roll("t", 5, 0);
-        world.roll("t", 9, 0);
-        let chain = world.metadata.partition(world.partition("t")).unwrap();
-        for (offset, epoch) in [(0, 1), (4, 1), (5, 2), (8, 2), (9, 3), (1_000, 3)] {
-            assert_eq!(epoch_of(chain, Offset(offset)), epoch, "offset {offset}");
         }
     }
 }

@@ -50,7 +50,7 @@ pub fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
     let partitions = topic.partitions().iter();
     let partitions = partitions.map(|(index, chain)| {
         let id = TopicPartition { topic: topic.id, partition: *index };
-        partition(seen, id, chain.open())
+        partition(seen, id, chain.open()).with_leader_epoch(chain.leader_epoch().0)
     });
     MetadataResponseTopic::default()
         .with_name(Some(TopicName(StrBytes::from_string(topic.name.to_string()))))
@@ -110,7 +110,6 @@ fn partition(seen: &ClusterView, of: TopicPartition, open: &Open) -> MetadataRes
         .with_error_code(error_code)
         .with_partition_index(of.partition.0)
         .with_leader_id(leader)
-        .with_leader_epoch(open.key.epoch.0)
         .with_replica_nodes(open.replicas.iter().map(|member| id(member.node)).collect())
         .with_isr_nodes(in_sync.map(|member| id(member.node)).collect())
         .with_offline_replicas(away.iter().map(|member| id(member.node)).collect())
@@ -170,7 +169,6 @@ mod tests {
         let shown = partition(&seen, of, &open);
         let node = open.leader.node.0;
         assert_eq!((shown.error_code, shown.leader_id.0), (0, node));
-        assert_eq!(shown.leader_epoch, open.key.epoch.0);
         assert_eq!((shown.isr_nodes.len(), shown.offline_replicas.len()), (1, 0));
 
         let other_disk = ReplicaId { node: open.leader.node, storage: StorageId(Uuid::max()) };

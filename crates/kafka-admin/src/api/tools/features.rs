@@ -120,7 +120,7 @@ mod tests {
             (CONFIG, 1, 2, Err("cannot be lowered")),
             (CONFIG, 0, 1, Err("cannot be lowered")),
             (CONFIG, -1, 1, Err("cannot be lowered")),
-            (CONFIG, 3, 1, Err("up to 2")),
+            (CONFIG, 4, 1, Err("up to 3")),
             ("transaction.version", 2, 1, Ok(2)),
             ("transaction.version", 1, 2, Err("only the level 2")),
             ("metadata.version", 2, 1, Err("unknown feature metadata.version")),
