@@ -218,6 +218,14 @@ impl ProducerTable {
         self.transactions.forget_aborted_before(base);
     }
 
+    /// Whether the table has every aborted transaction that ended at `from` or later. The table at
+    /// the end of a segment has those of that segment; one that an empty segment has passed on does
+    /// not.
+    #[must_use]
+    pub fn has_aborted_from(&self, from: Offset) -> bool {
+        self.transactions.aborted_since <= from
+    }
+
     #[must_use]
     pub const fn transactions(&self) -> &Transactions {
         &self.transactions

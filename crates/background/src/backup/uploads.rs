@@ -11,9 +11,10 @@ use tokio::{
 };
 use tracing::{debug, warn};
 use walrus_backup::{names::ObjectName, object::Summary, upload};
-use walrus_broker::{Broker, archive::ArchiveError, replica::Pace, tasks};
+use walrus_broker::{
+    Broker, archive::ArchiveError, partition::aborted::sealed_state, replica::Pace, tasks,
+};
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
-use walrus_replication::ProducerTable;
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
 use walrus_types::{Offset, SegmentId, SortedMap, planted, sorted};
 
@@ -155,7 +156,7 @@ async fn upload_one(
         return Err(ArchiveError::local("this replica is not complete yet"));
     }
     let held = broker.store.segment_for(id, Purpose::Copy, Some(Arc::new("the upload")));
-    let state = state_of(broker, &held, end).await?;
+    let state = sealed_state(broker, id).await.map_err(ArchiveError::local)?.encode();
     let digest = digest_of(&held, &sealed).await?;
     let name = ObjectName { folder: broker.identity.cluster, segment: id, digest };
     if planted::is("recorded-before-upload") {
@@ -199,22 +200,4 @@ async fn digest_of(segment: &Held, sealed: &Sealed) -> Result<Digest, ArchiveErr
         added.map_err(ArchiveError::of(&segment.id()))?;
     }
     Ok(summary.digest())
-}
-
-/// The producer state at the end of the segment, with the transactions that were aborted in it.
-async fn state_of(broker: &Broker, segment: &Held, end: Offset) -> Result<Vec<u8>, ArchiveError> {
-    let (id, stored) = (segment.id(), segment.clone());
-    let stored = blocking(move || stored.read_state()).await?;
-    let stored = stored.and_then(|state| ProducerTable::decode(&state).ok());
-    let table = match stored.filter(|table| table.end() == end) {
-        Some(table) => table,
-        None => {
-            broker.replicas.fetch_producers(id.partition, end).await.map_err(ArchiveError::local)?
-        }
-    };
-    let has_aborted =
-        id.revision > 0 || table.transactions().aborted_between(id.base, end).is_some();
-    has_aborted
-        .then(|| table.encode())
-        .ok_or_else(|| ArchiveError::local("its state is not written yet"))
 }

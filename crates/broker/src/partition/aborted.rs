@@ -3,15 +3,23 @@
 //! The producer state at the end of a segment lists the transactions that were aborted in it, and
 //! those that are still open. So the search begins in the segment of the records, and goes on until
 //! no transaction that began among them is open. The state of a sealed segment never changes: it is
-//! read from this disk or from another replica once, and then kept in memory.
+//! read from this disk or from another replica once, and then kept in memory. If nobody has it, it is
+//! made again from the segment's batches.
 
-use std::{ops::Range, sync::Arc};
+use std::{fmt, ops::Range, sync::Arc};
 
-use walrus_metadata::Segment as Link;
-use walrus_replication::{Aborted, Transactions};
-use walrus_types::{Offset, TopicPartition};
+use tracing::info;
+use walrus_metadata::{Sealed, Segment as Link};
+use walrus_replication::{Aborted, ProducerTable, Transactions};
+use walrus_storage::segment::{CHUNK_BYTES_MAX, Purpose};
+use walrus_types::{Offset, SegmentId, TopicPartition, batch};
 
-use super::{read::FetchFailure, registry::Unavailable, served::Served};
+use super::{
+    read::{FetchFailure, ReadSource},
+    registry::Unavailable,
+    remote_read::read_anywhere,
+    served::Served,
+};
 use crate::broker::Broker;
 
 /// The aborted transactions that have records or their marker in `offsets`, which are below the
@@ -20,7 +28,7 @@ use crate::broker::Broker;
 /// # Errors
 /// [`FetchFailure`], if the state of a segment is not available now.
 pub async fn aborted_in(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     partition: &Served,
     offsets: Range<Offset>,
 ) -> Result<Vec<Aborted>, FetchFailure> {
@@ -44,7 +52,7 @@ pub async fn aborted_in(
 
 /// The end and the transactions of the sealed segment that has `offset`.
 async fn sealed_at(
-    broker: &Broker,
+    broker: &Arc<Broker>,
     id: TopicPartition,
     offset: Offset,
 ) -> Result<(Offset, Arc<Transactions>), FetchFailure> {
@@ -58,16 +66,65 @@ async fn sealed_at(
     if let Some(state) = broker.sealed_transactions.get(segment) {
         return Ok((sealed.end, state));
     }
-    let table = broker.replicas.fetch_producers(id, sealed.end).await.map_err(|why| {
-        FetchFailure::Storage(format!("the transactions of {segment} cannot be read: {why}").into())
-    })?;
-    // Otherwise the table may be that of a log which begins after the segment.
-    if !broker.metadata().partition(id).is_some_and(|chain| chain.contains(key)) {
-        return Err(changed());
-    }
-    let state = Arc::new(table.into_aborted());
+    let state = Arc::new(sealed_state(broker, segment).await?.into_aborted());
     broker.sealed_transactions.keep(segment, &state);
     Ok((sealed.end, state))
+}
+
+/// The producer state at the end of a sealed segment, with the transactions that were aborted in it.
+///
+/// # Errors
+/// [`FetchFailure`], if neither the state nor the batches can be read now.
+pub async fn sealed_state(
+    broker: &Arc<Broker>,
+    id: SegmentId,
+) -> Result<ProducerTable, FetchFailure> {
+    let find = || broker.metadata().partition(id.partition)?.sealed().get(&id.into()).cloned();
+    let sealed = find().ok_or_else(changed)?;
+    // A compacted segment has no transactions.
+    let aborted_from = if id.revision > 0 { sealed.end } else { id.base };
+    let found = broker.replicas.fetch_with_aborted(id.partition, aborted_from..sealed.end).await;
+    let table = match found {
+        Ok(table) => table,
+        Err(why) if id.revision > 0 => return Err(unreadable(id, &why)),
+        Err(why) => {
+            let table = rebuilt(broker, id, &sealed).await?;
+            info!(segment = %id, %why, "rebuilt the producer state of a segment from its batches");
+            table
+        }
+    };
+    // Otherwise the table may be that of a log which begins after the segment.
+    find().map(|_| table).ok_or_else(changed)
+}
+
+/// Adds the batches of a segment to the state before it. Version 0.2.0 may have stored a state
+/// without the aborted transactions, on every replica.
+async fn rebuilt(
+    broker: &Arc<Broker>,
+    id: SegmentId,
+    sealed: &Sealed,
+) -> Result<ProducerTable, FetchFailure> {
+    let before = broker.replicas.fetch_producers(id.partition, id.base).await;
+    let mut table = before.map_err(|why| unreadable(id, &why))?;
+    table.begin_segment(id.base);
+    let segment = broker.store.segment_for(id, Purpose::Read, None);
+    let source = ReadSource { segment, end: sealed.end, holders: Arc::clone(&sealed.replicas) };
+    while table.end() < sealed.end {
+        let chunk = read_anywhere(broker, &source, table.end(), CHUNK_BYTES_MAX).await?;
+        for batch in chunk.bytes.iter().flat_map(|piece| batch::batches(piece)) {
+            let (header, _) = batch.map_err(|why| unreadable(id, &why))?;
+            if header.base_offset != table.end() || header.end() <= table.end() {
+                return Err(unreadable(id, &"its batches do not follow each other"));
+            }
+            table.appended(&header);
+        }
+        table.all_committed();
+    }
+    Ok(table)
+}
+
+fn unreadable(id: SegmentId, why: &dyn fmt::Display) -> FetchFailure {
+    FetchFailure::Storage(format!("the transactions of {id} cannot be read: {why}").into())
 }
 
 /// Retention or compaction has removed the segment since its records were read.

@@ -4,7 +4,7 @@
 //! sealed and complete. A follower that opens the next segment earlier stores batches without it,
 //! and loads it later. Without a copy of the previous segment it asks another broker.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use tracing::{debug, warn};
@@ -33,31 +33,47 @@ const LOOK_AGAIN_MIN: Duration = Duration::from_millis(20);
 const LOOK_AGAIN_MAX: Duration = Duration::from_secs(5);
 
 impl Replicas {
-    /// The producer state at `base`, if this disk has the sealed segment that ends there. May block
-    /// on the disk.
+    /// The producer state at `base`, if this broker has it; with the aborted transactions of the
+    /// segment that ends there, if it has these too. May block on the disk.
     pub fn producers_at(&self, id: TopicPartition, base: Offset) -> Option<ProducerTable> {
-        self.table_in_memory(id, base).or_else(|| {
-            let chain = self.chain(id)?;
-            self.table_on_disk((id, &chain), base, None)
-        })
+        let in_memory = self.table_in_memory(id, base);
+        let Some(chain) = self.chain(id) else { return in_memory };
+        let aborted_from = before(&chain, base).map_or(base, |(key, _)| key.base);
+        match in_memory {
+            Some(table) if table.has_aborted_from(aborted_from) => Some(table),
+            passed_on => self.table_on_disk((id, &chain), base, None).or(passed_on),
+        }
     }
 
     /// Like [`Replicas::producers_at`], but asks other replicas, then the bucket, if this disk does
-    /// not have it.
+    /// not have it. The state may lack the aborted transactions.
     pub fn fetch_producers<'a>(
         self: &'a Arc<Self>,
         id: TopicPartition,
         base: Offset,
     ) -> BoxFuture<'a, Result<ProducerTable, PeerError>> {
+        self.fetch_with_aborted(id, base..base)
+    }
+
+    /// The producer state at the end of `offsets`, with the transactions that were aborted in them.
+    pub(crate) fn fetch_with_aborted<'a>(
+        self: &'a Arc<Self>,
+        id: TopicPartition,
+        offsets: Range<Offset>,
+    ) -> BoxFuture<'a, Result<ProducerTable, PeerError>> {
         Box::pin(async move {
-            let replicas = Arc::clone(self);
-            if let Some(table) = blocking(move || replicas.producers_at(id, base)).await? {
+            let (replicas, Range { start, end }) = (Arc::clone(self), offsets);
+            let suits = |table: &ProducerTable| table.has_aborted_from(start);
+            let here = blocking(move || replicas.producers_at(id, end)).await?;
+            if let Some(table) = here.filter(suits) {
                 return Ok(table);
             }
-            match self.ask_for_table(id, base).await {
-                Ok(table) => Ok(table),
-                Err(why) => self.table_from_bucket(id, base).await?.ok_or(why),
-            }
+            let why = match self.ask_for_table(id, end).await {
+                Ok(table) if suits(&table) => return Ok(table),
+                Ok(_) => PeerError::failed("the producer state lacks the aborted transactions"),
+                Err(why) => why,
+            };
+            self.table_from_bucket(id, end).await?.filter(suits).ok_or(why)
         })
     }
 
