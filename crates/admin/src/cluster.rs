@@ -44,6 +44,9 @@ pub struct SelfStatus {
     /// Sealed segments that are damaged on the node's disk and not healed yet; 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<DamagedSegment>,
+    /// Partitions that clients keep requesting and the node cannot serve; 100 at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failing: Vec<crate::partition::FailingPartition>,
     /// Why the node cannot write to the bucket now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket_problem: Option<String>,

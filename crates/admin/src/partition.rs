@@ -122,3 +122,16 @@ pub struct Chain {
 impl Kind for Chain {
     const KIND: &'static str = "SegmentChain";
 }
+
+/// Failing partitions in a document, at most.
+pub const FAILING_LISTED_MAX: usize = 100;
+
+/// A partition whose clients cannot go on, because a node has failed their requests for 10 seconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct FailingPartition {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    /// What fails and why, as the rest of a sentence about the partition.
+    pub problem: String,
+}

@@ -33,7 +33,8 @@ use crate::{
     lease::Lease,
     nodes::{self, TopicTerms},
     partition::{
-        leader_context::LeaderContext, registry::Registry, sealed_transactions::SealedTransactions,
+        failures::Failures, leader_context::LeaderContext, registry::Registry,
+        sealed_transactions::SealedTransactions,
     },
     peer::{Links, replication_stream::ReplicationStreams},
     replica::Replicas,
@@ -128,6 +129,7 @@ walrus_types::thread_safe! {
         backend: &'static str,
         partitions: Registry,
         pub(crate) sealed_transactions: SealedTransactions,
+        pub(crate) failures: Failures,
         topic_defaults: TopicConfig,
         topic_configs: RwLock<HashMap<TopicId, Resolved>>,
         drain: watch::Sender<bool>,
@@ -197,6 +199,7 @@ impl Broker {
             leader_context,
             partitions: Registry::default(),
             sealed_transactions: SealedTransactions::default(),
+            failures: Failures::default(),
             topic_configs: RwLock::default(),
             drain: watch::Sender::new(false),
         })

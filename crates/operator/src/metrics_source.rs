@@ -61,6 +61,7 @@ fn read(operator: &Operator) -> NodeFacts {
         direct: Some(stats.direct),
         read_ahead_bytes: Some(stats.read_ahead_bytes),
         scrub: Some(operator.scrubs.view()),
+        failing_partitions: Some(operator.failing_partitions().len() as u64),
         bucket: operator.archive.view(),
         throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
     }

@@ -15,6 +15,7 @@ use crate::{
     cluster::{AffectedTopics, ClusterStatus, SelfStatus},
     gc::RetentionPause,
     node::{Node, NodeState},
+    partition::FailingPartition,
     scrub::DamagedSegment,
     transaction::HangingTransaction,
 };
@@ -117,6 +118,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
     found.extend(hanging(id, &answer.hanging));
     found.extend(damaged(id, &answer.damaged));
+    found.extend(failing(id, &answer.failing));
     found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
     found.extend(answer.key_set_problem.as_ref().map(|why| no_keys(id, why)));
     found.extend(answer.awaits_restore.then(|| not_restored(id)));
@@ -217,6 +219,19 @@ fn damaged(id: NodeId, all: &[DamagedSegment]) -> Option<Finding> {
     );
     let next = "start the other replicas: the node heals the segment as soon as one answers";
     Some(critical("segment_damaged", id, what).next(next))
+}
+
+/// Requests that clients repeat in vain.
+fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
+    let FailingPartition { topic, partition, problem } = all.first()?;
+    let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
+    let what = format!("clients of {id} cannot go on: {topic}/{partition}{more} {problem}");
+    let next = format!(
+        "start the replicas that are down, or check the disk or the bucket that the message names; \
+         to let another node serve the partition: walrusctl node drain {}",
+        id.0
+    );
+    Some(critical("partition_failing", id, what).next(next))
 }
 
 /// New records stay on the nodes, and tiered topics fill their disks.

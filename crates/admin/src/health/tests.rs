@@ -56,6 +56,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         certificate_problem: None,
         hanging: Vec::new(),
         damaged: Vec::new(),
+        failing: Vec::new(),
         bucket_problem: None,
         key_set_problem: None,
         awaits_restore: false,

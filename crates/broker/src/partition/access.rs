@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, future::BoxFuture, stream};
 use walrus_types::{PartitionIndex, TopicPartition};
 
-use super::{Partition, load, roll, unavailable::Unavailable};
+use super::{Attempt, Partition, load, roll, unavailable::Unavailable};
 use crate::broker::{Broker, TopicView};
 
 /// Partitions that one request loads concurrently.
@@ -32,7 +32,13 @@ impl Broker {
     ) -> BoxFuture<'a, Result<Arc<Partition>, Unavailable>> {
         Box::pin(async move {
             topic.topic.partition(id.partition).ok_or(Unavailable::Unknown)?;
-            let partition = self.partitions().get_or_load(id, load::load(self, topic, id)).await?;
+            let loaded = self.partitions().get_or_load(id, load::load(self, topic, id)).await;
+            match &loaded {
+                Ok(_) => self.note_success(id, Attempt::Load),
+                Err(Unavailable::Loading(why)) => self.note_failure(id, Attempt::Load, why),
+                Err(_) => {}
+            }
+            let partition = loaded?;
             // A roll may have been applied between the lookup and the load: no partition was there
             // to be updated.
             roll::settle(self, &partition, partition.marks().epoch).await;

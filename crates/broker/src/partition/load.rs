@@ -17,7 +17,7 @@ use walrus_storage::{
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
-use super::{Partition, read::segment_id, registry::Unavailable, roll};
+use super::{Attempt, Partition, read::segment_id, registry::Unavailable, roll};
 use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
@@ -57,7 +57,8 @@ pub async fn load(
     let (open, producers, segment) = if same_epoch {
         let table = broker.replicas.fetch_producers(id, open.key.base).await;
         let table = table.map_err(|why| {
-            debug!(partition = %id, %why, "producer state is not available yet");
+            let why = format!("the producer state of the sealed segments is not available: {why}");
+            broker.note_failure(id, Attempt::Load, &why);
             Unavailable::Sealing
         })?;
         let segment = broker.store.segment(open.key.of(id));

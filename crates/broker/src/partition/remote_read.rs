@@ -12,7 +12,7 @@ use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Offset, TimestampMs, batch::BatchHeader};
 
 use super::{
-    Partition,
+    Attempt, Partition,
     read::{self, FetchFailure, ReadSource},
 };
 use crate::{
@@ -51,7 +51,10 @@ pub async fn read_committed(
             // Retention deleted the segment during the read.
             Err(_gone) if log_start.is_some_and(|log_start| log_start > at) => {}
             Err(_gone) if is_replaced(broker, &place) => {}
-            found => return Ok(Some((at, found?))),
+            found => {
+                broker.note_outcome(partition.id(), Attempt::Read(at), &found);
+                return Ok(Some((at, found?)));
+            }
         }
     }
 }

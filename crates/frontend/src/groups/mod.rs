@@ -16,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
 use tokio::time::sleep;
-use tracing::{debug, info};
+use tracing::info;
 use walrus_broker::{Broker, GROUPS_TOPIC, partition::Partition};
 use walrus_config::Config;
 use walrus_groups::Loader;
@@ -110,15 +110,12 @@ impl Groups {
     async fn expire_regularly(&self, broker: &Arc<Broker>) {
         loop {
             sleep(Duration::from_millis(broker.config.groups.retention_check_ms.into())).await;
-            match self.all(broker).await {
-                Ok(shards) => shards.iter().for_each(|shard| {
-                    // Use the time of retention, so that a clock that jumps ahead deletes no offsets.
-                    if let Some(now) = broker.time.retention() {
-                        shard.expire(now);
-                    }
-                    shard.forget_unknown(broker);
-                }),
-                Err(why) => debug!(%why, "expired offsets are deleted at the next check"),
+            for shard in self.all_ready(broker).await {
+                // Use the time of retention, so that a clock that jumps ahead deletes no offsets.
+                if let Some(now) = broker.time.retention() {
+                    shard.expire(now);
+                }
+                shard.forget_unknown(broker);
             }
         }
     }

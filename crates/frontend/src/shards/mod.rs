@@ -23,7 +23,7 @@ use walrus_types::{NodeId, PartitionIndex};
 pub use self::{log::LoadError, unready::Unready};
 use walrus_broker::{
     Broker, TopicView,
-    partition::{Partition, registry::Unavailable},
+    partition::{Attempt, Partition, registry::Unavailable},
 };
 
 /// How long a request waits until the coordinator is loaded.
@@ -125,10 +125,11 @@ impl<S: Coordinates> Shards<S> {
         self.shard_of(partition, LOAD_PATIENCE).await
     }
 
-    /// All shards that this node coordinates. Those that cannot be loaded are left out and logged.
+    /// All shards that this node coordinates.
     ///
     /// # Errors
-    /// [`Unready::Loading`].
+    /// [`Unready`], if one of them is not loaded: a list without it would look complete. The others
+    /// are loaded all the same.
     pub async fn all(&self, broker: &Arc<Broker>) -> Result<Vec<Arc<S>>, Unready> {
         let Some(topic) = broker.topic_by_name(S::TOPIC) else { return Ok(Vec::new()) };
         let me = broker.identity.node;
@@ -139,18 +140,21 @@ impl<S: Coordinates> Shards<S> {
         let mut shards = Vec::with_capacity(mine.len());
         let until = Instant::now() + LOAD_PATIENCE;
         for index in mine {
-            let Ok(partition) = broker.leased(&topic, index).await else { continue };
             let patience = until.saturating_duration_since(Instant::now());
-            match self.shard_of(partition, patience).await {
-                Ok(shard) => shards.push(shard),
-                Err(Unready::Loading) => return Err(Unready::Loading),
-                Err(why) => warn!(
-                    topic = S::TOPIC, partition = index, %why,
-                    "a coordinator cannot be loaded; lists lack what it coordinates"
-                ),
-            }
+            shards.push(match broker.leased(&topic, index).await {
+                Ok(partition) => self.shard_of(partition, patience).await,
+                // Another node coordinates it now.
+                Err(Unavailable::NotLeader) => continue,
+                Err(Unavailable::Sealing) => Err(Unready::Loading),
+                Err(why) => Err(Unready::Failed(why.to_string().into())),
+            });
         }
-        Ok(shards)
+        shards.into_iter().collect()
+    }
+
+    /// Loads all shards of this node, and returns those that are ready: for work that is repeated.
+    pub(crate) async fn all_ready(&self, broker: &Arc<Broker>) -> Vec<Arc<S>> {
+        self.all(broker).await.unwrap_or_else(|_repeated_later| self.loaded())
     }
 
     /// The coordinator of a partition that this node leads.
@@ -232,6 +236,7 @@ impl<S: Coordinates> Shards<S> {
         let Order { index, partition, tell } = order;
         match S::load(broker, &partition).await {
             Ok(shard) => {
+                broker.note_success(partition.id(), Attempt::Coordinate);
                 tell.send_replace(Loaded::Ready(Arc::clone(&shard)));
                 run(shard).await;
                 debug!(topic = S::TOPIC, partition = index, "coordinator unloaded");
@@ -241,6 +246,7 @@ impl<S: Coordinates> Shards<S> {
                     topic = S::TOPIC, partition = index, %why,
                     "a coordinator could not load its partition; the next request tries again"
                 );
+                broker.note_failure(partition.id(), Attempt::Coordinate, &why);
                 tell.send_replace(Loaded::Failed(why.to_string().into()));
             }
         }

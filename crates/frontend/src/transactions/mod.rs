@@ -19,7 +19,6 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::FutureExt as _;
 use tokio::time::{Instant, sleep};
-use tracing::debug;
 use walrus_broker::{Broker, rpc::Answer};
 use walrus_types::TimestampMs;
 
@@ -60,10 +59,7 @@ impl Transactions {
         let mut expired_at = Instant::now();
         loop {
             sleep(LOOK_EVERY).await;
-            let shards = self.all(broker).await.unwrap_or_else(|why| {
-                debug!(%why, "transaction coordinators are not loaded yet");
-                Vec::new()
-            });
+            let shards = self.all_ready(broker).await;
             // The time of retention, so that a clock that jumps ahead deletes no ids.
             if let Some(now) =
                 broker.time.retention().filter(|_| expired_at.elapsed() >= expire_every)

@@ -67,6 +67,7 @@ pub struct NodeFacts {
     pub direct: Option<DirectStats>,
     pub read_ahead_bytes: Option<u64>,
     pub scrub: Option<ScrubView>,
+    pub failing_partitions: Option<u64>,
     pub bucket: Option<BucketView>,
     /// How often each quota was exceeded, by its name.
     pub throttled: Vec<(&'static str, u64)>,

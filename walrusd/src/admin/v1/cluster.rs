@@ -55,6 +55,7 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
         hanging: operator.map(held::hanging).unwrap_or_default(),
         damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
+        failing: operator.map(|operator| operator.failing_partitions()).unwrap_or_default(),
         bucket_problem: operator.and_then(|operator| operator.archive.problem()),
         key_set_problem: operator.and_then(|operator| operator.provider.problem()),
         awaits_restore: operator

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use walrus_broker::{
     TopicView,
     partition::{
-        EpochDeadline,
+        Attempt, EpochDeadline,
         read::blocking,
         remote_read::{read_anywhere, search_start},
         served::Served,
@@ -134,7 +134,9 @@ async fn look_up(
                 if let OffsetQuery::At(at) = asked { log.first_at(at) } else { log.youngest() }
             };
             let _turn = frontend.searches.acquire().await.expect("the semaphore is never closed");
-            blocking(search).await.map_err(|why| Refusal::from(&why))?
+            let found = blocking(search).await;
+            frontend.note_outcome(led.id(), Attempt::SearchByTime, &found);
+            found.map_err(|why| Refusal::from(&why))?
         }
     };
     let epoch_at = |offset| chain.epoch_at(offset, known, metadata.features());

@@ -178,6 +178,11 @@ pub(super) const STORAGE: &[Family] = &[
         "Sealed segments that are damaged on this node and not healed yet",
         |node, out| out.known(node.facts.scrub.map(|scrub| scrub.damaged)),
     ),
+    Family::gauge(
+        "walrus_partitions_failing",
+        "Partitions whose requests have failed on this node for 10 seconds, so that clients cannot go on; counts up to 100",
+        |node, out| out.known(node.facts.failing_partitions),
+    ),
 ];
 
 pub(super) const SEGMENTS: &[Family] = &[
