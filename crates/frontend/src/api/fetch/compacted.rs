@@ -1,10 +1,19 @@
-//! Passes over batches without records, which stand at the end of compacted segments. Several
-//! clients request the same offset for ever when a response has only such a batch. It is sent only
-//! if nothing follows it: then clients need it to reach the end of the partition.
+//! Keeps batches without records, which stand at the end of compacted segments, away from clients.
+//!
+//! With such a batch kafkajs requests the same offset for ever, and kafka-go starts again at offset
+//! 1. So Fetch passes over them. Where the log ends in them, clients still have to reach its end.
+
+use std::ops::Range;
 
 use bytes::Bytes;
 use walrus_storage::segment::Chunk;
-use walrus_types::batch;
+use walrus_types::{
+    Offset, TimestampMs,
+    batch::{self, BatchHeader},
+};
+
+/// A record without key, value and headers, with both deltas 0.
+const BLANK_RECORD: [u8; 7] = [12, 0, 0, 0, 1, 1, 0];
 
 /// Removes the batches without records. The chunk may be empty afterwards.
 pub(super) fn keep_records(chunk: &mut Chunk) {
@@ -23,4 +32,50 @@ pub(super) fn keep_records(chunk: &mut Chunk) {
     kept.retain(|piece| !piece.is_empty());
     chunk.total = kept.iter().map(Bytes::len).sum();
     chunk.bytes = kept;
+}
+
+/// A batch that takes a client over `offsets`, which it has requested and which have no records.
+///
+/// It has the shape that Kafka's compaction leaves: its only record is before the requested offset,
+/// where every client skips it, and its last offset is later. Only at offset 0 it has no record.
+pub(super) fn bridge(offsets: Range<Offset>) -> Bytes {
+    let (base_offset, record_count, records) = if offsets.start > Offset::ZERO {
+        (offsets.start.plus(-1), 1, &BLANK_RECORD[..])
+    } else {
+        (offsets.start, 0, &[][..])
+    };
+    let header = BatchHeader {
+        base_offset,
+        base_timestamp: TimestampMs::NONE,
+        max_timestamp: TimestampMs::NONE,
+        record_count,
+        ..batch::plain_header(i32::try_from(offsets.end.since(base_offset)).unwrap_or(i32::MAX))
+    };
+    batch::build(&header, records).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_wire::records::Records;
+
+    use super::*;
+
+    #[test]
+    fn a_bridge_reaches_the_end_and_has_no_record_that_the_client_has_requested() {
+        let far = 1 << 40;
+        for (from, to, end, expected) in [
+            (9, 11, 11, &[8][..]),
+            (1, 2, 2, &[0]),
+            (0, 7, 7, &[]),
+            (5, far, 4 + i64::from(i32::MAX), &[4]),
+        ] {
+            let batch = bridge(Offset(from)..Offset(to));
+            assert_eq!(BatchHeader::parse(&batch).unwrap().end(), Offset(end));
+            let offsets = |records: Records<'_>| {
+                (&records).into_iter().map(|record| record.unwrap().offset.0).collect()
+            };
+            let found: Vec<i64> = Records::decode(&batch, 100).map(offsets).unwrap_or_default();
+            assert_eq!(found, expected, "{from} to {to}");
+        }
+    }
 }

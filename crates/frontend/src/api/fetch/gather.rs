@@ -9,7 +9,7 @@ use tokio::{
 use walrus_broker::{
     TopicView,
     partition::{
-        EpochDeadline,
+        Attempt, EpochDeadline,
         aborted::aborted_in,
         read::{self, FetchFailure},
         registry::Unavailable,
@@ -47,6 +47,9 @@ const ANSWER_BYTES_MAX: usize = 55 << 20;
 const WAIT_MAX: Duration = Duration::from_secs(300);
 /// Longest wait for the bucket, whatever the client requests (Kafka's `remote.fetch.max.wait.ms`).
 const BUCKET_WAIT_MAX: Duration = Duration::from_millis(500);
+/// Why a partition that has records gives none.
+const SLOW_BUCKET: &str = "its records do not arrive from the bucket";
+const NO_MEMORY: &str = "responses that clients do not read take all the memory for responses";
 /// The isolation level `read_committed`.
 pub(crate) const READ_COMMITTED: i8 = 1;
 
@@ -82,14 +85,17 @@ struct PartitionRead {
 #[derive(Default)]
 struct Records {
     pieces: Vec<bytes::Bytes>,
+    /// The size that counts for `min_bytes` and `max_bytes`.
     total: usize,
     commit: Offset,
     last_stable: Offset,
     aborted: Vec<Aborted>,
     /// The follower from which the client should read instead.
     nearer: Option<NodeId>,
-    /// The records have not arrived from the bucket in time.
-    is_late: bool,
+    /// Why there are no records, although the partition has some.
+    held_up: Option<&'static str>,
+    /// The partition has more records than these.
+    has_more: bool,
     log_start: Offset,
 }
 
@@ -97,8 +103,9 @@ struct Records {
 struct ReadPass {
     found: Vec<PartitionRead>,
     total: usize,
-    /// The response is due at once: for an error, a nearer replica, or a slow bucket.
-    failed: bool,
+    /// The response is due at once: for an error or a nearer replica, or because a partition has
+    /// more than it could give. To wait for new records would not help then.
+    is_due: bool,
     /// Memory permits for the records, held until they are sent.
     charges: Vec<OwnedSemaphorePermit>,
 }
@@ -163,14 +170,14 @@ impl Gathering {
     }
 
     fn is_enough(&self, pass: &ReadPass) -> bool {
-        pass.failed || pass.total >= self.bytes_min || pass.found.is_empty()
+        pass.is_due || pass.total >= self.bytes_min || pass.found.is_empty()
     }
 
     async fn pass(&self, wanted: &[(Key, PartitionRequest)]) -> ReadPass {
         let mut pass = ReadPass {
             found: Vec::with_capacity(wanted.len()),
             total: 0,
-            failed: false,
+            is_due: false,
             charges: vec![],
         };
         for (key, wanted) in wanted {
@@ -184,6 +191,7 @@ impl Gathering {
                         // Retention or compaction may have removed the segment during the read.
                         read = self.read(&partition, *wanted, (left, first)).await;
                     }
+                    self.note(partition.id(), wanted.from, &read);
                     let read = read.map(|(records, charge)| {
                         pass.charges.extend(charge);
                         records
@@ -193,13 +201,10 @@ impl Gathering {
                 }
                 Err(refusal) => (None, Err(refusal)),
             };
-            match &outcome {
-                Ok(Records { nearer: Some(_), .. } | Records { is_late: true, .. }) => {
-                    pass.failed = true;
-                }
-                Ok(records) => pass.total += records.total,
-                Err(_) => pass.failed = true,
-            }
+            pass.total += outcome.as_ref().map_or(0, |records| records.total);
+            pass.is_due |= !outcome
+                .as_ref()
+                .is_ok_and(|records| records.nearer.is_none() && !records.has_more);
             pass.found.push(PartitionRead {
                 key: key.clone(),
                 wanted: *wanted,
@@ -209,6 +214,20 @@ impl Gathering {
             });
         }
         pass
+    }
+
+    /// Records whether the client can go on, for the health check.
+    fn note<T>(&self, id: TopicPartition, from: Offset, read: &Result<(Records, T), FetchFailure>) {
+        let attempt =
+            if self.committed_only { Attempt::ReadCommitted(from) } else { Attempt::Read(from) };
+        match read {
+            Ok((Records { held_up: Some(why), .. }, _)) => {
+                self.frontend.note_failure(id, attempt, why);
+            }
+            // The response was full before this partition had its turn.
+            Ok((Records { total: 0, has_more: true, .. }, _)) => {}
+            read => self.frontend.note_outcome(id, attempt, read),
+        }
     }
 
     fn view(&self, topic: &TopicKey) -> Result<TopicView, Refusal> {
@@ -260,25 +279,26 @@ impl Gathering {
         let Some(mut place) = read::locate(&self.frontend.store, chain, of, from)? else {
             return Ok((records, None));
         };
+        records.has_more = true;
         if left == 0 && !first {
             return Ok((records, None));
         }
         let bytes_max = wanted.bytes_max.min(left);
         let Some(charge) = self.frontend.charge_fetch(bytes_max, first).await else {
-            // Other responses use the memory. This one is sent with the records that it has.
-            return Ok((records, None));
+            // This response is sent with the records that it has.
+            return Ok((Records { held_up: first.then_some(NO_MEMORY), ..records }, None));
         };
         let mut from = wanted.from;
         let chunk = loop {
             let until = Some(self.bucket_deadline);
             let read = remote_read::read_until(&self.frontend, &place, (from, bytes_max), until);
             let Some(mut chunk) = read.await? else {
-                return Ok((Records { is_late: true, ..records }, None));
+                return Ok((Records { held_up: Some(SLOW_BUCKET), ..records }, None));
             };
-            if place.segment.id().revision > 0 && chunk.next < readable.high_watermark {
+            if place.segment.id().revision > 0 {
                 compacted::keep_records(&mut chunk);
             }
-            if chunk.total > 0 {
+            if chunk.total > 0 || chunk.next >= readable.high_watermark {
                 break chunk;
             }
             from = chunk.next;
@@ -286,19 +306,28 @@ impl Gathering {
                 .ok_or(Unavailable::NotLeader)?;
         };
         // As in Kafka, a batch over the limit is returned only if it is the first of the response.
-        if first || chunk.total <= left {
-            records.total = chunk.total;
-            if self.committed_only && has_transactions(&chunk.bytes) {
-                let found = aborted_in(&self.frontend, partition, from..chunk.next).await?;
-                let listed = found
-                    .iter()
-                    .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
-                records.aborted = listed.collect();
-            }
-            records.pieces = match chain.epoch_at(from, wanted.leader_epoch, metadata.features()) {
-                Some(epoch) if epoch != place.segment.id().epoch => labelled(chunk.bytes, epoch),
-                Some(_) | None => chunk.bytes,
-            };
+        if !first && chunk.total > left {
+            return Ok((records, None));
+        }
+        if self.committed_only && has_transactions(&chunk.bytes) {
+            let found = aborted_in(&self.frontend, partition, from..chunk.next).await?;
+            let listed = found
+                .iter()
+                .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
+            records.aborted = listed.collect();
+        }
+        (records.total, records.has_more) = (chunk.total, chunk.next < readable.high_watermark);
+        let mut stored = Some(place.segment.id().epoch);
+        records.pieces = chunk.bytes;
+        if chunk.total == 0 {
+            let bridge = compacted::bridge(wanted.from..chunk.next);
+            // At offset 0 some clients stay, so the response waits as if it were empty.
+            records.total = if wanted.from > Offset::ZERO { bridge.len() } else { 0 };
+            (records.pieces, stored) = (vec![bridge], None);
+        }
+        let epoch = chain.epoch_at(from, wanted.leader_epoch, metadata.features());
+        if let Some(epoch) = epoch.filter(|_| epoch != stored) {
+            records.pieces = labelled(records.pieces, epoch);
         }
         Ok((records, Some(charge)))
     }
@@ -428,7 +457,7 @@ impl Gathering {
 
 impl PartitionRead {
     fn has_records(&self) -> bool {
-        self.outcome.as_ref().is_ok_and(|records| records.total > 0)
+        self.outcome.as_ref().is_ok_and(|records| !records.pieces.is_empty())
     }
 
     /// The offset from which new records are of interest.
