@@ -344,6 +344,19 @@ impl Cluster {
         Ok(leader)
     }
 
+    /// Runs `walrusctl` against the first node that runs.
+    ///
+    /// # Errors
+    /// When it does not succeed.
+    pub fn ctl(&self, words: &[&str]) -> Result<()> {
+        let node = self.nodes.iter().find(|node| node.is_running()).context("no node runs")?;
+        let mut command = std::process::Command::new(crate::program("walrusctl")?);
+        command.arg("--endpoint").arg(node.admin_address().to_string());
+        let done = command.args(words).output()?;
+        ensure!(done.status.success(), "walrusctl {words:?}: {done:?}");
+        Ok(())
+    }
+
     /// Waits until every node that runs shows every node that runs, and no other.
     ///
     /// # Errors

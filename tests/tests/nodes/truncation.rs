@@ -1,0 +1,169 @@
+//! While no record is lost, no consumer is sent back or ahead: leaders move and compaction joins
+//! segments while librdkafka has fetched far more than its application has taken.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use rdkafka::{
+    Message as _, Offset, TopicPartitionList,
+    consumer::{BaseConsumer, Consumer as _},
+    producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer},
+};
+use walrus_load::topic;
+use walrus_tests::{
+    Cluster, configured, folder,
+    load::{PATIENCE, Topics, until},
+    raw::RawClient,
+};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        FetchRequest, TopicName,
+        fetch_request::{FetchPartition, FetchTopic},
+    },
+    protocol::StrBytes,
+};
+
+const TOPIC: &str = "t";
+const FETCHED: &str = "walrus_fetched_bytes_total";
+const CHECKS: &str = r#"walrus_requests_total{api="OffsetForLeaderEpoch"}"#;
+const FENCED: i16 = ResponseError::FencedLeaderEpoch.code();
+const BATCH: i64 = 20;
+
+/// Three nodes in three racks, and one partition whose leader moves only when the test says so.
+struct World {
+    cluster: Cluster,
+    producer: ThreadedProducer<DefaultProducerContext>,
+    written: i64,
+    _folder: tempfile::TempDir,
+}
+
+impl World {
+    fn start() -> Result<Self> {
+        let folder = folder()?;
+        let settings = configured(folder.path(), "segments: { check-ms: 100 }")?;
+        let in_rack = |id| settings.clone().flag("--rack", format!("zone-{id}"));
+        let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
+        let keep = [("walrus.rollover.leader".to_owned(), "keep".to_owned())];
+        topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 3, &keep)?;
+        let producer = cluster.client().admin()?.set("enable.idempotence", "true").create()?;
+        Ok(Self { cluster, producer, written: 0, _folder: folder })
+    }
+
+    /// Writes records whose keys never repeat, so that compaction keeps them all.
+    fn write(&mut self) -> Result<()> {
+        for number in self.written..self.written + BATCH {
+            let key = number.to_string();
+            self.producer
+                .send(BaseRecord::to(TOPIC).key(&key).payload("v"))
+                .map_err(|(why, _)| why)?;
+        }
+        self.written += BATCH;
+        Ok(self.producer.flush(PATIENCE)?)
+    }
+
+    fn leader(&self) -> Result<i32> {
+        self.cluster.leader(1, TOPIC, 0)
+    }
+
+    fn move_leader(&self) -> Result<()> {
+        let leader = self.leader()?.to_string();
+        let node = |verb| self.cluster.ctl(&["node", verb, &leader, "--yes", "--wait"]);
+        node("drain")?;
+        node("undrain")
+    }
+
+    fn roll(&self) -> Result<()> {
+        self.cluster.ctl(&["rollover", TOPIC, "--yes", "--wait"])
+    }
+
+    fn consumer(&self, rack: &str) -> Result<BaseConsumer> {
+        let mut config = self.cluster.client().consumer()?;
+        let consumer: BaseConsumer =
+            config.set("client.rack", rack).set("auto.offset.reset", "earliest").create()?;
+        let mut assigned = TopicPartitionList::new();
+        assigned.add_partition_offset(TOPIC, 0, Offset::Beginning)?;
+        consumer.assign(&assigned)?;
+        Ok(consumer)
+    }
+
+    /// The error code of a Fetch from the rack of node `id` with this leader epoch.
+    fn fetch_error(&self, id: i32, epoch: i32) -> Result<i16> {
+        let partition = FetchPartition::default().with_current_leader_epoch(epoch);
+        let topic = FetchTopic::default()
+            .with_topic(TopicName(StrBytes::from_static_str(TOPIC)))
+            .with_partitions(vec![partition]);
+        let request = FetchRequest::default()
+            .with_rack_id(StrBytes::from_string(format!("zone-{id}")))
+            .with_topics(vec![topic]);
+        let mut client = RawClient::connect(self.cluster.node(id).client_address())?;
+        Ok(client.ask(12, &request)?.responses[0].partitions[0].error_code)
+    }
+
+    /// Waits until this number of consumers have fetched all records, which none of them has taken.
+    fn until_fetched(&self, consumers: u64) -> Result<()> {
+        let sum = |name| (1..=3).map(|id| self.cluster.node(id).metric(name)).sum::<Result<u64>>();
+        let written = sum("walrus_produced_bytes_total")?;
+        let is_fetched = || sum(FETCHED).is_ok_and(|bytes| bytes >= consumers * written);
+        until("the consumers' fetches", is_fetched).map(drop)
+    }
+
+    /// Takes everything, after the consumer has seen the newest leader epoch.
+    fn gets_all_once(&mut self, consumer: &BaseConsumer) -> Result<()> {
+        consumer.fetch_metadata(Some(TOPIC), PATIENCE)?;
+        let checks = |id| self.cluster.node(id).metric(CHECKS).is_ok_and(|count| count > 0);
+        until("the check of its position", || (1..=3).any(checks))?;
+        self.write()?;
+        let mut got = Vec::new();
+        until("the last record", || {
+            while let Some(polled) = consumer.poll(Duration::from_millis(20)) {
+                got.extend(polled.map(|one| one.offset()));
+            }
+            got.last() == Some(&(self.written - 1))
+        })?;
+        ensure!(got.iter().copied().eq(0..self.written), "it got {got:?}");
+        Ok(())
+    }
+}
+
+#[test]
+fn a_lagging_consumer_gets_every_record_once_when_compaction_joins_two_leaders() -> Result<()> {
+    let mut world = World::start()?;
+    world.write()?;
+    world.move_leader()?;
+    world.write()?;
+    let consumer = world.consumer("")?;
+    world.until_fetched(1)?;
+    world.roll()?;
+    world.write()?;
+    world.until_fetched(1)?;
+    world.cluster.ctl(&["topic", "alter", TOPIC, "--set", "cleanup.policy=compact", "--yes"])?;
+    let has_run = |id| world.cluster.node(id).metric("walrus_compaction_runs_total");
+    until("the compaction", || (1..=3).any(|id| has_run(id).is_ok_and(|runs| runs > 0)))?;
+    // A new leader makes every client check its position.
+    world.move_leader()?;
+    world.gets_all_once(&consumer)
+}
+
+#[test]
+fn a_lagging_consumer_of_a_follower_gets_every_record_once_when_the_leader_moves() -> Result<()> {
+    let mut world = World::start()?;
+    let leader = world.leader()?;
+    // One of the followers leads later, and the other one stays a follower.
+    let followers = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    let consumers = followers.map(|id| world.consumer(&format!("zone-{id}")));
+    let consumers = consumers.into_iter().collect::<Result<Vec<_>>>()?;
+    let serves =
+        |world: &World, id| world.cluster.node(id).metric(FETCHED).is_ok_and(|bytes| bytes > 0);
+    until("records from the followers", || {
+        world.write().is_ok() && followers.iter().all(|id| serves(&world, *id))
+    })?;
+    let known = world.cluster.partition_shown_by(leader, TOPIC, 0)?.leader_epoch;
+    world.move_leader()?;
+    world.write()?;
+    world.until_fetched(2)?;
+    // With these records a client would have an epoch that ended before its position.
+    let is_fenced = |id| world.fetch_error(id, known).is_ok_and(|code| code == FENCED);
+    until("a refusal of the old epoch", || followers.into_iter().all(is_fenced))?;
+    consumers.iter().try_for_each(|consumer| world.gets_all_once(consumer))
+}
