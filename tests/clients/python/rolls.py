@@ -11,17 +11,15 @@ once. With the address of the admin API in WALRUS_ADMIN, refusals and requests a
 
 import json
 import os
-import re
-import subprocess
 import sys
 import threading
 import time
-import urllib.request
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import records
+from reader import Reader, counted
 
 #: Kafka takes no smaller segments.
 SEGMENT_BYTES = 1 << 20
@@ -33,18 +31,11 @@ WATCHED_S = 8
 #: A client that is refused waits for half a second or more (librdkafka) or two (sarama). What the
 #: producer waits for an acknowledgement is no fault of the reader.
 PAUSE_MAX_S = 0.45
-PATIENCE_S = 60
 
 bootstrap, prefix, commands = sys.argv[1], sys.argv[2], json.loads(sys.argv[3])
 metrics = os.environ.get("WALRUS_ADMIN")
 BASE = {"bootstrap.servers": bootstrap, "broker.address.family": "v4"}
 admin = AdminClient(BASE)
-
-
-def counted(pattern):
-    """The sum of the counters whose lines match."""
-    page = urllib.request.urlopen(f"http://{metrics}/metrics", timeout=10).read().decode()
-    return sum(int(line.rsplit(" ", 1)[1]) for line in page.splitlines() if re.match(pattern, line))
 
 
 def counts():
@@ -55,43 +46,6 @@ def counts():
         "refused Fetches": counted('walrus_request_errors_total{api="Fetch"'),
         "Metadata requests": counted('walrus_requests_total{api="Metadata"'),
     }
-
-
-class Reader:
-    """A process that reads, and when each of its records came."""
-
-    def __init__(self, command, topic):
-        self.came, self.errors = [], []
-        self.process = subprocess.Popen(
-            [*command, bootstrap, topic, topic, "range", "-"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        threading.Thread(target=self._hear, daemon=True).start()
-        threading.Thread(target=self._complaints, daemon=True).start()
-
-    def _hear(self):
-        for line in self.process.stdout:
-            if line.startswith("got "):
-                self.came.append(time.monotonic())
-
-    def _complaints(self):
-        for line in self.process.stderr:
-            self.errors.append(line.rstrip())
-
-    def until(self, count):
-        began = time.monotonic()
-        while len(self.came) < count:
-            assert self.process.poll() is None, f"it ended: {self.errors[-3:]}"
-            assert time.monotonic() < began + PATIENCE_S, f"{len(self.came)} records: {self.errors[-3:]}"
-            time.sleep(0.01)
-
-    def end(self):
-        if self.process.poll() is None:
-            self.process.stdin.write("leave\n")
-            self.process.stdin.flush()
-            try:
-                self.process.wait(PATIENCE_S)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
 
 
 def write(topic, stop, acked):
@@ -121,7 +75,7 @@ def reads(language):
         stop, acked = threading.Event(), []
         writer = threading.Thread(target=write, args=(topic, stop, acked), daemon=True)
         writer.start()
-        reader = Reader(commands[language], topic)
+        reader = Reader(commands[language], bootstrap, topic, topic)
         try:
             reader.until(BEGINS)
             since, before = time.monotonic(), counts()
