@@ -206,6 +206,50 @@ pub enum Entry {
         /// The cluster had reported that the bucket has all records and commits up to this time.
         safe_until: u64,
     },
+    /// The topic has transactions or is compacted, so consumers may find offsets without a record.
+    /// Comes before all other entries of the topic.
+    Sparse {
+        t: u64,
+        topic: String,
+        /// `delete.retention.ms`, if the topic is compacted.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        tombstone_ms: Option<u64>,
+    },
+    /// Reader `r` has `read_uncommitted`. All others have `read_committed`.
+    Uncommitted {
+        t: u64,
+        /// The reader.
+        r: u64,
+    },
+    /// Records with a key or of a transaction were given to the client library.
+    Sent {
+        t: u64,
+        /// Which records.
+        #[serde(flatten)]
+        span: Span,
+        /// The number of their key.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        k: Option<u64>,
+        /// They have no value.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        tombstone: bool,
+        /// Their transaction. Its result is unknown unless an [`Entry::Transaction`] has it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        x: Option<u64>,
+    },
+    /// Transaction `x` has processed the record at this offset, and commits it for the group of
+    /// reader `r`.
+    Consumed {
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+        /// The transaction.
+        x: u64,
+    },
     /// A transaction has ended, as far as its producer knows.
     Transaction {
         t: u64,
@@ -216,7 +260,8 @@ pub enum Entry {
         /// The partition of its first record.
         p: i32,
         ending: Ending,
-        /// Its acknowledged records, in all partitions. They are numbered from 0.
+        /// Its acknowledged records, in all partitions, that have no [`Entry::Sent`]. They are
+        /// numbered from 0.
         records: u64,
         /// The records whose offsets it commits, each as a transaction and a number.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -18,6 +18,8 @@ pub enum Kind {
     Circular,
     /// Two transactions that took effect have consumed the same record.
     ProcessedTwice,
+    /// A consumer received a value of a deleted key, and not its tombstone.
+    Resurrected,
     /// Two records at one offset.
     Inconsistent,
     /// A record at another offset than the one at which it was acknowledged or read before.
@@ -56,13 +58,14 @@ pub enum Kind {
 
 impl Kind {
     /// All of them, the worst first.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 24] = [
         Self::Lost,
         Self::Vanished,
         Self::AbortedRead,
         Self::Torn,
         Self::Circular,
         Self::ProcessedTwice,
+        Self::Resurrected,
         Self::Inconsistent,
         Self::Moved,
         Self::Duplicate,
@@ -99,6 +102,7 @@ impl Kind {
             Self::Torn => "only a part of a transaction is in the log",
             Self::Circular => "transactions depend on their own results",
             Self::ProcessedTwice => "two transactions have consumed the same record",
+            Self::Resurrected => "deleted keys came back",
             Self::Inconsistent => "offsets have two records",
             Self::Moved => "records changed their offsets",
             Self::Duplicate => "records are in the log twice",
@@ -129,6 +133,10 @@ impl Kind {
             Self::AbortedRead | Self::Torn | Self::Circular | Self::ProcessedTwice => {
                 "walrusctl txn list --all shows the coordinator of the transactional id; read its log at \
                  that time"
+            }
+            Self::Resurrected => {
+                "walrusctl segment chain TOPIC/PARTITION shows which segments were compacted; read the log \
+                 of the leader at that time"
             }
             Self::Duplicate | Self::Reordered => {
                 "look for a change of leader at that time; the new leader has to know the last sequence \

@@ -88,6 +88,24 @@ pub struct Seen {
     /// Transactions, whatever their result.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub transactions: u64,
+    /// Keys of compacted topics whose newest record was looked for after the run.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub keys: u64,
+}
+
+impl Seen {
+    /// Adds the contents of another history.
+    pub fn add(&mut self, other: &Self) {
+        macro_rules! add {
+            ($($field:ident)*) => {
+                let Self { $($field),* } = other;
+                $(self.$field += $field;)*
+            };
+        }
+        add!(lines cut_off writers readers partitions acked refused unknown unknown_read read
+            read_back unread pruned lost_as_allowed handovers commits commits_fetched bounds
+            delivered transactions keys);
+    }
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]

@@ -15,6 +15,8 @@ pub(super) struct Group {
     commits: VecDeque<Commit>,
     /// The lowest offset at which a member started to read since the last commit.
     lowest_start: Option<u64>,
+    /// The offset after the last record that any member has received.
+    pub(super) furthest: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{
-    clients::{Clients, Place, Reader, Writer},
+    clients::{Clients, Place, Reader, Topic, Writer},
     cuts::{Cut, Cuts},
     error::{EntryError, Refusal},
     event::{self, Event, When},
@@ -11,6 +11,7 @@ use super::{
     partitions::{Partitions, below},
     records::{self, What},
     sort::Sorter,
+    sparse::{Input, Sent, Sparse},
     tally::Tally,
     transactions::{Read, Transaction, Transactions},
 };
@@ -30,6 +31,7 @@ pub(super) struct Intake {
     pub(super) seen: Seen,
     pub(super) tally: Tally,
     pub(super) transactions: Transactions,
+    pub(super) sparse: Sparse,
 }
 
 impl Intake {
@@ -87,17 +89,37 @@ impl Intake {
             Entry::ReadCommitted { t, r, p, o, x, n } => {
                 self.read_committed((t, r), (p, o), (x, n))
             }
-            Entry::Unanswered { r, .. } => {
-                let topic = self.clients.reader(r)?.1.topic;
-                self.clients.topics[topic as usize].unanswered += 1;
-                Ok(())
+            Entry::Sparse { topic, tombstone_ms, .. } => {
+                Ok(self.clients.topic(&topic).map(|it| self.sparse.declare(it, tombstone_ms))?)
             }
-            Entry::Emptied { r, .. } => {
-                let topic = self.clients.reader(r)?.1.topic;
-                self.clients.topics[topic as usize].emptied = true;
-                Ok(())
+            Entry::Uncommitted { r, .. } => {
+                Ok(self.clients.reader(r).map(|(it, _)| self.sparse.reads_uncommitted(it))?)
             }
+            Entry::Sent { t, span, k, tombstone, x } => {
+                self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
+            }
+            Entry::Consumed { t, r, p, o, x } => self.consumed((t, r, p), o, x),
+            Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
+            Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),
         }
+    }
+
+    /// The topic of a reader of the text protocol.
+    fn queue(&mut self, r: u64) -> Result<&mut Topic, Refusal> {
+        let topic = self.clients.reader(r)?.1.topic;
+        Ok(&mut self.clients.topics[topic as usize])
+    }
+
+    fn sent(&mut self, span: Span, sent: Sent) -> Result<(), Refusal> {
+        checked(span, None)?;
+        let (number, writer) = self.clients.declared_writer(span.writer)?;
+        let place = Place::new(writer.topic, span.partition);
+        Ok(self.sparse.sent((place, number, span), sent)?)
+    }
+
+    fn consumed(&mut self, (t, r, p): (u64, u64, i32), o: i64, x: u64) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(t, r, p)?;
+        Ok(self.sparse.input(Input { t, reader, at: (when.place, offset(o)?), transaction: x })?)
     }
 
     fn bounds(
@@ -166,6 +188,9 @@ impl Intake {
                 span.count = kept;
             }
         }
+        if what == What::Acked && promise != Promise::Weak {
+            self.sparse.acked((place, number, span), (t, offset))?;
+        }
         if let Some(offset) = offset.filter(|_| promise != Promise::Weak) {
             let when = When { place, t, line: self.seen.lines };
             self.joined.acked(&mut self.events, when, offset + span.count)?;
@@ -195,6 +220,9 @@ impl Intake {
             self.joined.read(&mut self.events, when, reader, (offset, to))?;
         }
         let writer = self.clients.writer(span.writer)?;
+        if let Some(offset) = offset {
+            self.sparse.read((when.place, writer, span), (t, offset), reader)?;
+        }
         let known = &self.clients.writers[writer as usize];
         let is_known = known.as_ref().map(|writer| writer.topic == when.place.topic());
         if is_known != Some(true) {

@@ -4,7 +4,7 @@
 //! high watermarks, commits), by writer and number (`records`: lost, duplicate and moved records)
 //! and by offset (`offsets`: two records at one offset). Items that do not fit in memory are sorted
 //! in temporary files. So the memory depends on the number of clients and partitions, not on the
-//! number of records. Only `transactions` keeps its records in memory, up to a limit.
+//! number of records. Only `transactions` and `sparse` keep their records in memory, up to a limit.
 
 mod clients;
 mod cuts;
@@ -19,6 +19,7 @@ mod partitions;
 mod records;
 mod rising;
 mod sort;
+mod sparse;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -35,8 +36,8 @@ use std::{
 pub use self::error::Error;
 use self::{
     clients::Clients, cuts::Cuts, error::Refusal, intake::Intake, joined::Joined, offsets::Offsets,
-    partitions::Partitions, records::Records, sort::Sorter, tally::Tally, timeline::Timeline,
-    transactions::Transactions,
+    partitions::Partitions, records::Records, sort::Sorter, sparse::Sparse, tally::Tally,
+    timeline::Timeline, transactions::Transactions,
 };
 use crate::{
     entry::Entry,
@@ -101,6 +102,7 @@ impl Checker {
             seen: Seen::default(),
             tally: Tally::default(),
             transactions: Transactions::default(),
+            sparse: Sparse::default(),
         };
         Self { limits: limits.clone(), intake }
     }
@@ -184,6 +186,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         mut seen,
         mut tally,
         transactions,
+        mut sparse,
     } = intake;
     joined.write_all(&mut events)?;
     let handover_us = u64::try_from(limits.handover.as_micros()).unwrap_or(u64::MAX);
@@ -192,6 +195,7 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         partitions: &mut partitions,
         seen: &mut seen,
         tally: &mut tally,
+        sparse: &mut sparse,
         handover_us,
     }
     .judge(events)?;
@@ -202,10 +206,12 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
         seen: &mut seen,
         tally: &mut tally,
         offsets: &mut offsets,
+        sparse: &sparse,
     }
     .judge(records)?;
     offsets.judge(&clients, &mut tally)?;
     transactions.judge(&clients, &mut tally);
+    sparse::Judge::new(&sparse, &clients, &partitions, &transactions).judge(&mut seen, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);
     Ok(Verdict { seen, anomalies: tally.finish() })

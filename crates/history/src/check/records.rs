@@ -7,6 +7,7 @@ use super::{
     offsets::{self, Offsets},
     partitions::{Missing, Partition, Partitions, below},
     sort::Sorter,
+    sparse::Sparse,
     tally::Tally,
 };
 use crate::{
@@ -119,6 +120,8 @@ pub(super) struct Records<'a> {
     pub(super) seen: &'a mut Seen,
     pub(super) tally: &'a mut Tally,
     pub(super) offsets: &'a mut Offsets,
+    /// It judges which records of its topics may be missing.
+    pub(super) sparse: &'a Sparse,
 }
 
 impl Records<'_> {
@@ -181,8 +184,9 @@ impl Records<'_> {
         let read_back = piece.first(What::ReadBack);
         let read = piece.first(What::Read);
         let any = read_back.or(read).or_else(|| piece.first(What::Delivered));
+        let is_missing = read_back.is_none() && !self.sparse.has(piece.stream.place);
         if let Some(acked) = piece.first(What::Acked) {
-            if read_back.is_none() {
+            if is_missing {
                 self.acked_and_missing(piece, acked);
             }
         } else if let Some(any) = any {
@@ -201,7 +205,7 @@ impl Records<'_> {
                 return;
             }
             self.seen.unknown_read += piece.count;
-            if let (None, Some(read)) = (read_back, read) {
+            if let Some(read) = read.filter(|_| is_missing) {
                 let missing = piece.stream.partition.missing(piece.offset(read), piece.count);
                 if missing.gone > 0 {
                     self.report(piece, Kind::Vanished, (missing.gone, read), |record| {
@@ -261,8 +265,9 @@ impl Records<'_> {
         else {
             return;
         };
-        if offset < partition.log_start {
-            // Retention has deleted the first copy.
+        let is_compacted = self.sparse.tombstone_us(piece.stream.place).is_some();
+        if offset < partition.log_start || (is_compacted && !is_once) {
+            // Retention or compaction has deleted the first copy.
             if is_once {
                 self.twice(piece, other, known);
             }

@@ -1,5 +1,7 @@
 //! Each anomaly by a short history that shows it, and one that almost does.
 
+mod sparse;
+
 use super::*;
 use crate::{
     entry::{Ending, Promise, Span},

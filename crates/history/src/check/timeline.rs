@@ -10,6 +10,7 @@ use super::{
     partitions::Partitions,
     rising::Rising,
     sort::Sorter,
+    sparse::{Jump, Sparse},
     tally::Tally,
 };
 use crate::verdict::{Kind, Seen};
@@ -20,6 +21,7 @@ pub(super) struct Timeline<'a> {
     pub(super) partitions: &'a mut Partitions,
     pub(super) seen: &'a mut Seen,
     pub(super) tally: &'a mut Tally,
+    pub(super) sparse: &'a mut Sparse,
     /// How many microseconds two members of a group may read the same partition.
     pub(super) handover_us: u64,
 }
@@ -29,10 +31,17 @@ pub(super) struct Timeline<'a> {
 struct Scene {
     acked: Rising,
     log_start: Rising,
-    /// The next offset of each active reader.
-    positions: BTreeMap<u32, u64>,
+    /// Of each active reader.
+    positions: BTreeMap<u32, Position>,
     bounds: BTreeMap<u32, Bounds>,
     groups: BTreeMap<u32, Group>,
+}
+
+/// The next offset of a reader, and when it started or sought last.
+#[derive(Debug, Clone, Copy)]
+struct Position {
+    next: u64,
+    since: u64,
 }
 
 /// The bounds of the log that a reader received.
@@ -71,24 +80,23 @@ impl Timeline<'_> {
             Event::Bounds { start, end, asked } => {
                 self.bounds(at, scene, Bounds { t: at.t, start, end }, asked);
             }
-            Event::Starts { offset } => {
-                scene.positions.insert(at.reader, offset);
-                self.read_back(at, offset);
-                let handover = self
-                    .group(at, scene)
-                    .is_some_and(|group| group.starts(at.reader, at.t, offset));
-                self.seen.handovers += u64::from(handover);
-            }
+            Event::Starts { offset } => self.starts(at, scene, offset),
             Event::Stops => {
-                scene.positions.remove(&at.reader);
+                let position = scene.positions.remove(&at.reader);
                 if self.reader(at).last {
                     self.partitions.at(at.place).is_read = true;
+                    if let Some(position) = position.filter(|_| self.sparse.has(at.place)) {
+                        self.jump(at, position, u64::MAX);
+                    }
                 }
             }
             Event::Read { from, to, until } => {
-                if let Some(next) = scene.positions.get_mut(&at.reader) {
-                    self.position(at, *next, (from, to));
-                    *next = to;
+                if let Some(position) = scene.positions.get_mut(&at.reader) {
+                    self.position(at, *position, (from, to));
+                    position.next = to;
+                }
+                if let Some(group) = self.group(at, scene) {
+                    group.furthest = group.furthest.max(Some(to));
                 }
                 self.read_back(at, to);
                 self.shared(at, scene, (from, until));
@@ -114,6 +122,18 @@ impl Timeline<'_> {
         }
     }
 
+    fn starts(&mut self, at: At, scene: &mut Scene, offset: u64) {
+        scene.positions.insert(at.reader, Position { next: offset, since: at.t });
+        self.read_back(at, offset);
+        let Some(group) = self.group(at, scene) else { return };
+        self.seen.handovers += u64::from(group.starts(at.reader, at.t, offset));
+        // A group skips records if a member starts behind all that the others have received.
+        if let Some(next) = group.furthest.filter(|next| *next < offset) {
+            group.furthest = Some(offset);
+            self.jump(at, Position { next, since: at.t }, offset);
+        }
+    }
+
     /// Compares the bounds that a broker returned with what was known when they were requested.
     fn bounds(&mut self, at: At, scene: &mut Scene, now: Bounds, asked: Option<u64>) {
         let Bounds { start, end, .. } = now;
@@ -135,6 +155,7 @@ impl Timeline<'_> {
         // After the run, records above the high watermark count as lost instead.
         let is_last = self.reader(at).last;
         let acked = asked.and_then(|asked| scene.acked.before(asked));
+        let acked = acked.filter(|_| !self.sparse.waits_for_transactions(at.place, at.reader));
         if let Some(acked) = acked.filter(|acked| *acked > end && !is_last) {
             self.add(at, Kind::Stale, (1, end), |who| {
                 format!("{who} saw high watermark {end}; offset {} was acknowledged", acked - 1)
@@ -148,15 +169,24 @@ impl Timeline<'_> {
     }
 
     /// Compares the next records of a reader with its position.
-    fn position(&mut self, at: At, next: u64, (from, to): (u64, u64)) {
+    fn position(&mut self, at: At, position: Position, (from, to): (u64, u64)) {
+        let next = position.next;
         if from < next {
             self.add(at, Kind::Repeated, (next.min(to) - from, from), |who| {
                 format!("{who} was at offset {next} and received offset {from} again")
             });
         }
+        self.jump(at, position, from);
+    }
+
+    /// A reader goes on at the offset `from`, which may be behind its position.
+    fn jump(&mut self, at: At, Position { next, since }: Position, from: u64) {
         // If retention deletes the next records, a reader continues at the log start offset.
         let missed = next.max(self.partitions.get(at.place).log_start);
-        if from > missed {
+        if from > missed && self.sparse.has(at.place) {
+            let At { place, t, reader } = at;
+            self.sparse.jumps.push(Jump { place, reader, over: missed..from, since, t });
+        } else if from > missed {
             let kind = if self.reader(at).last { Kind::Gap } else { Kind::Skipped };
             self.add(at, kind, (from - missed, missed), |who| {
                 format!("{who} was at offset {next} and received offset {from} next")

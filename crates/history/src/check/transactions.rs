@@ -70,6 +70,15 @@ impl Transactions {
         self.count(1).map(|()| self.reads.push(read))
     }
 
+    pub(super) fn ending(&self, id: u64) -> Ending {
+        self.all.get(&id).map_or(Ending::Unknown, |one| one.ending)
+    }
+
+    /// The partition of its first record.
+    pub(super) fn place(&self, id: u64) -> Option<Place> {
+        self.all.get(&id).map(|one| one.place)
+    }
+
     fn count(&mut self, items: usize) -> Result<(), EntryError> {
         self.items += items;
         let too_many =

@@ -1,0 +1,408 @@
+//! Checks topics in which offsets may have no record for a consumer: those with transactions or
+//! compaction. For each jump of a consumer it decides whether the records between may be missing.
+//!
+//! A record may be missing if its transaction did not commit, if a later record of its key was sent
+//! before the jump, or if it is a tombstone older than `delete.retention.ms`. This part keeps its
+//! records in memory.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use super::{
+    clients::{Clients, Place},
+    error::EntryError,
+    partitions::Partitions,
+    tally::Tally,
+    transactions::Transactions,
+};
+use crate::{
+    entry::{Ending, Span},
+    verdict::{Kind, Seen},
+};
+
+/// Sends, acknowledgements and reads together, at about 100 bytes each.
+const ITEMS_MAX: u64 = 10_000_000;
+
+/// A partition, a writer and the number of its record.
+type Record = (Place, u32, u64);
+/// A partition and an offset.
+type Position = (Place, u64);
+
+/// What a writer said about a record before it sent it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Sent {
+    pub(super) t: u64,
+    pub(super) key: Option<u64>,
+    pub(super) is_tombstone: bool,
+    pub(super) transaction: Option<u64>,
+}
+
+/// Offsets of which a reader received no record, although it went on behind them.
+#[derive(Debug, Clone)]
+pub(super) struct Jump {
+    pub(super) place: Place,
+    pub(super) reader: u32,
+    pub(super) over: Range<u64>,
+    /// When the reader started or sought last.
+    pub(super) since: u64,
+    pub(super) t: u64,
+}
+
+/// A record whose offset a transaction commits for the group of a reader.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Input {
+    pub(super) t: u64,
+    pub(super) reader: u32,
+    pub(super) at: Position,
+    pub(super) transaction: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Sparse {
+    /// By topic: `delete.retention.ms` in microseconds, if it is compacted.
+    topics: BTreeMap<u32, Option<u64>>,
+    /// Readers with `read_uncommitted`.
+    uncommitted: BTreeSet<u32>,
+    sent: BTreeMap<Record, Sent>,
+    /// The records that were acknowledged at an offset, or read from it.
+    log: BTreeMap<Position, Record>,
+    /// Records that were acknowledged without an offset, and when.
+    unplaced: BTreeMap<Record, u64>,
+    /// What each reader received from an offset, and when it last did.
+    reads: BTreeMap<(u32, Position), (u64, Record)>,
+    inputs: Vec<Input>,
+    pub(super) jumps: Vec<Jump>,
+    items: u64,
+}
+
+impl Sparse {
+    pub(super) fn declare(&mut self, topic: u32, tombstone_ms: Option<u64>) {
+        self.topics.insert(topic, tombstone_ms.map(|ms| ms.saturating_mul(1_000)));
+    }
+
+    pub(super) fn has(&self, place: Place) -> bool {
+        self.topics.contains_key(&place.topic())
+    }
+
+    /// How long a tombstone stays, if the topic is compacted.
+    pub(super) fn tombstone_us(&self, place: Place) -> Option<u64> {
+        self.topics.get(&place.topic()).copied().flatten()
+    }
+
+    pub(super) fn reads_uncommitted(&mut self, reader: u32) {
+        self.uncommitted.insert(reader);
+    }
+
+    /// Whether the log of this reader ends at the last stable offset.
+    pub(super) fn waits_for_transactions(&self, place: Place, reader: u32) -> bool {
+        self.has(place) && !self.uncommitted.contains(&reader)
+    }
+
+    pub(super) fn sent(
+        &mut self,
+        (place, writer, span): (Place, u32, Span),
+        sent: Sent,
+    ) -> Result<(), EntryError> {
+        for seq in self.numbers(place, span)? {
+            self.sent.insert((place, writer, seq), sent);
+        }
+        Ok(())
+    }
+
+    pub(super) fn acked(
+        &mut self,
+        (place, writer, span): (Place, u32, Span),
+        (t, first): (u64, Option<u64>),
+    ) -> Result<(), EntryError> {
+        for seq in self.numbers(place, span)? {
+            let record = (place, writer, seq);
+            match first {
+                Some(first) => drop(self.log.insert((place, first + (seq - span.seq)), record)),
+                None => drop(self.unplaced.insert(record, t)),
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(
+        &mut self,
+        (place, writer, span): (Place, u32, Span),
+        (t, first): (u64, u64),
+        reader: u32,
+    ) -> Result<(), EntryError> {
+        for seq in self.numbers(place, span)? {
+            let (at, record) = ((place, first + (seq - span.seq)), (place, writer, seq));
+            self.log.entry(at).or_insert(record);
+            self.reads.insert((reader, at), (t, record));
+        }
+        Ok(())
+    }
+
+    pub(super) fn input(&mut self, input: Input) -> Result<(), EntryError> {
+        self.count(1).map(|()| self.inputs.push(input))
+    }
+
+    /// The numbers of these records; none if the rest of the checker judges their topic.
+    fn numbers(&mut self, place: Place, span: Span) -> Result<Range<u64>, EntryError> {
+        let count = if self.has(place) { span.count } else { 0 };
+        self.count(count).map(|()| span.seq..span.seq + count)
+    }
+
+    fn count(&mut self, items: u64) -> Result<(), EntryError> {
+        self.items += items;
+        let kind = "records and reads in topics with transactions or compaction";
+        let max = usize::try_from(ITEMS_MAX).unwrap_or(usize::MAX);
+        if self.items > ITEMS_MAX { Err(EntryError::TooMany { kind, max }) } else { Ok(()) }
+    }
+
+    fn about(&self, record: &Record) -> Sent {
+        self.sent.get(record).copied().unwrap_or_default()
+    }
+}
+
+/// Checks the records of sparse topics.
+pub(super) struct Judge<'a> {
+    sparse: &'a Sparse,
+    clients: &'a Clients,
+    partitions: &'a Partitions,
+    transactions: &'a Transactions,
+    /// Transactions of which a `read_committed` consumer received a record.
+    visible: BTreeSet<u64>,
+    /// The records of each key, with their offsets as far as any client knows them.
+    keys: BTreeMap<(Place, u64), Vec<(Option<u64>, Sent)>>,
+}
+
+impl<'a> Judge<'a> {
+    pub(super) fn new(
+        sparse: &'a Sparse,
+        clients: &'a Clients,
+        partitions: &'a Partitions,
+        transactions: &'a Transactions,
+    ) -> Self {
+        let committed = sparse.reads.iter().filter(|((by, _), _)| !sparse.uncommitted.contains(by));
+        let visible = committed.filter_map(|(_, (_, record))| sparse.about(record).transaction);
+        let (visible, keys) = (visible.collect(), BTreeMap::new());
+        let mut judge = Self { sparse, clients, partitions, transactions, visible, keys };
+        let placed: BTreeSet<&Record> = sparse.log.values().collect();
+        let unplaced = sparse.sent.keys().filter(|record| !placed.contains(record));
+        let all = sparse.log.iter().map(|((_, offset), record)| (Some(*offset), record));
+        for (offset, record) in all.chain(unplaced.map(|record| (None, record))) {
+            let sent = sparse.about(record);
+            if let Some(key) = sent.key.filter(|_| judge.fate(sent.transaction) != Ending::Aborted)
+            {
+                judge.keys.entry((record.0, key)).or_default().push((offset, sent));
+            }
+        }
+        judge
+    }
+
+    pub(super) fn judge(&self, seen: &mut Seen, tally: &mut Tally) {
+        self.aborted_reads(tally);
+        for jump in &self.sparse.jumps {
+            self.jump(jump, tally);
+        }
+        self.inputs(tally);
+        self.unplaced(tally);
+        for (place, offset) in self.sparse.log.keys() {
+            let partition = self.partitions.get(*place);
+            seen.pruned += u64::from(*offset < partition.log_start);
+            seen.unread += u64::from(*offset >= partition.log_start && !partition.is_read);
+        }
+        let is_checked = |place: Place| {
+            self.sparse.tombstone_us(place).is_some() && self.partitions.get(place).is_read
+        };
+        seen.keys += self.keys.keys().map(|(place, _)| u64::from(is_checked(*place))).sum::<u64>();
+    }
+
+    /// What became of a transaction. A record without one counts as committed.
+    fn fate(&self, transaction: Option<u64>) -> Ending {
+        let Some(id) = transaction else { return Ending::Committed };
+        match self.transactions.ending(id) {
+            Ending::Unknown if self.visible.contains(&id) => Ending::Committed,
+            known => known,
+        }
+    }
+
+    fn aborted_reads(&self, tally: &mut Tally) {
+        for (&(reader, (place, offset)), (t, record)) in &self.sparse.reads {
+            let is_aborted = self.fate(self.sparse.about(record).transaction) == Ending::Aborted;
+            if is_aborted && !self.sparse.uncommitted.contains(&reader) {
+                self.report(tally, Kind::AbortedRead, ((place, offset), *t), || {
+                    let (who, record) = (self.clients.who_reads(reader), self.name(record));
+                    format!("{who} received {record}, whose transaction was aborted")
+                });
+            }
+        }
+    }
+
+    fn jump(&self, jump: &Jump, tally: &mut Tally) {
+        let Jump { place, reader, ref over, t, .. } = *jump;
+        let who = || self.clients.who_reads(reader);
+        for (&at, record) in self.sparse.log.range((place, over.start)..(place, over.end)) {
+            let sent = self.sparse.about(record);
+            match self.absence(jump, at.1, sent) {
+                Absence::Allowed => {}
+                Absence::KeyIsBack(older) => self.report(tally, Kind::Resurrected, (at, t), || {
+                    let (who, record) = (who(), self.name(record));
+                    format!(
+                        "{who} received the key at offset {older}, but not its tombstone, {record}"
+                    )
+                }),
+                Absence::Wrong if self.clients.readers[reader as usize].last => {
+                    let is_torn = sent.transaction.is_some_and(|id| self.visible.contains(&id));
+                    let kind = if is_torn { Kind::Torn } else { Kind::Lost };
+                    self.report(tally, kind, (at, t), || {
+                        format!(
+                            "{} was in the log, but was missing after the run",
+                            self.name(record)
+                        )
+                    });
+                }
+                Absence::Wrong => self.report(tally, Kind::Skipped, (at, t), || {
+                    let (who, Range { start, end }) = (who(), over);
+                    format!(
+                        "{who} was at offset {start} and went on at {end}, without {}",
+                        self.name(record)
+                    )
+                }),
+            }
+        }
+    }
+
+    /// Judges that a reader did not receive the record at this offset.
+    fn absence(&self, jump: &Jump, offset: u64, sent: Sent) -> Absence {
+        let Jump { place, reader, since, t, .. } = *jump;
+        let tombstone_us = self.sparse.tombstone_us(place);
+        if self.fate(sent.transaction) != Ending::Committed {
+            let is_served = self.sparse.uncommitted.contains(&reader) && tombstone_us.is_none();
+            return if is_served { Absence::Wrong } else { Absence::Allowed };
+        }
+        let of_key = sent.key.and_then(|key| self.keys.get(&(place, key)));
+        let (Some(tombstone_us), Some(of_key)) = (tombstone_us, of_key) else {
+            return Absence::Wrong;
+        };
+        // After the run the newest record of a key is read, unless it is an old tombstone.
+        let is_last = self.clients.readers[reader as usize].last;
+        let replaces = |(at, other): &(Option<u64>, Sent)| {
+            other.t <= t && at.map_or(other.is_tombstone || !is_last, |at| at > offset)
+        };
+        if of_key.iter().any(replaces) {
+            return Absence::Allowed;
+        }
+        if !sent.is_tombstone || t.saturating_sub(sent.t) < tombstone_us {
+            return Absence::Wrong;
+        }
+        // A consumer that takes longer than a tombstone stays may miss it, as on Kafka.
+        let was_received = |at: &u64| {
+            let read = self.sparse.reads.get(&(reader, (place, *at)));
+            *at < offset && read.is_some_and(|(when, _)| *when >= since)
+        };
+        let newest = of_key.iter().filter(|(at, _)| at.as_ref().is_some_and(was_received));
+        match newest.max_by_key(|(at, _)| *at) {
+            Some((Some(older), one))
+                if !one.is_tombstone && t.saturating_sub(since) < tombstone_us =>
+            {
+                Absence::KeyIsBack(*older)
+            }
+            _ => Absence::Allowed,
+        }
+    }
+
+    /// The transactions of a group that took effect have consumed each record exactly once.
+    fn inputs(&self, tally: &mut Tally) {
+        let mut groups: BTreeMap<(Option<u32>, Place), Vec<&Input>> = BTreeMap::new();
+        for input in &self.sparse.inputs {
+            let group = self.clients.readers[input.reader as usize].group;
+            groups.entry((group, input.at.0)).or_default().push(input);
+        }
+        for ((_, place), mut inputs) in groups {
+            inputs.sort_by_key(|input| (input.at, input.t));
+            let (mut next, mut before) = (self.partitions.get(place).log_start, None);
+            for &Input { t, reader, at, transaction } in inputs {
+                match self.fate(Some(transaction)) {
+                    Ending::Committed => {}
+                    // Its records would have been read after the run.
+                    Ending::Unknown if self.is_read_back(transaction) => continue,
+                    Ending::Unknown => {
+                        next = next.max(at.1 + 1);
+                        continue;
+                    }
+                    Ending::Aborted => continue,
+                }
+                if let Some((_, other)) = before.filter(|(known, _)| *known == at) {
+                    self.report(tally, Kind::ProcessedTwice, (at, t), || {
+                        format!("the transactions {other} and {transaction} have both consumed it")
+                    });
+                }
+                if next < at.1 {
+                    self.unprocessed(&Jump { place, reader, over: next..at.1, since: 0, t }, tally);
+                }
+                (next, before) = (next.max(at.1 + 1), Some((at, transaction)));
+            }
+        }
+    }
+
+    fn unprocessed(&self, jump: &Jump, tally: &mut Tally) {
+        let Jump { place, reader, ref over, t, .. } = *jump;
+        if self.sparse.has(place) {
+            return self.jump(jump, tally);
+        }
+        tally.add(self.clients, Kind::Skipped, place, over.end - over.start, || {
+            let who = self.clients.who_reads(reader);
+            let what = format!("no transaction has consumed it, and {who} went on at {}", over.end);
+            (Some(t), i64::try_from(over.start).ok(), what)
+        });
+    }
+
+    /// Whether the first partition of a transaction was read after the run, and keeps every record.
+    fn is_read_back(&self, transaction: u64) -> bool {
+        self.transactions.place(transaction).is_some_and(|place| self.is_whole(place))
+    }
+
+    fn is_whole(&self, place: Place) -> bool {
+        let partition = self.partitions.get(place);
+        partition.is_read && partition.log_start == 0 && self.sparse.tombstone_us(place).is_none()
+    }
+
+    /// Finds lost records among those whose acknowledgement had no offset.
+    fn unplaced(&self, tally: &mut Tally) {
+        let placed: BTreeSet<&Record> = self.sparse.log.values().collect();
+        for (record, t) in &self.sparse.unplaced {
+            let is_committed =
+                self.fate(self.sparse.about(record).transaction) == Ending::Committed;
+            if is_committed && self.is_whole(record.0) && !placed.contains(record) {
+                tally.add(self.clients, Kind::Lost, record.0, 1, || {
+                    let record = self.name(record);
+                    (
+                        Some(*t),
+                        None,
+                        format!("{record} was acknowledged, but was missing after the run"),
+                    )
+                });
+            }
+        }
+    }
+
+    fn name(&self, (_, writer, seq): &Record) -> String {
+        self.clients.record(*writer, *seq)
+    }
+
+    fn report(
+        &self,
+        tally: &mut Tally,
+        kind: Kind,
+        ((place, offset), t): (Position, u64),
+        what: impl FnOnce() -> String,
+    ) {
+        tally.add(self.clients, kind, place, 1, || (Some(t), i64::try_from(offset).ok(), what()));
+    }
+}
+
+enum Absence {
+    Allowed,
+    Wrong,
+    /// It is a tombstone, and the reader received the value at this offset.
+    KeyIsBack(u64),
+}
