@@ -29,6 +29,7 @@ mod leaders;
 mod offsets;
 mod partitioner;
 mod producer;
+mod quotas;
 mod reader;
 mod records;
 mod security;

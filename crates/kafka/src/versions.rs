@@ -5,12 +5,12 @@
 
 use walrus_wire::kafka_protocol::{
     messages::{
-        AlterPartitionReassignmentsRequest, ApiVersionsRequest, ApiVersionsResponse,
-        CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteTopicsRequest,
-        DescribeConfigsRequest, ElectLeadersRequest, FetchRequest, FindCoordinatorRequest,
-        IncrementalAlterConfigsRequest, InitProducerIdRequest, ListOffsetsRequest, MetadataRequest,
-        OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, SaslAuthenticateRequest,
-        SaslHandshakeRequest,
+        AlterClientQuotasRequest, AlterPartitionReassignmentsRequest, ApiVersionsRequest,
+        ApiVersionsResponse, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
+        DeleteTopicsRequest, DescribeConfigsRequest, ElectLeadersRequest, FetchRequest,
+        FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,
+        ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
+        ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
     },
     protocol::Request,
 };
@@ -59,6 +59,7 @@ asks! {
     IncrementalAlterConfigsRequest "IncrementalAlterConfigs" 0 1
     ElectLeadersRequest "ElectLeaders" 1 2
     AlterPartitionReassignmentsRequest "AlterPartitionReassignments" 0 0
+    AlterClientQuotasRequest "AlterClientQuotas" 0 1
     SaslHandshakeRequest "SaslHandshake" 1 1
     SaslAuthenticateRequest "SaslAuthenticate" 0 1
 }

@@ -315,4 +315,15 @@ pub(super) static RESPONSES: &[Shape] = &[
             ]))),
         ]))),
     ] },
+    Shape { key: 49, name: "AlterClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Entries", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            ]))),
+        ]))),
+    ] },
 ];
