@@ -30,14 +30,19 @@ impl Place {
     }
 
     fn start(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Child> {
-        let file = self.0.path().join(format!("{report}.json"));
-        fs::write(&file, playbook.to_string())?;
+        let file = format!("{report}.json");
+        fs::write(self.0.path().join(&file), playbook.to_string())?;
+        Ok(self.command(&file, report, more)?.spawn()?)
+    }
+
+    fn command(&self, file: &str, report: &str, more: &[&str]) -> Result<Command> {
+        let file = self.0.path().join(file);
         let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
         command.args(["playbook", "run"]).arg(file).arg("--report").arg(self.0.path().join(report));
         command.args(more).env("XDG_STATE_HOME", self.0.path());
         command.env("WALRUSD", program("walrusd")?).env("WALRUS_LOAD", program("walrus-load")?);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Ok(command.spawn()?)
+        Ok(command)
     }
 
     fn run(&self, playbook: &Value, report: &str, more: &[&str]) -> Result<Output> {
@@ -199,4 +204,68 @@ fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
     run.kill()?;
     run.wait()?;
     wait(false)
+}
+
+/// One round, because no second one fits into its time.
+const ROUNDS: &str = "
+playbook: 1
+cluster: {nodes: 1, settings: {segments.check-ms: 200, groups.initial-delay-ms: 0}}
+topics: {orders: {partitions: 2}, copies: {partitions: 2}}
+workloads:
+  writers: {produce: orders, rate: 40/s, keys: 20, tombstones: 20%}
+rounds:
+  lasts: 1s
+  calm: 2s
+  between: 1s
+  features:
+    all:
+      cluster: {secured: true, quotas: {limited: {producer_byte_rate: 100KiB}}}
+      topics: {orders: {config: {cleanup.policy: compact, segment.ms: 500}}}
+      workloads:
+        dying: {produce: orders, rate: 20/s, keys: 20, transaction: 200ms, aborts: 25%, deaths: 10%,
+                client-config: {transaction.timeout.ms: 5000}}
+        copiers: {consume: orders, group: copiers, copy-to: copies, aborts: 25%}
+        late: {consume: orders, lag: 1s}
+        again: {consume: copies, reread: 1s}
+      quiet: 1s
+      shown-by: [committed transactions of copiers, SHOWN]
+  events:
+    kill: {kill: node 1, for: 500ms}
+expect: {progress: 2m, EXPECT}
+";
+
+fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Output, Value)> {
+    let text = ROUNDS.replace("SHOWN", shown).replace("EXPECT", expect);
+    fs::write(place.0.path().join("rounds.yaml"), text)?;
+    let run = place.command("rounds.yaml", "rounds", &["-o", "json"])?.output()?;
+    let result = serde_json::from_slice(&run.stdout);
+    let result = result.with_context(|| String::from_utf8_lossy(&run.stderr).into_owned())?;
+    place.is_clean()?;
+    Ok((run, result))
+}
+
+#[test]
+fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
+    let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
+    assert_eq!(run.status.code(), Some(0), "{result:#}");
+    assert_eq!(result["pairs"], json!([{ "feature": "all", "event": "kill", "reached": 1 }]));
+    assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
+    assert!(result["seen"]["keys"].as_u64() > Some(0), "{result:#}");
+    Ok(())
+}
+
+#[test]
+fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()> {
+    let place = Place::new()?;
+    // No node recovers in a millisecond, and a single one has no followers.
+    let (run, result) = run_rounds(&place, "reads from followers of late", "recovery: 1ms")?;
+    assert_eq!(run.status.code(), Some(1), "{result:#}");
+    let findings = result["findings"].as_array().context("no findings")?;
+    let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
+    assert_eq!(codes, [&json!("recovery"), &json!("pair-not-reached")], "{result:#}");
+    let playbook = fs::read_to_string(place.0.path().join("rounds/round-001/playbook.yaml"))?;
+    assert_eq!(result["rounds"][0]["playbook"], playbook);
+    let report = fs::read_to_string(place.0.path().join("rounds/report.txt"))?;
+    assert!(playbook.lines().all(|line| report.contains(line)), "{report}");
+    Ok(())
 }

@@ -3,14 +3,17 @@
 //!
 //! [`parse`] reads a file into a [`spec::Playbook`], and [`timeline`] schedules its faults. Runner
 //! and simulator carry them out and write a run log ([`run`]). [`judge`] makes the [`verdict`] from
-//! it.
+//! it. [`rounds`] makes a series of small playbooks from one.
 
+pub mod counts;
 pub mod explain;
 pub mod judge;
 pub mod language;
 pub mod latencies;
 pub mod loss;
+mod ms;
 pub mod parse;
+pub mod rounds;
 pub mod run;
 pub mod schema;
 pub mod spec;

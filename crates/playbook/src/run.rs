@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
-use crate::{latencies::Latencies, spec::Playbook};
-
-/// The count in [`RunEntry::Reached`] of bytes that nodes copied to restore missing replicas.
-pub const BYTES_COPIED: &str = "bytes copied";
+pub use crate::counts::BYTES_COPIED;
+use crate::{counts, latencies::Latencies, spec::Playbook};
 
 /// One line. `t` is in milliseconds since the run began.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -74,6 +72,12 @@ pub enum RunEntry {
         #[serde(flatten)]
         sample: Sample,
     },
+    /// A phase has waited for all clients to go on.
+    Progress {
+        t: u64,
+        #[serde(flatten)]
+        progress: Progress,
+    },
     /// A note for the report.
     Note { t: u64, text: String },
     /// Totals of events in the cluster since the run began: elections, sealed segments, copied
@@ -81,6 +85,40 @@ pub enum RunEntry {
     Reached { t: u64, counts: BTreeMap<String, u64> },
     /// The last line.
     Over { t: u64, how: How },
+}
+
+impl RunEntry {
+    /// This entry in the log of a run that began `ms` earlier, and had `actions` before it.
+    #[must_use]
+    pub fn later(mut self, ms: u64, actions: u32) -> Self {
+        match &mut self {
+            Self::Begun(_) => {}
+            Self::Began { t, id, .. }
+            | Self::Took { t, id, .. }
+            | Self::Ended { t, id }
+            | Self::Recovered { t, id }
+            | Self::Failed { t, id, .. } => (*t, *id) = (*t + ms, *id + actions),
+            Self::Progress { t, progress } => (*t, progress.since) = (*t + ms, progress.since + ms),
+            Self::Phase { t, .. }
+            | Self::Crashed { t, .. }
+            | Self::Sample { t, .. }
+            | Self::Note { t, .. }
+            | Self::Reached { t, .. }
+            | Self::Over { t, .. } => *t += ms,
+        }
+        self
+    }
+}
+
+/// The result of waiting for all clients to go on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// When the wait began.
+    pub since: u64,
+    /// The workloads that did not go on, and where: `readers, partition 2`.
+    pub stalled: Vec<String>,
+    /// Whether health had no finding in the second half of the time that was allowed.
+    pub health_was_ok: bool,
 }
 
 /// How a run ended.
@@ -135,4 +173,31 @@ pub struct Sample {
     /// The longest pause of a partition in this second, in milliseconds since its beginning: the
     /// time without an acknowledgement, or for consumers without a record.
     pub pause_ms: u64,
+    /// Those of [`counts::OF_WORKLOAD`] that have no field of their own, unless they are 0.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub counts: BTreeMap<String, u64>,
+    /// The partition that is furthest behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowest: Option<Slowest>,
+}
+
+/// How far the clients of a workload have come in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Slowest {
+    pub partition: i32,
+    /// When the newest record was made that they have written, received or committed; 0 if none.
+    pub made_ms: u64,
+}
+
+impl Sample {
+    /// One of [`counts::OF_WORKLOAD`].
+    #[must_use]
+    pub fn count(&self, name: &str) -> u64 {
+        match name {
+            counts::ACKNOWLEDGEMENTS => self.acked,
+            counts::READS => self.read,
+            counts::COMMITS => self.commits,
+            _ => self.counts.get(name).copied().unwrap_or(0),
+        }
+    }
 }

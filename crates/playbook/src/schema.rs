@@ -102,7 +102,17 @@ fn value(kind: Kind) -> Value {
             who
         }
         Kind::Nothing => json!({ "type": "null" }),
-        Kind::Texts | Kind::Phases => json!({ "anyOf": [scalar(), listed(scalar())] }),
+        Kind::Flag => {
+            json!({ "anyOf": [{ "type": "boolean" }, { "type": "string", "pattern": VARIABLE }] })
+        }
+        Kind::Until => json!({ "enum": ["healthy", "progress"] }),
+        Kind::Library => json!({ "enum": ["java", "franz-go"] }),
+        Kind::Quotas => named(named(scalar())),
+        Kind::Events => named(json!({ "$ref": "#/definitions/fault" })),
+        Kind::Changes => named(json!({ "type": "object" })),
+        Kind::Texts | Kind::Phases | Kind::Evidence => {
+            json!({ "anyOf": [scalar(), listed(scalar())] })
+        }
         Kind::Settings => named(json!({ "type": ["string", "number", "boolean", "object"] })),
         Kind::Named(keys) => named(section(keys, "")),
         Kind::Section(keys) => section(keys, ""),

@@ -5,6 +5,8 @@ use std::{collections::BTreeMap, fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
+use crate::{ms, rounds::Rounds};
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Playbook {
     /// Name in reports and in the console.
@@ -24,6 +26,9 @@ pub struct Playbook {
     pub phases: Vec<Phase>,
     /// The budgets, in addition to the invariants.
     pub expect: Expect,
+    /// In place of phases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rounds: Option<Box<Rounds>>,
 }
 
 /// Where a playbook runs.
@@ -53,6 +58,12 @@ pub struct Local {
     /// The URL of the cluster's bucket, or [`BUCKET_FOLDER`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket: Option<String>,
+    /// Whether all ports have TLS, and clients log in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub secured: bool,
+    /// Quotas by client id, each with Kafka's name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub quotas: BTreeMap<String, BTreeMap<String, f64>>,
 }
 
 /// In place of a URL: a bucket in the folder of the run.
@@ -62,7 +73,15 @@ impl Local {
     /// So many nodes with the default settings.
     #[must_use]
     pub const fn new(nodes: u32) -> Self {
-        Self { nodes, racks: Vec::new(), settings: BTreeMap::new(), walrusd: None, bucket: None }
+        Self {
+            nodes,
+            racks: Vec::new(),
+            settings: BTreeMap::new(),
+            walrusd: None,
+            bucket: None,
+            secured: false,
+            quotas: BTreeMap::new(),
+        }
     }
 }
 
@@ -126,6 +145,13 @@ pub struct Workload {
     pub does: Does,
 }
 
+impl Workload {
+    #[must_use]
+    pub fn runs_in(&self, phase: &str) -> bool {
+        self.phases.is_empty() || self.phases.iter().any(|name| name == phase)
+    }
+}
+
 /// The task of clients.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -160,6 +186,51 @@ pub struct Produce {
     pub acks: Acks,
     /// Additional settings of librdkafka.
     pub client_config: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<Keys>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<Transactions>,
+    /// Default: librdkafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library: Option<Library>,
+}
+
+/// A client library beside librdkafka.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Library {
+    Java,
+    FranzGo,
+}
+
+impl Library {
+    /// The program that runs its clients.
+    #[must_use]
+    pub const fn program(self) -> &'static str {
+        match self {
+            Self::Java => "walrus-load-java",
+            Self::FranzGo => "walrus-load-franz-go",
+        }
+    }
+}
+
+/// The keys of records, which the history has too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Keys {
+    /// All workloads of a topic draw from the same keys.
+    pub count: u32,
+    /// Records without a value.
+    pub tombstones_per_million: u64,
+}
+
+/// The transactions of a producer. Those that it does not abort or leave open are committed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Transactions {
+    #[serde(with = "ms")]
+    pub lasts: Duration,
+    pub aborts_per_million: u64,
+    /// Transactions in which the producer ends, so that a new one takes its place.
+    pub deaths_per_million: u64,
 }
 
 /// A range of sizes, uniformly distributed, both ends included.
@@ -210,6 +281,50 @@ pub struct Consume {
     pub churn: Option<Duration>,
     /// Additional settings of librdkafka.
     pub client_config: BTreeMap<String, String>,
+    /// A consumer without a group takes a record only when it has this age.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub lag: Option<Duration>,
+    /// How often a consumer without a group starts again at the log start offset.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub reread: Option<Duration>,
+    /// Consume-transform-produce.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<CopyTo>,
+    /// Default: librdkafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub library: Option<Library>,
+}
+
+/// Members of a group write a record for each that they receive, and commit in that transaction.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyTo {
+    /// The topic, one of [`Playbook::topics`].
+    pub topic: String,
+    pub transactions: Transactions,
+}
+
+impl Does {
+    #[must_use]
+    pub const fn library(&self) -> Option<Library> {
+        match self {
+            Self::Produce(Produce { library, .. }) | Self::Consume(Consume { library, .. }) => {
+                *library
+            }
+            Self::Text(_) | Self::Churn(_) => None,
+        }
+    }
+
+    /// The topic to which Kafka producers write at a rate or in copies, and their transactions.
+    #[must_use]
+    pub fn writes(&self) -> Option<(&str, Option<Transactions>)> {
+        match self {
+            Self::Produce(produce) => Some((&produce.topic, produce.transactions)),
+            Self::Consume(Consume { copy: Some(copy), .. }) => {
+                Some((&copy.topic, Some(copy.transactions)))
+            }
+            Self::Consume(_) | Self::Text(_) | Self::Churn(_) => None,
+        }
+    }
 }
 
 /// Clients of the text protocol.
@@ -248,6 +363,22 @@ pub struct Phase {
     /// Random faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub random: Option<Random>,
+    /// Whether `produce` sends nothing in it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub quiet: bool,
+    /// What it waits for after its time. All later phases begin later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Until>,
+}
+
+/// What a phase waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Until {
+    /// All actions are over, and the cluster has recovered.
+    Healthy,
+    /// After that, every client has handled a new record in each of its partitions.
+    Progress,
 }
 
 /// An action at a known time.
@@ -318,6 +449,8 @@ pub enum Fault {
         /// Path of the program.
         walrusd: String,
     },
+    /// Raises the feature level of the cluster.
+    FinishUpgrade,
     /// SIGSTOP; SIGCONT at the end.
     Pause,
     /// No connection between these nodes and the others.
@@ -429,7 +562,13 @@ pub struct Expect {
     /// Minimum number of acknowledged records. With fewer the run proves nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub records: Option<u64>,
+    /// How long a phase waits for [`Until::Progress`]. Default: [`PROGRESS_MAX`].
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "ms::maybe")]
+    pub progress: Option<Duration>,
 }
+
+/// The default of [`Expect::progress`].
+pub const PROGRESS_MAX: Duration = Duration::from_secs(60);
 
 impl fmt::Display for Who {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -448,63 +587,6 @@ impl fmt::Display for Who {
             }
             Self::Rack(rack) => write!(f, "all nodes of rack {rack}"),
             Self::All => f.write_str("all nodes"),
-        }
-    }
-}
-
-/// Durations as milliseconds.
-mod ms {
-    use std::time::Duration;
-
-    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
-
-    fn of(duration: Duration) -> u64 {
-        u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-    }
-
-    pub(super) fn serialize<S: Serializer>(given: &Duration, to: S) -> Result<S::Ok, S::Error> {
-        of(*given).serialize(to)
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
-        u64::deserialize(from).map(Duration::from_millis)
-    }
-
-    pub(super) mod maybe {
-        use super::{Deserializer, Duration, Serializer, of};
-        use serde::{Deserialize as _, Serialize as _};
-
-        #[expect(clippy::ref_option, reason = "serde calls it so")]
-        pub(in super::super) fn serialize<S: Serializer>(
-            given: &Option<Duration>,
-            to: S,
-        ) -> Result<S::Ok, S::Error> {
-            given.map(of).serialize(to)
-        }
-
-        pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
-            from: D,
-        ) -> Result<Option<Duration>, D::Error> {
-            Ok(Option::<u64>::deserialize(from)?.map(Duration::from_millis))
-        }
-    }
-
-    pub(super) mod two {
-        use super::{Deserializer, Duration, Serializer, of};
-        use serde::{Deserialize as _, Serialize as _};
-
-        pub(in super::super) fn serialize<S: Serializer>(
-            given: &(Duration, Duration),
-            to: S,
-        ) -> Result<S::Ok, S::Error> {
-            (of(given.0), of(given.1)).serialize(to)
-        }
-
-        pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
-            from: D,
-        ) -> Result<(Duration, Duration), D::Error> {
-            let (least, most) = <(u64, u64)>::deserialize(from)?;
-            Ok((Duration::from_millis(least), Duration::from_millis(most)))
         }
     }
 }

@@ -156,12 +156,20 @@ mod tests {
             workloads: vec![],
             phases,
             expect: Expect::default(),
+            rounds: None,
         }
     }
 
     fn phase(lasts: u64, steps: Vec<(u64, Action)>, random: Option<Random>) -> Phase {
         let steps = steps.into_iter().map(|(at, action)| Step { at: secs(at), action }).collect();
-        Phase { name: format!("{lasts} s"), lasts: secs(lasts), steps, random }
+        Phase {
+            name: format!("{lasts} s"),
+            lasts: secs(lasts),
+            steps,
+            random,
+            quiet: false,
+            until: None,
+        }
     }
 
     fn storm(lasts: u64) -> Phase {

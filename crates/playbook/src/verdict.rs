@@ -15,6 +15,59 @@ pub struct Verdict {
     pub budgets: Vec<Budget>,
     /// Totals of the clients' history.
     pub seen: Seen,
+    /// The rounds of a playbook that has some.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rounds: Vec<RoundVerdict>,
+    /// All pairs of their features and events, feature by feature.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pairs: Vec<Pair>,
+}
+
+impl Verdict {
+    pub(crate) fn empty(outcome: Outcome) -> Self {
+        Self {
+            outcome,
+            findings: Vec::new(),
+            invariants: Vec::new(),
+            budgets: Vec::new(),
+            seen: Seen::default(),
+            rounds: Vec::new(),
+            pairs: Vec::new(),
+        }
+    }
+
+    /// The pairs as the rows of a table: one for each feature, with all events.
+    pub fn pair_rows(&self) -> impl Iterator<Item = &[Pair]> {
+        self.pairs.chunk_by(|one, next| one.feature == next.feature)
+    }
+}
+
+/// The result of a round.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoundVerdict {
+    /// From 1.
+    pub number: u32,
+    pub outcome: Outcome,
+    /// Its features, settings and events.
+    pub what: String,
+    /// The codes of its findings.
+    pub codes: Vec<String>,
+    /// The counts that did not show a feature at an event: `kill: no compactions`.
+    pub unseen: Vec<String>,
+    /// The folder with its report and its `playbook.yaml`.
+    pub folder: String,
+    /// The playbook that repeats it, if it has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub playbook: Option<String>,
+}
+
+/// A feature and an event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pair {
+    pub feature: String,
+    pub event: String,
+    /// Rounds in which the event took effect, and the feature was seen before and after it.
+    pub reached: u32,
 }
 
 /// The result of a run, or of one of its checks.

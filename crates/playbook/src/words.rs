@@ -13,6 +13,7 @@ impl Fault {
             Self::Restart => "restart",
             Self::RollingRestart => "rolling-restart",
             Self::Upgrade { .. } => "upgrade",
+            Self::FinishUpgrade => "finish-upgrade",
             Self::Pause => "pause",
             Self::Isolate { .. } => "isolate",
             Self::Cut => "cut",
@@ -45,6 +46,7 @@ impl Fault {
             Self::Restart => format!("restart {whom}"),
             Self::RollingRestart => format!("restart {whom} one after the other"),
             Self::Upgrade { walrusd } => format!("upgrade {whom} one after the other to {walrusd}"),
+            Self::FinishUpgrade => "finish the upgrade".into(),
             Self::Pause => format!("pause {whom}"),
             Self::Isolate { direction: Direction::Both } => {
                 format!("isolate {whom} from the other nodes")

@@ -8,9 +8,10 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use walrus_history::verdict::Kind as Anomaly;
 use walrus_playbook::{
+    counts::{OF_CLUSTER, OF_WORKLOAD},
     language::{
-        CLUSTER, COMMANDS, EXPECT, FAULTS, Key, Kind, PHASE, PLAYBOOK, RANDOM, TOPIC, Verb,
-        WORKLOADS, Without,
+        CLUSTER, COMMANDS, EXPECT, FAULTS, FEATURE, Key, Kind, PHASE, PLAYBOOK, RANDOM, ROUNDS,
+        TOPIC, Verb, WORKLOADS, Without,
     },
     parse::load,
     schema,
@@ -22,9 +23,9 @@ use walrus_playbook::{
 use walrus_testing::docs;
 
 /// Names that users of earlier versions know, and those that the manual promises.
-const NAMES: &str = "disk-full failover groups logs membership multi-topic partitions recovery \
-                     resilience restore rolling-upgrade rollover rollover-storm smoke soak soak-8h \
-                     stress tiering";
+const NAMES: &str = "disk-full everything everything-upgrade failover groups logs membership \
+                     multi-topic partitions recovery resilience restore rolling-upgrade rollover \
+                     rollover-storm smoke soak soak-8h stress tiering";
 
 fn repository() -> PathBuf {
     docs::package().join("../..")
@@ -93,6 +94,9 @@ fn the_docs_have_every_word_of_playbooks() {
         ("keys of random", keys(RANDOM)),
         ("faults", verbs(FAULTS)),
         ("keys of expect", keys(EXPECT)),
+        ("keys of rounds", keys(ROUNDS)),
+        ("keys of a feature", keys(FEATURE)),
+        ("counts", counts()),
         ("anomalies", anomalies()),
     ];
     docs::check("playbooks.md", &tables);
@@ -136,10 +140,20 @@ fn anomalies() -> String {
     "| anomaly | meaning |\n|---|---|\n".to_owned() + &Anomaly::ALL.map(row).concat()
 }
 
+fn counts() -> String {
+    let of_workload =
+        OF_WORKLOAD.map(|(name, what)| format!("| `{name} of WORKLOAD` | {what} |\n"));
+    let of_cluster = OF_CLUSTER.map(|(name, metric)| format!("| `{name}` | `{metric}` |\n"));
+    "| count | what it counts |\n|---|---|\n".to_owned()
+        + &of_workload.concat()
+        + &of_cluster.concat()
+}
+
 fn library_table() -> String {
     let row = |(name, path): (String, PathBuf)| {
         let playbook = load(&path, &[].into()).unwrap_or_else(|mistakes| panic!("{mistakes}"));
-        let takes = span(Timeline::new(&playbook, 0).ends);
+        let ends = Timeline::new(&playbook, 0).ends;
+        let takes = span(playbook.rounds.map_or(ends, |rounds| rounds.lasts));
         let about = playbook.about.unwrap_or_default();
         format!("| [{name}](../playbooks/{name}.yaml) | {about} | {takes} |\n")
     };

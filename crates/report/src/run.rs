@@ -145,6 +145,7 @@ impl Run {
                 self.at(t);
                 self.counts = counts;
             }
+            RunEntry::Progress { t, .. } => self.at(t),
             RunEntry::Over { t, how } => {
                 self.at(t);
                 self.how = Some(how);
@@ -192,6 +193,7 @@ fn keep(moments: &mut Vec<Moment>, moment: Moment) -> bool {
 fn only_reads(playbook: &Playbook, name: &str) -> bool {
     let workload = playbook.workloads.iter().find(|workload| workload.name == name);
     workload.is_some_and(|workload| matches!(workload.does, Does::Consume(_)))
+        || playbook.rounds.as_ref().is_some_and(|rounds| rounds.adds_consumers(name))
 }
 
 impl Workload {

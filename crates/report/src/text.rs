@@ -1,7 +1,7 @@
 //! The report as text: the verdict, why, figures, faults, and the command that repeats the run.
 
 use walrus_admin::{printable, printable_lines};
-use walrus_playbook::verdict::{Finding, Outcome};
+use walrus_playbook::verdict::{Finding, Outcome, Pair, Verdict};
 
 use crate::{
     faults::{Fault, Kind},
@@ -79,6 +79,8 @@ pub(crate) fn page(report: &Report) -> String {
             let times = count(invariant.exercised, "time");
             page.row(held(invariant.outcome), &format!("{} ({times})", invariant.what));
         }
+        pairs(&mut page, verdict);
+        rounds(&mut page, verdict);
     }
     figures(&mut page, report);
     faults(&mut page, report);
@@ -101,6 +103,45 @@ fn found(page: &mut Page, finding: &Finding) {
     }
     if !finding.next.is_empty() {
         page.row("", &format!("next: {}", finding.next));
+    }
+}
+
+/// The table of features and events. Its columns have numbers, so that it fits a terminal.
+fn pairs(page: &mut Page, verdict: &Verdict) {
+    let Some(events) = verdict.pair_rows().next() else { return };
+    page.heading("Pairs: rounds that reached them; - is not proven");
+    let width = verdict.pairs.iter().map(|pair| pair.feature.chars().count()).max().unwrap_or(0);
+    let mut line = |label: &str, cells: Vec<String>| {
+        let cells: String = cells.iter().map(|cell| format!("{cell:>5}")).collect();
+        page.text += &format!("  {label:<width$}{cells}\n");
+    };
+    line("", (1..=events.len()).map(|number| format!("({number})")).collect());
+    for row in verdict.pair_rows() {
+        let cell =
+            |pair: &Pair| if pair.reached == 0 { "-".to_owned() } else { pair.reached.to_string() };
+        line(&row[0].feature, row.iter().map(cell).collect());
+    }
+    let names = (1..).zip(events).map(|(number, pair)| format!("({number})\u{a0}{}", pair.event));
+    page.wrap("  ".to_owned(), 2, &names.collect::<Vec<_>>().join(", "));
+}
+
+/// The rounds that have not passed, and the playbook of the first one that has failed.
+fn rounds(page: &mut Page, verdict: &Verdict) {
+    if verdict.rounds.is_empty() {
+        return;
+    }
+    let others = verdict.rounds.iter().filter(|round| round.outcome != Outcome::Pass);
+    let (all, passed) = (verdict.rounds.len(), verdict.rounds.len() - others.clone().count());
+    page.heading(&format!("Rounds: {passed} of {all} passed"));
+    for round in others.clone() {
+        let label = format!("{} {}", round.number, outcome(Some(round.outcome)));
+        page.row(&label, &format!("{}: {}", round.codes.join(", "), round.what));
+        page.text += &format!("{:MARGIN$}{}/playbook.yaml\n", "", round.folder);
+    }
+    if let Some((round, text)) = others.into_iter().find_map(|it| Some((it, it.playbook.as_ref()?)))
+    {
+        page.heading(&format!("The playbook that repeats round {}", round.number));
+        page.text.extend(text.lines().map(|line| format!("  {line}\n")));
     }
 }
 
@@ -185,6 +226,9 @@ fn about(page: &mut Page, report: &Report) {
     page.heading("Run");
     if let (Some(run), Some(began)) = (report.run, &report.began) {
         page.row("number", &format!("{run}, began {began}, took {}", span(report.lasted_ms)));
+    }
+    for note in report.notes.iter().filter(|note| note.text.starts_with("skipped: ")) {
+        page.row("skipped", &note.text["skipped: ".len()..]);
     }
     if let (Some(seed), Some(version)) = (report.seed, &report.version) {
         page.row("seed", &seed.to_string());

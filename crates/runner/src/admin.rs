@@ -80,7 +80,7 @@ fn is_stale(why: &ClientError) -> bool {
 }
 
 /// Retries after temporary errors: nodes may be down during a run.
-async fn repeated<T>(
+pub(crate) async fn repeated<T>(
     mut ask: impl AsyncFnMut() -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
     const TRIES: u32 = 120;

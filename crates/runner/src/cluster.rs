@@ -10,6 +10,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use walrus_admin::{cluster::ClusterStatus, health::Severity};
 use walrus_client::Client;
 use walrus_kafka::Client as Kafka;
+use walrus_login::Secret;
 use walrus_playbook::{spec::Who, timeline::choose};
 use walrus_types::NodeId;
 
@@ -40,6 +41,8 @@ pub struct Cluster {
     pub net: Option<Arc<Net>>,
     /// Where further local nodes are started.
     pub place: Option<AsyncMutex<Place>>,
+    /// The password of the Kafka clients, if the local nodes are secured.
+    pub password: Option<Secret>,
     members: Mutex<BTreeMap<NodeId, Arc<Member>>>,
     /// Health findings from before the run, which are ignored.
     ignored: Mutex<BTreeSet<(String, String)>>,
@@ -59,6 +62,7 @@ impl Cluster {
             bootstrap,
             admin,
             net: place.as_ref().and_then(|place| place.net.clone()),
+            password: place.as_ref().and_then(|it| Some(it.secured.as_ref()?.password.clone())),
             place: place.map(AsyncMutex::new),
             members: Mutex::new(members.collect()),
             ignored: Mutex::default(),
@@ -175,6 +179,11 @@ impl Cluster {
         let ignored = self.ignored.lock().unwrap_or_else(PoisonError::into_inner);
         let new = found.into_iter().find(|(key, _)| !ignored.contains(key));
         Ok(new.map(|(_, message)| message))
+    }
+
+    /// Whether this is a Walrus cluster, and its health is OK.
+    pub async fn is_ok(&self) -> bool {
+        self.admin.is_some() && self.findings().await.is_ok_and(|found| found.is_empty())
     }
 
     /// Ignores the current health findings from now on, and returns them.

@@ -6,20 +6,13 @@ use futures::future::join_all;
 use tokio::{task::JoinHandle, time::sleep};
 use walrus_admin::{Endpoint, cluster::ClusterStatus};
 use walrus_client::Client;
-use walrus_playbook::run::{BYTES_COPIED, RunEntry};
+use walrus_playbook::{counts::OF_CLUSTER, run::RunEntry};
 
 use crate::log::Log;
 
 /// Time between two reads of the metrics. Only the last counts of a killed node are lost.
-const POLL_EVERY: Duration = Duration::from_secs(2);
+const POLL_EVERY: Duration = Duration::from_secs(1);
 
-/// Metrics, and their names in the run log.
-const COUNTERS: [(&str, &str); 4] = [
-    ("walrus_segments_rolled_total", "segments sealed and replaced"),
-    ("walrus_segments_cut_total", "replicas truncated"),
-    ("walrus_segments_copied_bytes_total", BYTES_COPIED),
-    ("walrus_bucket_cache_misses_total", "reads that waited for the bucket"),
-];
 /// The term of the metadata quorum rises with each election.
 const TERM: &str = "raft_term";
 const ELECTIONS: &str = "elections";
@@ -76,16 +69,20 @@ impl Tally {
     /// Adds the metrics of a node.
     fn update(&mut self, node: &Endpoint, page: &str) {
         let value = |name: &str| {
-            let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-            line?.trim().parse::<u64>().ok()
+            let series = page.lines().filter_map(|line| line.strip_prefix(name));
+            let values = series.filter(|rest| rest.starts_with([' ', '{']));
+            let values = values.filter_map(|rest| rest.rsplit(' ').next()?.parse::<u64>().ok());
+            values.reduce(|sum, value| sum + value)
         };
         if let Some(term) = value(TERM) {
             let (first, greatest) = self.terms.unwrap_or((term, term));
             self.terms = Some((first, greatest.max(term)));
         }
-        for (name, what) in COUNTERS {
-            let Some(now) = value(name) else { continue };
-            let last = self.last.insert((node.to_string(), name), now);
+        for (what, name) in OF_CLUSTER {
+            // A series with labels appears with its first count.
+            let found = value(name);
+            let last = self.last.insert((node.to_string(), name), found.unwrap_or(0));
+            let Some(now) = found else { continue };
             // The counters of a restarted node begin at 0.
             let more = last.map_or(0, |last| if now < last { now } else { now - last });
             *self.counted.entry(what).or_default() += more;

@@ -13,7 +13,7 @@ use tokio::{
 };
 use walrus_playbook::{
     run::{Begun, How, RunEntry},
-    spec::{Does, Playbook},
+    spec::{Does, Playbook, Until},
     timeline::{Scheduled, Timeline},
 };
 
@@ -24,6 +24,7 @@ use crate::{
     load::Clients,
     local::how,
     node_process::NodeProcess,
+    progress::Wait,
     shared::Run,
     view::{View, Watcher},
 };
@@ -32,6 +33,10 @@ use crate::{
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long to wait for a healthy cluster after the run.
 const HEALTHY_MAX: Duration = Duration::from_secs(180);
+
+/// How long reading back waits for a record, and how long after a run that has already failed.
+const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE_AFTER_FAILURE: Duration = Duration::from_secs(15);
 
 /// Restarts of crashed nodes in a run.
 const CRASHES_MAX: u32 = 20;
@@ -52,6 +57,7 @@ pub async fn follow(
     let admin = run.cluster.admin.clone();
     let counting = admin.map(|admin| Counting::start(admin, Arc::clone(&run.log)));
     let mut clients = Clients::new(load, &run.cluster, report, Arc::clone(&run.log))?;
+    clients.declare_topics(playbook)?;
     let mut actions = JoinSet::new();
     let mut result = drive(run, playbook, timeline, &mut clients, &mut actions).await;
     let mut was_stopped = run.is_stopped();
@@ -68,7 +74,8 @@ pub async fn follow(
         }
     }
     was_stopped |= result.is_ok() && run.is_stopped();
-    let finished = finish(run, playbook, &mut clients).await;
+    let patience = if result.is_ok() { PATIENCE } else { PATIENCE_AFTER_FAILURE };
+    let finished = finish(run, playbook, &mut clients, patience).await;
     drop(counting);
     let how = match result.and(finished) {
         Err(why) => How::Broken(why.to_string()),
@@ -94,15 +101,15 @@ async fn drive(
     clients: &mut Clients,
     tasks: &mut JoinSet<()>,
 ) -> Result<(), Error> {
-    let began = Instant::now();
+    let mut began = Instant::now();
     let mut actions = timeline.actions.into_iter().zip(1..).peekable();
-    for (index, phase) in timeline.phases.iter().enumerate() {
+    for (index, (span, phase)) in timeline.phases.iter().zip(&playbook.phases).enumerate() {
         if run.is_stopped() {
             break;
         }
         run.log.write(&RunEntry::Phase { t: run.log.now(), name: phase.name.clone() });
-        clients.enter(&phase.name, &playbook.workloads).await?;
-        let ends = began + phase.ends;
+        clients.enter(phase, &playbook.workloads).await?;
+        let ends = began + span.ends;
         while let Some((one, id)) =
             actions.next_if(|(one, _): &(Scheduled, u32)| one.phase == index)
         {
@@ -113,6 +120,18 @@ async fn drive(
             tasks.spawn_local(act::carry_out(Arc::clone(run), id, one, ends));
         }
         until(run, clients, ends).await?;
+        let Some(wanted) = phase.until else { continue };
+        while !tasks.is_empty() && !run.is_stopped() {
+            match tasks.try_join_next() {
+                Some(ended) => ended.map_err(|why| Error::failed("an action panicked", why))?,
+                None => until(run, clients, Instant::now() + POLL_EVERY).await?,
+            }
+        }
+        let mut wait = Wait::new(playbook, phase, run.log.now());
+        while wanted == Until::Progress && !run.is_stopped() && !wait.is_over(run).await? {
+            until(run, clients, Instant::now() + POLL_EVERY).await?;
+        }
+        began += ends.elapsed();
     }
     Ok(())
 }
@@ -150,7 +169,12 @@ async fn check_all(run: &Run, clients: &mut Clients) -> Result<(), Error> {
 }
 
 /// Stops the clients, waits until the cluster is healthy, and reads all records back.
-async fn finish(run: &Run, playbook: &Playbook, clients: &mut Clients) -> Result<(), Error> {
+async fn finish(
+    run: &Run,
+    playbook: &Playbook,
+    clients: &mut Clients,
+    patience: Duration,
+) -> Result<(), Error> {
     let stopped = clients.stop().await;
     if let Err(why) = run.cluster.healthy(HEALTHY_MAX).await {
         run.log.note(why.to_string());
@@ -160,6 +184,6 @@ async fn finish(run: &Run, playbook: &Playbook, clients: &mut Clients) -> Result
         Does::Text(text) => Some(text.topic.clone()),
         _ => None,
     });
-    clients.read_back(&topics.chain(text).collect::<Vec<_>>()).await?;
+    clients.read_back(&topics.chain(text).collect::<Vec<_>>(), patience).await?;
     stopped
 }

@@ -8,6 +8,7 @@ use tokio::{
     time::timeout,
 };
 use walrus_admin::Endpoint;
+use walrus_client::Credentials;
 
 /// Longest response that is read.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
@@ -17,9 +18,18 @@ const ANSWER_MAX: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// The node does not respond, or refuses the request.
-pub async fn ask(at: &Endpoint, method: &str, path: &str, body: &str) -> io::Result<String> {
+pub async fn ask(
+    (at, login): &(Endpoint, Credentials),
+    method: &str,
+    path: &str,
+    body: &str,
+) -> io::Result<String> {
     let exchange = async {
-        let mut stream = TcpStream::connect((at.host(), at.port())).await?;
+        let stream = TcpStream::connect((at.host(), at.port())).await?;
+        let mut stream = match login.tls() {
+            Some(tls) => tls.connect(at.host(), stream).await?,
+            None => stream.into(),
+        };
         // HTTP/1.0 has no chunked encoding, so the body is everything after the headers.
         let length = body.len();
         let request = format!(
@@ -27,6 +37,7 @@ pub async fn ask(at: &Endpoint, method: &str, path: &str, body: &str) -> io::Res
              Content-Length: {length}\r\n\r\n{body}"
         );
         stream.write_all(request.as_bytes()).await?;
+        stream.flush().await?;
         let mut answer = Vec::new();
         stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await?;
         read(&String::from_utf8_lossy(&answer))

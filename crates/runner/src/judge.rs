@@ -26,14 +26,18 @@ pub fn judge(report: &Path) -> Result<Verdict, Error> {
     let playbook = fs::read(&path).map_err(|why| failed(why.to_string()))?;
     let playbook: Playbook =
         serde_json::from_slice(&playbook).map_err(|why| failed(why.to_string()))?;
-    let path = report.join("run.jsonl");
+    let history = histories(report);
+    Ok(judge::judge(&playbook, entries(report)?, history.as_ref().map_err(Clone::clone)))
+}
+
+/// The run log in this folder.
+pub(crate) fn entries(report: &Path) -> Result<impl Iterator<Item = RunEntry> + use<>, Error> {
+    let path = report.join(RUN_LOG);
     let log = File::open(&path)
         .map_err(|why| Error::failed(format!("cannot read {}", path.display()), why))?;
     // The last line may be incomplete if the runner was killed.
     let lines = BufReader::new(log).lines().map_while(Result::ok);
-    let entries = lines.filter_map(|line| serde_json::from_str::<RunEntry>(&line).ok());
-    let history = histories(report);
-    Ok(judge::judge(&playbook, entries, history.as_ref().map_err(Clone::clone)))
+    Ok(lines.filter_map(|line| serde_json::from_str(&line).ok()))
 }
 
 /// Writes the report of a run from the files in its folder. If the runner was killed before the

@@ -3,9 +3,11 @@
 //!
 //! ```text
 //! run.rs           a run from its preparation to its verdict
+//! rounds.rs        a run for each round of a playbook
 //! shared.rs        what the parts of a run share
 //! setup.rs         starts or finds the cluster, creates the topics
 //! course.rs        clients, faults at their times, reading back
+//! progress.rs      whether all clients go on
 //! cluster.rs       nodes, leaders and health
 //! act/             the actions: each fault, its effect, its end
 //! net/             network faults between local nodes
@@ -35,7 +37,9 @@ pub mod needs;
 pub mod net;
 pub mod node_process;
 pub mod programs;
+pub mod progress;
 pub mod report;
+mod rounds;
 pub mod run;
 pub mod setup;
 pub mod shared;

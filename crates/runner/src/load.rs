@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{BufRead as _, BufReader, Read as _},
+    io::{BufRead as _, BufReader, Read as _, Write as _},
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Child, ChildStdout, Command, ExitStatus, Stdio},
@@ -14,14 +14,19 @@ use std::{
 
 use tokio::time::sleep;
 use walrus_client::Credentials;
-use walrus_playbook::{run::RunEntry, spec::Workload};
+use walrus_history::entry::Entry;
+use walrus_login::Secret;
+use walrus_playbook::{
+    run::RunEntry,
+    spec::{Phase, Playbook, Topic, Workload},
+};
 
 use crate::{
     cluster::Cluster,
     error::Error,
     local::{how, last_lines},
     log::Log,
-    login,
+    login, programs,
 };
 
 /// Longest line that is read from a client.
@@ -30,6 +35,8 @@ const LINE_BYTES_MAX: u64 = 64 << 10;
 const ENDS_MAX: Duration = Duration::from_secs(180);
 /// Time limit for reading all records back.
 const READ_BACK_MAX: Duration = Duration::from_secs(1_800);
+/// Kafka's default of `delete.retention.ms`.
+const DELETE_RETENTION_MS: u64 = 86_400_000;
 const POLL_EVERY: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
@@ -37,6 +44,8 @@ pub struct Clients {
     program: PathBuf,
     bootstrap: String,
     login: Credentials,
+    /// In place of that login, for secured local nodes.
+    password: Option<Secret>,
     folder: PathBuf,
     log: Arc<Log>,
     running: BTreeMap<String, Client>,
@@ -80,17 +89,33 @@ impl Clients {
         }
         let (bootstrap, folder) = (cluster.bootstrap.join(","), folder.to_path_buf());
         let login = login::of(cluster.admin.as_ref());
-        Ok(Self { program, bootstrap, login, folder, log, running: BTreeMap::new(), started: 0 })
+        let (password, running) = (cluster.password.clone(), BTreeMap::new());
+        Ok(Self { program, bootstrap, login, password, folder, log, running, started: 0 })
+    }
+
+    /// Begins the history with the topics that have transactions or are compacted.
+    ///
+    /// # Errors
+    /// The file cannot be written.
+    pub fn declare_topics(&self, playbook: &Playbook) -> Result<(), Error> {
+        let entries = playbook.topics.iter().filter_map(|topic| sparse(topic, &playbook.workloads));
+        let line = |entry| serde_json::to_string(&entry).expect("it has only plain data") + "\n";
+        let (lines, path): (String, _) =
+            (entries.map(line).collect(), self.folder.join("history/00-topics.jsonl"));
+        if lines.is_empty() {
+            return Ok(());
+        }
+        let failed = |why| Error::failed(format_args!("cannot write {}", path.display()), why);
+        std::fs::write(&path, lines).map_err(failed)
     }
 
     /// Starts and stops workloads for the next phase.
     ///
     /// # Errors
     /// A client cannot be started, or failed.
-    pub async fn enter(&mut self, phase: &str, workloads: &[Workload]) -> Result<(), Error> {
+    pub async fn enter(&mut self, phase: &Phase, workloads: &[Workload]) -> Result<(), Error> {
         for workload in workloads {
-            let wanted = workload.phases.is_empty() || workload.phases.iter().any(|at| at == phase);
-            match (wanted, self.running.contains_key(&workload.name)) {
+            match (workload.runs_in(&phase.name), self.running.contains_key(&workload.name)) {
                 (true, false) => self.start(workload)?,
                 (false, true) => {
                     if let Some(client) = self.running.remove(&workload.name) {
@@ -99,6 +124,10 @@ impl Clients {
                 }
                 _ => {}
             }
+        }
+        for input in self.running.values_mut().filter_map(|client| client.child.stdin.as_mut()) {
+            // Fails if the client has ended, which `check` reports.
+            drop(input.write_all(if phase.quiet { b"quiet\n" } else { b"\n" }));
         }
         Ok(())
     }
@@ -109,6 +138,9 @@ impl Clients {
         let json = serde_json::to_string(workload).expect("a workload has only plain data");
         let mut command = Command::new(&self.program);
         command.args(["work", "-b", &self.bootstrap, "--workload", &json]);
+        if let Some(library) = workload.does.library() {
+            command.arg("--library-program").arg(programs::find(library.program())?);
+        }
         let client = self.spawn(command, &name, Stdio::piped())?;
         self.running.insert(workload.name.clone(), client);
         Ok(())
@@ -123,7 +155,10 @@ impl Clients {
         let history = self.folder.join("history").join(format!("{name}.jsonl"));
         command.args(["--origin-us", &self.log.origin_us().to_string()]);
         command.arg("--history").arg(history);
-        login::pass_to(&mut command, &self.login);
+        match &self.password {
+            Some(password) => login::pass_tunnelled(&mut command, password),
+            None => login::pass_to(&mut command, &self.login),
+        }
         command.stdin(input).stdout(Stdio::piped());
         command.stderr(File::create(&stderr_file).map_err(failed)?);
         let mut child = command.process_group(0).spawn().map_err(failed)?;
@@ -162,22 +197,43 @@ impl Clients {
         result
     }
 
-    /// Reads these topics from start to end with new consumers.
+    /// Reads these topics from start to end with new consumers, which give up after `patience`
+    /// without a record.
     ///
     /// # Errors
     /// The topics cannot be read.
-    pub async fn read_back(&self, topics: &[String]) -> Result<(), Error> {
+    pub async fn read_back(&self, topics: &[String], patience: Duration) -> Result<(), Error> {
         if topics.is_empty() {
             return Ok(());
         }
         let mut command = Command::new(&self.program);
-        command.args(["read-back", "-b", &self.bootstrap]);
+        command.args([
+            "read-back",
+            "-b",
+            &self.bootstrap,
+            "--patience",
+            &patience.as_secs().to_string(),
+        ]);
         for topic in topics {
             command.args(["-t", topic]);
         }
         let client = self.spawn(command, "read-back", Stdio::null())?;
         stopped("reading all records back", client, READ_BACK_MAX).await
     }
+}
+
+/// The entry of a topic in which consumers may find offsets without a record.
+fn sparse(Topic { name, config, .. }: &Topic, workloads: &[Workload]) -> Option<Entry> {
+    let is_compacted = config.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
+    let stays = config.get("delete.retention.ms").and_then(|ms| ms.parse().ok());
+    let tombstone_ms = is_compacted.then(|| stays.unwrap_or(DELETE_RETENTION_MS));
+    let mut writes = workloads.iter().filter_map(|workload| workload.does.writes());
+    let has_transactions = writes.any(|(to, transactions)| to == name && transactions.is_some());
+    (is_compacted || has_transactions).then(|| Entry::Sparse {
+        t: 0,
+        topic: name.clone(),
+        tombstone_ms,
+    })
 }
 
 /// Stops a client by closing its input.

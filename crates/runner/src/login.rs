@@ -7,8 +7,15 @@ use std::{
 
 use walrus_client::{Client, Credentials};
 use walrus_kafka::Security;
+use walrus_login::Secret;
 
-use crate::error::{Error, Kind};
+use crate::{
+    error::{Error, Kind},
+    local::secured::USER,
+};
+
+/// The variable in which `walrus-load` finds its password.
+const PASSWORD: &str = "WALRUS_LOAD_PASSWORD";
 
 /// The login for a cluster. Kafka clusters have none.
 pub fn of(admin: Option<&Client>) -> Credentials {
@@ -40,7 +47,13 @@ pub fn pass_to(load: &mut Command, login: &Credentials) {
     ] {
         load.args(value.map(|value| format!("-X{key}={value}")));
     }
-    load.envs(login.login().map(|(_, password)| ("WALRUS_LOAD_PASSWORD", password.expose())));
+    load.envs(login.login().map(|(_, password)| (PASSWORD, password.expose())));
+}
+
+/// Adds the login through the tunnels of secured local nodes.
+pub fn pass_tunnelled(load: &mut Command, password: &Secret) {
+    load.args(["-Xsecurity.protocol=sasl_plaintext", "-Xsasl.mechanism=PLAIN"]);
+    load.arg(format!("-Xsasl.username={USER}")).env(PASSWORD, password.expose());
 }
 
 /// Checks that this `walrus-load` can use the login.

@@ -50,9 +50,11 @@ pub const fn injector(fault: &Fault) -> Injector {
         Fault::Join | Fault::Replace | Fault::Upgrade { .. } | Fault::Restore { .. } => {
             Injector::Nodes
         }
-        Fault::Drain | Fault::Remove | Fault::Rollover { .. } | Fault::TransferController => {
-            Injector::Admin
-        }
+        Fault::Drain
+        | Fault::Remove
+        | Fault::Rollover { .. }
+        | Fault::TransferController
+        | Fault::FinishUpgrade => Injector::Admin,
         Fault::MoveLeaders { .. } | Fault::Retention { .. } => Injector::Kafka,
     }
 }
@@ -60,7 +62,7 @@ pub const fn injector(fault: &Fault) -> Injector {
 /// Why a cluster does not support a fault. `None`: it does.
 pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
     let (commands, is_walrus) = match cluster {
-        Target::Local(Local { bucket, .. }) => {
+        Target::Local(Local { bucket, secured, .. }) => {
             return match fault {
                 Fault::Restore { .. } if bucket.is_none() => {
                     Some("the playbook needs a bucket, like `cluster: {bucket: folder}`".into())
@@ -69,6 +71,9 @@ pub fn why_not(fault: &Fault, cluster: &Target) -> Option<String> {
                     if bucket.as_deref() != Some(BUCKET_FOLDER) =>
                 {
                     Some("the runner damages only its own bucket: `bucket: folder`".into())
+                }
+                Fault::Restore { .. } if *secured => {
+                    Some("the runner restores only nodes that are not `secured`".into())
                 }
                 Fault::Upgrade { walrusd } if !std::path::Path::new(walrusd).is_file() => {
                     Some(format!("the file {walrusd} does not exist"))

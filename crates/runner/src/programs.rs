@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use walrus_playbook::spec::{Fault, Playbook, Target};
+use walrus_playbook::{
+    rounds::Rounds,
+    spec::{Fault, Playbook, Target},
+};
 
 use crate::error::{Error, Kind};
 
@@ -29,6 +32,9 @@ pub fn find(name: &str) -> Result<PathBuf, Error> {
 /// # Errors
 /// A program is not found.
 pub fn resolve(playbook: &mut Playbook) -> Result<(), Error> {
+    for library in playbook.workloads.iter().filter_map(|workload| workload.does.library()) {
+        find(library.program())?;
+    }
     let actions = playbook.phases.iter_mut().flat_map(|phase| {
         let random = phase.random.iter_mut().flat_map(|random| &mut random.any_of);
         phase.steps.iter_mut().map(|step| &mut step.action).chain(random)
@@ -45,6 +51,19 @@ pub fn resolve(playbook: &mut Playbook) -> Result<(), Error> {
         *program = find(program)?.display().to_string();
     }
     Ok(())
+}
+
+/// Removes the features and settings whose client library is not installed, and lists them.
+pub fn fit(rounds: &mut Rounds) -> Vec<String> {
+    let mut left_out = Vec::new();
+    for all in [&mut rounds.features, &mut rounds.settings] {
+        all.retain(|one| {
+            let missing = one.libraries.iter().find_map(|library| find(library.program()).err());
+            left_out.extend(missing.iter().map(|why| format!("skipped: {}: {why}", one.name)));
+            missing.is_none()
+        });
+    }
+    left_out
 }
 
 #[derive(Debug, Default)]

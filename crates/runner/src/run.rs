@@ -28,7 +28,7 @@ use crate::{
     log::{Log, now_ms},
     login, needs, programs,
     report::Reporter,
-    setup,
+    rounds, setup,
     undo::{self, Undo, Undos},
     view::View,
 };
@@ -36,7 +36,7 @@ use crate::{
 pub use crate::shared::Run;
 
 /// Options of a run.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Options {
     /// The playbook, with the changes of the command line.
     pub playbook: Playbook,
@@ -116,6 +116,14 @@ struct Ready {
 }
 
 async fn whole(options: Options, stop: watch::Sender<bool>) -> Result<Done, Error> {
+    match &options.playbook.rounds {
+        Some(all) => rounds::run(&options, all, &stop).await,
+        None => single(options, stop).await,
+    }
+}
+
+/// Runs a playbook with phases.
+pub(crate) async fn single(options: Options, stop: watch::Sender<bool>) -> Result<Done, Error> {
     let mut stopped = stop.subscribe();
     let ready = tokio::select! {
         ready = Box::pin(prepare(options, stop)) => ready?,
@@ -226,7 +234,7 @@ async fn clear(run: Arc<Run>, verdict: &Verdict, view: View) -> Result<(), Error
 }
 
 /// Creates the folder of a run.
-fn folder(report: &Path) -> Result<PathBuf, Error> {
+pub(crate) fn folder(report: &Path) -> Result<PathBuf, Error> {
     let what = format!("cannot use {} for the report", report.display());
     let failed = |why: std::io::Error| Error::failed(&what, why);
     std::fs::create_dir_all(report).map_err(failed)?;
@@ -238,7 +246,7 @@ fn folder(report: &Path) -> Result<PathBuf, Error> {
     Ok(report)
 }
 
-fn write_json(path: &Path, what: &impl serde::Serialize) -> Result<(), Error> {
+pub(crate) fn write_json(path: &Path, what: &impl serde::Serialize) -> Result<(), Error> {
     let json = serde_json::to_vec_pretty(what).expect("it has only plain data");
     let failed = |why| Error::failed(format_args!("cannot write {}", path.display()), why);
     std::fs::write(path, json).map_err(failed)

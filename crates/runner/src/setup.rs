@@ -8,7 +8,7 @@ use walrus_admin::{
     cluster::{ClusterStatus, SelfStatus},
 };
 use walrus_client::Client;
-use walrus_kafka::{Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError};
+use walrus_kafka::{Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError, Security};
 use walrus_playbook::spec::{Commands, Existing, Kafka, Local, Playbook, Target, Topic};
 use walrus_types::NodeId;
 
@@ -16,7 +16,7 @@ use crate::{
     admin,
     cluster::{Cluster, Member},
     error::{Error, Kind},
-    local::{Needs, Node, Place, Ports},
+    local::{Needs, Node, Place, Ports, secured::USER},
     login,
     needs::{self, Injector},
     node_process::{NodeProcess, Remote},
@@ -120,17 +120,26 @@ async fn start(local: &Local, folder: &Path, ports: Ports, needs: Needs) -> Resu
     }
     let ready = join_all(nodes.iter_mut().map(Node::ready)).await;
     ready.into_iter().collect::<Result<Vec<()>, _>>()?;
-    let admin = Client::new(nodes.iter().map(Node::admin).collect(), ANSWER_MAX);
-    let bootstrap: Vec<String> = places.iter().map(|(_, at)| at.client.to_string()).collect();
-    let kafka = kafka(&bootstrap)?;
+    let admin = Client::new(nodes.iter().map(Node::admin).collect(), ANSWER_MAX)
+        .with_credentials(place.credentials());
+    joined(&admin, places.len()).await?;
+    let bootstrap: Vec<String> = places.iter().map(|(_, at)| place.bootstrap(*at)).collect();
+    let mut kafka = kafka(&bootstrap)?;
+    if let Some(secured) = &place.secured {
+        secured.create_user(&admin).await?;
+        kafka =
+            kafka.secured(Security::new(None, Some((USER.to_owned(), secured.password.clone()))));
+    }
     let members = nodes.into_iter().map(|node| member(node, &place)).collect();
     let bucket = place.bucket.clone();
     let cluster = Cluster::new(kafka, bootstrap, Some(admin), Some(place), members);
-    joined(cluster.admin()?, places.len()).await?;
     // A small cluster may have permanent health findings.
     drop(cluster.healthy(HEALTHY_MAX).await);
     if let Some(url) = bucket {
         admin::bucket_task(cluster.admin()?, &TaskRequest::Add { url }).await?;
+    }
+    for (client, quotas) in &local.quotas {
+        cluster.kafka.set_quotas(client, quotas).await?;
     }
     Ok(cluster)
 }

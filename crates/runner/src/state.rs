@@ -105,6 +105,10 @@ impl State {
                 self.longest_pause_ms = self.longest_pause_ms.max(sample.pause_ms);
                 self.last.insert(workload.clone(), sample.clone());
             }
+            RunEntry::Progress { t, progress } => match progress.stalled.join("; ") {
+                none if none.is_empty() => self.add_line(*t, "all clients go on".into()),
+                stalled => self.add_line(*t, format!("clients do not go on: {stalled}")),
+            },
             RunEntry::Note { t, text } => self.add_line(*t, text.clone()),
             RunEntry::Over { t, how } => self.add_line(*t, format!("the run is over: {how:?}")),
         }

@@ -109,6 +109,9 @@ fn produce() -> Produce {
         compression: vec![Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd],
         acks: Acks::Idempotent,
         client_config: BTreeMap::new(),
+        keys: None,
+        transactions: None,
+        library: None,
     }
 }
 
@@ -120,6 +123,10 @@ fn consume(group: Option<&str>) -> Consume {
         // Longer than a new group waits for further members.
         churn: group.map(|_| Duration::from_secs(5)),
         client_config: BTreeMap::new(),
+        lag: None,
+        reread: None,
+        copy: None,
+        library: None,
     }
 }
 

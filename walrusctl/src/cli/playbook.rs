@@ -42,6 +42,7 @@ Example:
 Examples:
   walrusctl playbook run playbooks/smoke.yaml
   walrusctl playbook run playbooks/smoke.yaml --seed 4711 --report /tmp/smoke
+  walrusctl playbook run playbooks/everything.yaml --for 2h
   walrusctl playbook run playbooks/failover.yaml --against staging
   walrusctl playbook run playbooks/failover.yaml --against sim --for 5m
   walrusctl playbook run playbooks/logs.yaml --bootstrap kafka1:9092,kafka2:9092

@@ -27,8 +27,9 @@ pub struct PlaybookRun {
     /// Number of seeds to simulate (with --against sim)
     #[arg(long, value_name = "N", requires = "against")]
     pub seeds: Option<u64>,
-    /// How long to simulate seeds (with --against sim) [default: 60s, without --seeds]
-    #[arg(long = "for", value_name = "DURATION", requires = "against", value_parser = duration)]
+    /// How long a playbook with rounds runs, or how long to simulate seeds (with --against sim)
+    /// [default: as the playbook says; for seeds 60s, without --seeds]
+    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
     pub duration: Option<Duration>,
     /// Leave out steps that the simulator does not support
     #[arg(long, requires = "against")]

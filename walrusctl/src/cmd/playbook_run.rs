@@ -76,7 +76,7 @@ pub(crate) fn run(
     }
     for (flag, is_given) in [
         ("--seeds", given.seeds.is_some()),
-        ("--for", given.duration.is_some()),
+        ("--for", given.duration.is_some() && playbook.rounds.is_none()),
         ("--leave-out", given.leave_out),
     ] {
         if is_given {
@@ -85,6 +85,16 @@ pub(crate) fn run(
         }
     }
     playbook.cluster = target(playbook.cluster, given);
+    if let Some(rounds) = &mut playbook.rounds {
+        rounds.lasts = given.duration.unwrap_or(rounds.lasts);
+        if !matches!(playbook.cluster, Target::Local(_)) {
+            let (what, why) =
+                ("cannot run rounds on this cluster", "each round starts its own nodes");
+            return Err(
+                Failure::new(Exit::Refused, what, why).next("leave out --against and --bootstrap")
+            );
+        }
+    }
     let admin = match &playbook.cluster {
         Target::Existing(existing) => Some(choose(existing.context.as_deref())?),
         Target::Local(_) | Target::Kafka(_) => None,
@@ -186,6 +196,9 @@ fn again(given: &PlaybookRun, seed: u64) -> String {
     }
     if let Some(against) = &given.against {
         line += &format!(" --against {}", quoted(against));
+    }
+    if let (Some(lasts), false) = (given.duration, given.against.as_deref() == Some("sim")) {
+        line += &format!(" --for {}s", lasts.as_secs().max(1));
     }
     if given.leave_out {
         line += " --leave-out";

@@ -10,7 +10,7 @@ use walrus_playbook::spec::Churn;
 
 use super::read_back;
 use super::shared::{ASK_AGAIN, SETTLE_MAX, Work};
-use super::writer::{Handed, Planned, Writer};
+use super::writer::{Planned, Writer};
 use crate::client::{Acks, Producing};
 use crate::pace::nanos;
 use crate::payload::Payloads;
@@ -43,7 +43,7 @@ pub(super) fn run(work: &Arc<Work>, churn: &Churn, numbers: &Numbers) -> Result<
         if topic::create_within(CHANGE_MAX, &work.cluster, &topic, -1, &[]).is_ok() {
             write(work, &topic.topic, churn.partitions)?;
             // Errors are ignored: the history contains only what was read.
-            drop(read_back::read(work, &topic.topic, READ_MAX));
+            drop(read_back::read(work, &topic.topic, READ_MAX, None));
             work.ending.wait(until.saturating_duration_since(Instant::now()));
         } else {
             work.ending.wait(ASK_AGAIN);
@@ -69,11 +69,8 @@ fn write(work: &Arc<Work>, topic: &str, partitions: u32) -> Result<()> {
     let mut filling = Payloads::new(usize::try_from(VALUE_BYTES)?, 1);
     for _ in 0..RECORDS_OF_PARTITION {
         for partition in 0..partitions {
-            let due_us = work.clock.now_us();
-            let record = Planned { partition, due_us, value_bytes: VALUE_BYTES, key: None };
-            while writer.send(&record, &mut filling)? == Handed::Full {
-                work.ending.wait(Duration::from_millis(1));
-            }
+            let record = Planned::plain(partition, work.clock.now_us(), VALUE_BYTES);
+            writer.send_or_wait(&record, &mut filling)?;
         }
     }
     writer.finish(SETTLE_MAX);

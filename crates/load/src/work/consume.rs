@@ -1,47 +1,81 @@
 //! Consumers that read their share of the partitions from the log start offset, and continue after
 //! errors.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use rdkafka::TopicPartitionList;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, RebalanceProtocol};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
 use walrus_playbook::spec::Consume;
 
+use super::followers::{self, Followers};
+use super::library;
 use super::member;
-use super::reader::{Kind, Reader};
+use super::reader::Reader;
 use super::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
+use super::tally::CONSUMERS;
 
 /// How often a consumer without records checks whether it has to end.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Runs one of the consumers.
-pub(super) fn run(work: &Arc<Work>, consume: &Consume, number: u32) -> Result<()> {
-    match &consume.group {
-        Some(group) => member::run(work, consume, group, number),
-        None => assigned(work, consume, number),
-    }
+/// What a consumer got.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Polled {
+    /// The record of this partition and offset.
+    Record(i32, i64),
+    /// It is at the end of this partition.
+    End(i32),
+    Nothing,
 }
 
-fn assigned(work: &Arc<Work>, consume: &Consume, number: u32) -> Result<()> {
-    let config = work.cluster.with(&consume.client_config).consumer()?;
-    let topic = &consume.topic;
-    let Some(partitions) = work.partitions(topic)? else { return Ok(()) };
+/// Runs one of the consumers.
+pub(super) fn run(work: &Arc<Work>, consume: &Consume, number: u32) -> Result<()> {
+    let Some(partitions) = work.partitions(&consume.topic)? else { return Ok(()) };
+    work.tally.expects(CONSUMERS, partitions);
+    while consume.library.is_some() && !work.ending.has_begun() {
+        library::consume(work, consume)?;
+    }
+    if let Some(group) = consume.group.as_ref().filter(|_| consume.library.is_none()) {
+        return member::run(work, consume, group, number);
+    }
     let clients = usize::try_from(consume.clients.max(1))?;
-    let reader = Reader::start(work, topic, Kind::Assigned);
-    let mut consumer: BaseConsumer = config.create()?;
-    for partition in (0..partitions).skip(usize::try_from(number)?).step_by(clients) {
+    let own: Vec<i32> = (0..partitions).skip(usize::try_from(number)?).step_by(clients).collect();
+    while !work.ending.has_begun() {
+        assigned(work, consume, &own)?;
+    }
+    Ok(())
+}
+
+/// Reads these partitions from their beginning, until the workload ends or it is time to reread.
+fn assigned(work: &Arc<Work>, consume: &Consume, partitions: &[i32]) -> Result<()> {
+    let mut config = work.cluster.with(&consume.client_config).consumer()?;
+    followers::watch(&mut config);
+    let create = || config.create_with_context::<_, BaseConsumer<_>>(Followers::new(work));
+    let (topic, reader, mut consumer) = (&consume.topic, Reader::of(work, consume), create()?);
+    for &partition in partitions {
         let Some((start, _)) = bounds(work, &consumer, partition, &reader) else { return Ok(()) };
         reader.starts(partition, start);
     }
+    into_range(work, &consumer, topic, &reader)?;
+    let (began, mut at_end) = (Instant::now(), BTreeSet::new());
     while !work.ending.has_begun() {
-        into_range(work, &consumer, topic, &reader)?;
-        while !work.ending.has_begun() && poll(work, &consumer, topic, &reader).is_ok() {}
-        if !work.ending.has_begun() {
-            consumer = config.create()?;
+        match poll(work, &consumer, topic, &reader) {
+            Ok(Polled::End(partition)) => drop(at_end.insert(partition)),
+            Ok(Polled::Record(..) | Polled::Nothing) => {}
+            Err(why) => {
+                work.log(&format_args!("{why:#}"));
+                consumer = create()?;
+                into_range(work, &consumer, topic, &reader)?;
+            }
+        }
+        let is_due = consume.reread.is_some_and(|every| began.elapsed() >= every);
+        if is_due && at_end.len() == partitions.len() {
+            break;
         }
     }
     for partition in reader.next_offsets().into_keys() {
@@ -56,17 +90,26 @@ pub(super) fn poll(
     consumer: &BaseConsumer<impl ConsumerContext>,
     topic: &str,
     reader: &Reader,
-) -> Result<()> {
+) -> Result<Polled> {
     match consumer.poll(POLL) {
-        Some(Ok(message)) => reader.received(&message),
+        Some(Ok(message)) => {
+            reader.received(&message);
+            return Ok(Polled::Record(message.partition(), message.offset()));
+        }
+        Some(Err(KafkaError::PartitionEOF(partition))) => return Ok(Polled::End(partition)),
         Some(Err(error @ KafkaError::MessageConsumptionFatal(_))) => {
             return Err(error).context("librdkafka stopped the consumer");
         }
-        Some(Err(error)) if is_out_of_range(&error) => into_range(work, consumer, topic, reader)?,
-        // librdkafka continues by itself when brokers respond again.
-        Some(Err(_)) | None => {}
+        Some(Err(error)) => {
+            work.log(&error);
+            // After other errors librdkafka continues by itself when brokers respond again.
+            if is_out_of_range(&error) {
+                into_range(work, consumer, topic, reader)?;
+            }
+        }
+        None => {}
     }
-    Ok(())
+    Ok(Polled::Nothing)
 }
 
 /// Whether the next offset of a partition is out of range, because retention deleted records or the

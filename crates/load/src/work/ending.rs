@@ -1,5 +1,7 @@
-//! Ends a workload at the end of standard input, or at a signal.
+//! Ends a workload at the end of standard input, or at a signal. Lines of the input make it quiet.
 
+use std::io::BufRead as _;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
@@ -7,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Whether the workload has to end. Clones share it.
+/// Whether the workload has to end, and whether it is quiet. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Ending(Arc<(Mutex<bool>, Condvar)>);
+pub(super) struct Ending(Arc<(Mutex<bool>, Condvar, AtomicBool)>);
 
 impl Ending {
     /// Set at the end of standard input, at SIGTERM and at SIGINT.
@@ -20,7 +22,9 @@ impl Ending {
         thread::Builder::new()
             .name("end of input".to_owned())
             .spawn(move || {
-                drop(std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink()));
+                for line in std::io::stdin().lock().split(b'\n').map_while(Result::ok) {
+                    of_input.0.2.store(line == b"quiet", Ordering::Relaxed);
+                }
                 of_input.begin();
             })
             .context("cannot start a thread for standard input")?;
@@ -56,6 +60,10 @@ impl Ending {
 
     pub(super) fn has_begun(&self) -> bool {
         *self.flag()
+    }
+
+    pub(super) fn is_quiet(&self) -> bool {
+        self.0.2.load(Ordering::Relaxed)
     }
 
     /// Sleeps for `time`, or until the workload has to end.

@@ -1,20 +1,24 @@
 //! Members of a consumer group that join, read, commit and leave.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use rdkafka::consumer::{
     BaseConsumer, CommitMode, Consumer as _, ConsumerContext, RebalanceProtocol,
 };
 use rdkafka::error::KafkaResult;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::types::RDKafkaRespErr;
-use rdkafka::{ClientConfig, ClientContext};
+use rdkafka::{ClientConfig, ClientContext, Statistics};
 use walrus_playbook::spec::Consume;
 
-use super::consume::{bounds, poll};
-use super::reader::{Kind, Reader};
+use super::consume::{Polled, bounds, poll};
+use super::copy::Copier;
+use super::followers::{self, Followers};
+use super::reader::Reader;
 use super::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
 
 /// How often a member commits what it has read.
@@ -23,27 +27,45 @@ const COMMIT_EVERY: Duration = Duration::from_millis(500);
 /// Runs one member after the other, each until it has to leave.
 pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32) -> Result<()> {
     let config = config(work, consume, group)?;
+    let mut copier = None;
+    if let Some(copy) = &consume.copy {
+        copier = Copier::start(work, (consume, copy), number)?;
+    }
+    let every = consume.copy.as_ref().map_or(COMMIT_EVERY, |copy| copy.transactions.lasts);
     let began = Instant::now();
     let mut left = 0;
     while !work.ending.has_begun() {
         let leaves = consume.churn.map(|every| began + stays(every, number, consume.clients, left));
-        let reader = Arc::new(Reader::start(work, &consume.topic, Kind::Member(group)));
+        let reader = Arc::new(Reader::of(work, consume));
         let membership = Membership {
             work: Arc::clone(work),
             topic: consume.topic.clone(),
             reader: Arc::clone(&reader),
+            followers: Followers::new(work),
+            is_joining: AtomicBool::new(true),
+            to_copy: copier.is_some().then(Mutex::default),
         };
         let consumer: BaseConsumer<Membership> = config.create_with_context(membership)?;
         consumer.subscribe(&[&consume.topic])?;
-        let mut committed = Instant::now();
-        while !work.ending.has_begun() && leaves.is_none_or(|at| Instant::now() < at) {
-            if poll(work, &consumer, &consume.topic, &reader).is_err() {
+        let (membership, mut committed) = (consumer.context(), Instant::now());
+        // A member that leaves while it joins stays in the group until its session ends. If each
+        // did, no rebalance would ever complete.
+        let is_joining = || membership.is_joining.load(Ordering::Relaxed);
+        while !work.ending.has_begun()
+            && (is_joining() || leaves.is_none_or(|at| Instant::now() < at))
+        {
+            let mut result = membership.poll(&consumer);
+            if result.is_ok() && committed.elapsed() >= every {
+                match &mut copier {
+                    Some(copier) => result = membership.copy(&consumer, copier),
+                    None => membership.commit(&consumer),
+                }
+                committed = Instant::now();
+            }
+            if let Err(why) = result {
+                work.log(&format_args!("{why:#}"));
                 work.ending.wait(ASK_AGAIN);
                 break;
-            }
-            if committed.elapsed() >= COMMIT_EVERY {
-                consumer.context().commit(&consumer);
-                committed = Instant::now();
             }
         }
         // This leaves the group and revokes the partitions.
@@ -67,6 +89,7 @@ fn config(work: &Work, consume: &Consume, group: &str) -> Result<ClientConfig> {
     // With another policy librdkafka goes to the end of a truncated log by itself.
     let reset = consume.client_config.get("auto.offset.reset").map_or("error", String::as_str);
     config.set("enable.auto.commit", "false").set("auto.offset.reset", reset);
+    followers::watch(&mut config);
     Ok(config)
 }
 
@@ -75,9 +98,48 @@ struct Membership {
     work: Arc<Work>,
     topic: String,
     reader: Arc<Reader>,
+    followers: Followers,
+    /// Whether it waits for an assignment.
+    is_joining: AtomicBool,
+    /// If the member copies: partitions and offsets of the records for its next transaction.
+    to_copy: Option<Mutex<Vec<(i32, i64)>>>,
 }
 
 impl Membership {
+    fn records_to_copy(&self) -> Option<MutexGuard<'_, Vec<(i32, i64)>>> {
+        Some(self.to_copy.as_ref()?.lock().expect("nothing panics with the records in hand"))
+    }
+
+    fn poll(&self, consumer: &BaseConsumer<Self>) -> Result<()> {
+        if let Polled::Record(p, offset) = poll(&self.work, consumer, &self.topic, &self.reader)?
+            && let Some(mut records) = self.records_to_copy()
+        {
+            records.push((p, offset));
+        }
+        Ok(())
+    }
+
+    /// Copies what was received since the last transaction. No rebalance comes between, because
+    /// the member does not poll meanwhile.
+    fn copy(&self, consumer: &BaseConsumer<Self>, copier: &mut Copier) -> Result<()> {
+        let records = self.records_to_copy().map(|mut all| std::mem::take(&mut *all));
+        let Some(records) = records.filter(|records| !records.is_empty()) else { return Ok(()) };
+        let group = consumer.group_metadata().context("the consumer has no group")?;
+        if copier.copy(&records, &self.reader, &group)? {
+            return Ok(());
+        }
+        let mut copied = TopicPartitionList::new();
+        for partition in records.iter().map(|(p, _)| *p).collect::<BTreeSet<_>>() {
+            copied.add_partition(&self.topic, partition);
+        }
+        let places = self.places(consumer, &copied).context("the member lost its partitions")?;
+        for (partition, place) in places {
+            consumer.seek(&self.topic, partition, Offset::Offset(place), METADATA_TIMEOUT)?;
+            self.reader.starts(partition, place);
+        }
+        Ok(())
+    }
+
     /// Commits all consumed records and waits for the result. Several commits in flight would have
     /// no defined order: librdkafka stores some while the coordinator is unavailable, and sends
     /// them after newer ones.
@@ -139,7 +201,14 @@ impl Membership {
         consumer: &BaseConsumer<Self>,
         given: &mut TopicPartitionList,
     ) -> KafkaResult<()> {
-        let Some(places) = self.places(consumer, given) else { return consumer.unassign() };
+        let Some(places) = self.places(consumer, given) else {
+            return match consumer.rebalance_protocol() {
+                RebalanceProtocol::Cooperative => {
+                    consumer.incremental_assign(&TopicPartitionList::new())
+                }
+                RebalanceProtocol::Eager | RebalanceProtocol::None => consumer.unassign(),
+            };
+        };
         for &(partition, place) in &places {
             given.set_partition_offset(&self.topic, partition, Offset::Offset(place))?;
         }
@@ -154,7 +223,10 @@ impl Membership {
     }
 
     fn revoke(&self, consumer: &BaseConsumer<Self>, taken: &TopicPartitionList) -> KafkaResult<()> {
-        self.commit(consumer);
+        match self.records_to_copy() {
+            Some(mut all) => all.retain(|(p, _)| taken.find_partition(&self.topic, *p).is_none()),
+            None => self.commit(consumer),
+        }
         for element in taken.elements() {
             self.reader.stops(element.partition());
         }
@@ -165,7 +237,11 @@ impl Membership {
     }
 }
 
-impl ClientContext for Membership {}
+impl ClientContext for Membership {
+    fn stats(&self, statistics: Statistics) {
+        self.followers.stats(statistics);
+    }
+}
 
 impl ConsumerContext for Membership {
     fn rebalance(
@@ -174,11 +250,13 @@ impl ConsumerContext for Membership {
         event: RDKafkaRespErr,
         partitions: &mut TopicPartitionList,
     ) {
-        let done = match event {
-            RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => {
-                self.assign(consumer, partitions)
-            }
-            _ => self.revoke(consumer, partitions),
+        let is_given = event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+        let is_eager = matches!(consumer.rebalance_protocol(), RebalanceProtocol::Eager);
+        self.is_joining.store(!is_given && is_eager, Ordering::Relaxed);
+        let done = if is_given {
+            self.assign(consumer, partitions)
+        } else {
+            self.revoke(consumer, partitions)
         };
         // An error means that the group has changed again. The next event has the new assignment.
         drop(done);

@@ -11,6 +11,9 @@
 //! |---|---|
 //! | `produce` | producers with a steady rate |
 //! | `consume`, `member` | consumers with assigned partitions, and members of groups |
+//! | `transaction`, `copy` | transactions of producers, and of members that copy records |
+//! | `library` | producers and consumers of other client libraries |
+//! | `followers` | counts reads from followers |
 //! | `text`, `link` | clients of the text protocol |
 //! | `churn` | creates and deletes topics |
 //! | `read_back` | reads everything after the run |
@@ -22,8 +25,11 @@
 mod churn;
 mod clock;
 mod consume;
+mod copy;
 mod ending;
+mod followers;
 mod journal;
+mod library;
 mod link;
 mod member;
 mod pauses;
@@ -34,9 +40,11 @@ mod records;
 mod shared;
 mod tally;
 mod text;
+mod transaction;
 mod writer;
 
 use std::io::Write as _;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::thread::{self, JoinHandle};
@@ -66,11 +74,15 @@ pub struct WorkSettings {
     /// The workload as JSON, like an entry of workloads in the playbook.json of a report
     #[arg(long, value_name = "JSON")]
     pub workload: String,
+    /// The program of the workload's client library, if that is not librdkafka
+    #[arg(long, value_name = "FILE")]
+    pub library_program: Option<PathBuf>,
     #[command(flatten)]
     pub records: Records,
 }
 
-/// Runs a workload until standard input ends, or until SIGTERM or SIGINT.
+/// Runs a workload until standard input ends, or until SIGTERM or SIGINT. Producers rest from a
+/// line `quiet` until the next line.
 pub fn run(cluster: &Cluster, settings: &WorkSettings) -> Result<()> {
     let workload: Workload = serde_json::from_str(&settings.workload)
         .context("--workload is not a workload of a playbook")?;
@@ -83,6 +95,7 @@ pub fn run(cluster: &Cluster, settings: &WorkSettings) -> Result<()> {
         ending: Ending::of_this_process()?,
         tally: Tally::default(),
         journal,
+        library: settings.library_program.clone(),
     });
     let mut clients = start(&work, &workload.does)?;
     let mut next_sample = Instant::now() + SAMPLE_EVERY;

@@ -1,6 +1,7 @@
 //! Producers with a steady rate, whatever the brokers do. If librdkafka's queue is full, records
 //! are sent later and count as late.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -8,13 +9,16 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use rdkafka::ClientConfig;
 use walrus_history::entry::Promise;
-use walrus_playbook::spec::{self, Codec, Produce, Sizes};
+use walrus_playbook::counts;
+use walrus_playbook::spec::{self, Codec, Keys, Produce, Sizes};
 use walrus_types::chance::Chance;
 
+use super::library;
 use super::shared::{SETTLE_MAX, Work};
-use super::writer::{Handed, Planned, Writer};
+use super::transaction::{Ended, Transactor};
+use super::writer::{FULL, Handed, Key, Planned, Writer};
 use crate::client::{Acks, Compression, Producing};
-use crate::pace::Pace;
+use crate::pace::{Pace, micros};
 use crate::payload::Payloads;
 use crate::produce::as_f64;
 
@@ -23,8 +27,6 @@ const KEYS: u32 = 1000;
 /// The shortest sleep. Records that are scheduled within this time are sent together, because
 /// waking up for each costs more than sending it.
 const NAP_US: u64 = 1000;
-/// The pause before a retry when librdkafka's queue is full.
-const FULL: Duration = Duration::from_millis(1);
 /// The pause after a record that librdkafka rejected.
 const BACK: Duration = Duration::from_millis(50);
 /// The default of `delivery.timeout.ms` in the Java client.
@@ -53,32 +55,92 @@ pub(super) fn clients(produce: &Produce) -> u32 {
 pub(super) fn run(work: &Arc<Work>, produce: &Produce, number: u32) -> Result<()> {
     let config = config(work, produce, number)?;
     let Some(partitions) = work.partitions(&produce.topic)? else { return Ok(()) };
+    work.tally.expects(number, partitions);
     let began_us = work.clock.now_us();
     let mut plan = Plan::new(produce, (number, clients(produce)), partitions, began_us);
-    let mut filling = Payloads::new(usize::try_from(produce.value_bytes.most)?, 1);
-    let mut next = plan.next(began_us);
-    while !work.ending.has_begun() {
-        let topic = (produce.topic.as_str(), partitions);
-        let mut writer = Writer::start(work, &config, topic, promise(produce.acks))?;
+    let filling = Payloads::new(usize::try_from(produce.value_bytes.most)?, 1);
+    let mut source = Source { work, next: plan.next(began_us), plan, filling };
+    if produce.library.is_some() {
+        return library::produce(work, produce, &mut source);
+    }
+    let topic = (produce.topic.as_str(), partitions);
+    let Some(transactions) = produce.transactions else {
         while !work.ending.has_begun() {
-            let wait_us = next.due_us.saturating_sub(work.clock.now_us());
-            if wait_us > 0 {
-                work.ending.wait(Duration::from_micros(wait_us.max(NAP_US)));
-                continue;
+            let mut writer = Writer::start(work, &config, topic, promise(produce.acks))?;
+            while source.wait(u64::MAX) && source.send(&mut writer)? != Handed::Dead {}
+            writer.finish(SETTLE_MAX);
+        }
+        return Ok(());
+    };
+    let mut transactor = Transactor::new(work, config, transactions, number);
+    while let Some(mut writer) = transactor.writer(topic)? {
+        while source.wait(u64::MAX) && writer.begin().is_some() {
+            let until_us = work.clock.now_us() + micros(transactions.lasts);
+            let mut newest = BTreeMap::new();
+            while source.wait(until_us) && writer.has_sent_all() {
+                newest.insert(source.next.partition, source.next.due_us);
+                source.send(&mut writer)?;
             }
-            match writer.send(&next, &mut filling)? {
-                Handed::Over => next = plan.next(work.clock.now_us()),
-                Handed::Full => thread::sleep(FULL),
-                Handed::Back => {
-                    next = plan.next(work.clock.now_us());
-                    work.ending.wait(BACK);
+            match transactor.end(&mut writer, None) {
+                Ended::Committed => {
+                    newest.into_iter().for_each(|(at, us)| work.tally.goes_on(number, at, us));
                 }
-                Handed::Dead => break,
+                Ended::Aborted => {}
+                Ended::Dead => break,
             }
         }
-        writer.finish(SETTLE_MAX);
     }
     Ok(())
+}
+
+/// The records of a client, which outlive its producers.
+pub(super) struct Source<'w> {
+    work: &'w Work,
+    plan: Plan,
+    next: Planned,
+    pub(super) filling: Payloads,
+}
+
+impl Source<'_> {
+    /// Waits until the next record is due. Returns false at `until_us`, or if the workload ends.
+    pub(super) fn wait(&mut self, until_us: u64) -> bool {
+        let Work { clock, ending, tally, .. } = self.work;
+        loop {
+            let now_us = clock.now_us();
+            if ending.has_begun() || now_us >= until_us {
+                return false;
+            }
+            if self.next.due_us > now_us {
+                let wait_us = self.next.due_us.min(until_us) - now_us;
+                ending.wait(Duration::from_micros(wait_us.max(NAP_US)));
+            } else if ending.is_quiet() {
+                tally.count(counts::WITHHELD, 1);
+                // A workload without a rate would spin.
+                self.next = self.plan.next(now_us + NAP_US);
+            } else {
+                return true;
+            }
+        }
+    }
+
+    /// The record that is due.
+    pub(super) fn take(&mut self) -> Planned {
+        std::mem::replace(&mut self.next, self.plan.next(self.work.clock.now_us()))
+    }
+
+    fn send(&mut self, writer: &mut Writer) -> Result<Handed> {
+        let handed = writer.send(&self.next, &mut self.filling)?;
+        match handed {
+            Handed::Over => drop(self.take()),
+            Handed::Full => thread::sleep(FULL),
+            Handed::Back => {
+                self.take();
+                self.work.ending.wait(BACK);
+            }
+            Handed::Dead => {}
+        }
+        Ok(handed)
+    }
 }
 
 const fn promise(acks: spec::Acks) -> Promise {
@@ -150,6 +212,9 @@ struct Plan {
     sizes: Sizes,
     /// Cumulative frequencies of the keys.
     keys: Vec<f64>,
+    /// Keys without a skew.
+    even_keys: Option<Keys>,
+    client: u32,
     chance: Chance,
 }
 
@@ -182,7 +247,10 @@ impl Plan {
             next_partition: i32::try_from(number).unwrap_or_default() % partitions,
             sizes: produce.value_bytes,
             keys,
-            chance: Chance::seeded(u64::from(number)),
+            even_keys: produce.keys,
+            client: number,
+            // Workloads of one topic must not draw the same series of keys.
+            chance: Chance::seeded(u64::from(number) + produce.keys.map_or(0, |_| began_us)),
         }
     }
 
@@ -206,7 +274,18 @@ impl Plan {
                 partition
             }
         };
-        Planned { partition, due_us, value_bytes, key: key.map(|key| format!("key-{key}")) }
+        let key = key.map(|key| Key::Skewed(key as u64)).or_else(|| self.key_of(partition));
+        Planned { partition, due_us, value_bytes, key, client: self.client }
+    }
+
+    /// One of the keys that belong to this partition.
+    fn key_of(&mut self, partition: i32) -> Option<Key> {
+        let Keys { count, tombstones_per_million } = self.even_keys?;
+        let partitions = u64::from(self.partitions.unsigned_abs());
+        let key = self.chance.below(u64::from(count).div_ceil(partitions)) * partitions
+            + u64::from(partition.unsigned_abs());
+        let is_tombstone = self.chance.below(1_000_000) < tombstones_per_million;
+        Some(if is_tombstone { Key::Tombstone(key) } else { Key::Value(key) })
     }
 
     fn next_key(&mut self) -> Option<usize> {
@@ -229,7 +308,10 @@ mod tests {
             skew: None,
             compression: Vec::new(),
             acks: spec::Acks::Idempotent,
-            client_config: std::collections::BTreeMap::new(),
+            client_config: BTreeMap::new(),
+            keys: None,
+            transactions: None,
+            library: None,
         }
     }
 
@@ -257,13 +339,13 @@ mod tests {
     fn a_skewed_key_stays_in_its_partition_and_the_first_is_used_most() {
         let given = Produce { skew: Some(1.0), ..produce(1, 0) };
         let mut plan = Plan::new(&given, (0, 1), 6, 0);
-        let mut partitions = std::collections::BTreeMap::new();
+        let mut partitions = BTreeMap::new();
         let mut first = 0;
         for now_us in 0..10_000 {
             let next = plan.next(now_us);
             assert_eq!(next.due_us, now_us);
             let key = next.key.expect("a skewed workload has keys");
-            first += u32::from(key == "key-0");
+            first += u32::from(key == Key::Skewed(0));
             assert_eq!(*partitions.entry(key).or_insert(next.partition), next.partition);
         }
         // One of the sum of 1/n up to 1000, which is 7.5.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use rdkafka::TopicPartitionList;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::error::KafkaError;
@@ -20,6 +20,7 @@ use super::records::Records;
 use super::shared::{ASK_AGAIN, METADATA_TIMEOUT, Work};
 use super::tally::Tally;
 use crate::client::Cluster;
+use crate::verify::watermarks;
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -54,12 +55,15 @@ pub fn run(cluster: &Cluster, settings: &ReadBackSettings) -> Result<ReadBackRep
         ending: Ending::default(),
         tally: Tally::default(),
         journal,
+        library: None,
     });
     let patience = Duration::from_secs(settings.patience);
     let mut report = ReadBackReport::default();
     let mut read = || {
+        let uncommitted =
+            cluster.consumer()?.set("isolation.level", "read_uncommitted").create()?;
         for topic in &settings.topics {
-            let records = read(&work, topic, patience)
+            let records = read(&work, topic, patience, Some(&uncommitted))
                 .with_context(|| format!("cannot read the topic {topic}"))?;
             report.records.insert(topic.clone(), records);
         }
@@ -70,8 +74,14 @@ pub fn run(cluster: &Cluster, settings: &ReadBackSettings) -> Result<ReadBackRep
     read.map(|()| report)
 }
 
-/// Reads a topic to its end. Returns the number of records.
-pub(super) fn read(work: &Arc<Work>, topic: &str, patience: Duration) -> Result<u64> {
+/// Reads a topic to its end. Returns the number of records. With a consumer that has
+/// `read_uncommitted` it waits for open transactions first.
+pub(super) fn read(
+    work: &Arc<Work>,
+    topic: &str,
+    patience: Duration,
+    uncommitted: Option<&BaseConsumer>,
+) -> Result<u64> {
     let mut config = work.cluster.consumer()?;
     config.set("check.crcs", "true");
     let consumer: BaseConsumer = config.create()?;
@@ -85,6 +95,9 @@ pub(super) fn read(work: &Arc<Work>, topic: &str, patience: Duration) -> Result<
     let mut assignment = TopicPartitionList::new();
     let mut left = BTreeMap::new();
     for partition in found.partitions().iter().map(|found| found.id()) {
+        if let Some(uncommitted) = uncommitted {
+            persist(work, patience, || stable([uncommitted, &consumer], topic, partition))?;
+        }
         let ask = || reader.bounds(&consumer, partition, METADATA_TIMEOUT);
         let (start, end) = persist(work, patience, ask)?;
         reader.starts(partition, start);
@@ -132,6 +145,17 @@ pub(super) fn read(work: &Arc<Work>, topic: &str, patience: Duration) -> Result<
         persist(work, patience, || reader.bounds(&consumer, partition.id(), METADATA_TIMEOUT))?;
     }
     Ok(records)
+}
+
+/// Checks that a partition has no open transaction.
+fn stable(consumers: [&BaseConsumer; 2], topic: &str, partition: i32) -> Result<()> {
+    let [all, committed] = consumers.map(|one| watermarks(one, topic, partition, METADATA_TIMEOUT));
+    let (end, stable) = (all?.1, committed?.1);
+    ensure!(
+        stable >= end,
+        "partition {partition} ends at offset {end}, but its last stable offset is {stable}"
+    );
+    Ok(())
 }
 
 /// Retries a request for `patience`, because brokers that have just started may have no leader yet.

@@ -6,11 +6,16 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 use rdkafka::consumer::{BaseConsumer, ConsumerContext};
-use rdkafka::message::{BorrowedMessage, Message as _};
+use rdkafka::message::{BorrowedMessage, Headers as _, Message as _};
 use walrus_history::entry::{Entry, Span};
+use walrus_playbook::counts;
+use walrus_playbook::spec::Consume;
 
 use super::journal::Book;
 use super::shared::Work;
+use super::tally::CONSUMERS;
+use super::writer::TOMBSTONE_HEADER;
+use crate::pace::micros;
 use crate::verify::{ValueId, fresh_run, watermarks};
 
 /// A consumer in the history.
@@ -19,8 +24,30 @@ pub(super) struct Reader {
     id: u64,
     topic: String,
     book: Arc<Book>,
-    /// The next offset of each partition that the consumer reads.
-    places: Mutex<BTreeMap<i32, i64>>,
+    /// Of each partition that the consumer reads.
+    places: Mutex<BTreeMap<i32, Place>>,
+    /// A member has made progress only when it has committed.
+    is_member: bool,
+    lag: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Place {
+    next: i64,
+    /// When the last record before it was made; 0 if none was received.
+    made_us: u64,
+}
+
+/// A record that a consumer has received.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Received<'r> {
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+    /// Its timestamp.
+    pub(super) made_ms: Option<u64>,
+    /// Of a tombstone: the header in its place.
+    pub(super) value: Option<&'r [u8]>,
+    pub(super) is_tombstone: bool,
 }
 
 /// The kind of a consumer.
@@ -50,10 +77,22 @@ impl Reader {
             last: matches!(kind, Kind::Last),
         });
         let (work, topic) = (Arc::clone(work), topic.to_owned());
-        Self { work, id, topic, book, places: Mutex::default() }
+        let is_member = matches!(kind, Kind::Member(_));
+        Self { work, id, topic, book, places: Mutex::default(), is_member, lag: None }
     }
 
-    fn places(&self) -> MutexGuard<'_, BTreeMap<i32, i64>> {
+    /// A consumer of this workload.
+    pub(super) fn of(work: &Arc<Work>, consume: &Consume) -> Self {
+        let kind = consume.group.as_deref().map_or(Kind::Assigned, Kind::Member);
+        let reader = Self { lag: consume.lag, ..Self::start(work, &consume.topic, kind) };
+        let level = consume.client_config.get("isolation.level");
+        if level.is_some_and(|level| level.eq_ignore_ascii_case("read_uncommitted")) {
+            reader.book.note(|t| Entry::Uncommitted { t, r: reader.id });
+        }
+        reader
+    }
+
+    fn places(&self) -> MutexGuard<'_, BTreeMap<i32, Place>> {
         self.places.lock().expect("nothing panics with the places in hand")
     }
 
@@ -61,7 +100,7 @@ impl Reader {
     ///
     /// Partitions that it no longer reads are missing.
     pub(super) fn next_offsets(&self) -> BTreeMap<i32, i64> {
-        self.places().clone()
+        self.places().iter().map(|(p, place)| (*p, place.next)).collect()
     }
 
     /// Fetches and records the log start offset and high watermark of a partition.
@@ -83,7 +122,7 @@ impl Reader {
     }
 
     pub(super) fn starts(&self, p: i32, o: i64) {
-        self.places().insert(p, o);
+        self.places().insert(p, Place { next: o, made_us: 0 });
         let t = self.book.note_in(p, |t| Entry::Starts { t, r: self.id, p, o });
         self.work.tally.begins(p, t);
     }
@@ -104,29 +143,62 @@ impl Reader {
     /// out: that member may have committed meanwhile, and the history would have both in the wrong
     /// order.
     pub(super) fn committed(&self, p: i32, o: i64) {
-        if self.places().contains_key(&p) {
+        let place = self.places().get(&p).copied();
+        if let Some(place) = place {
+            self.work.tally.goes_on(CONSUMERS, p, place.made_us);
             self.book.note_in(p, |t| Entry::Committed { t, r: self.id, p, o, asked: None });
             self.work.tally.committed();
         }
     }
 
+    /// Records that transaction `x` commits the record at this offset.
+    pub(super) fn consumed(&self, p: i32, o: i64, x: u64) {
+        self.book.note(|t| Entry::Consumed { t, r: self.id, p, o, x });
+    }
+
+    /// Whether it has received a record since it started to read one of its partitions.
+    pub(super) fn has_received(&self) -> bool {
+        self.places().values().any(|place| place.made_us > 0)
+    }
+
     pub(super) fn received(&self, message: &BorrowedMessage<'_>) {
-        let (p, o, r) = (message.partition(), message.offset(), self.id);
-        let value = message.payload().and_then(ValueId::decode).filter(|id| id.partition == p);
+        let header = || message.headers()?.iter().find(|it| it.key == TOMBSTONE_HEADER)?.value;
+        self.take(Received {
+            partition: message.partition(),
+            offset: message.offset(),
+            made_ms: message.timestamp().to_millis().and_then(|ms| u64::try_from(ms).ok()),
+            value: message.payload().or_else(header),
+            is_tombstone: message.payload().is_none(),
+        });
+    }
+
+    /// Takes a record. A consumer with a lag waits until the record is old enough.
+    pub(super) fn take(&self, record: Received<'_>) {
+        let (p, o, r) = (record.partition, record.offset, self.id);
+        if let Some(lag) = self.lag {
+            self.work.ending.wait(lag.saturating_sub(age(record.made_ms)));
+            self.work.tally.count(counts::LATE_READS, 1);
+        }
+        self.work.tally.count(counts::TOMBSTONES, record.is_tombstone.into());
+        let value = record.value.and_then(ValueId::decode).filter(|id| id.partition == p);
         let t = self.book.note_in(p, |t| match value {
             Some(ValueId { run: writer, partition, seq }) => {
                 Entry::Read { t, r, span: Span { writer, partition, seq, count: 1 }, o: Some(o) }
             }
             None => Entry::Foreign { t, r, p, o },
         });
-        self.places().insert(p, o + 1);
-        self.work.tally.read(p, age(message), t);
+        let age = age(record.made_ms);
+        let made_us = t.saturating_sub(micros(age));
+        self.places().insert(p, Place { next: o + 1, made_us });
+        self.work.tally.read(p, age, t);
+        if !self.is_member {
+            self.work.tally.goes_on(CONSUMERS, p, made_us);
+        }
     }
 }
 
 /// The age of a record by its timestamp.
-fn age(message: &BorrowedMessage<'_>) -> Duration {
-    let made = message.timestamp().to_millis().and_then(|ms| u64::try_from(ms).ok());
+fn age(made: Option<u64>) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     made.map_or(Duration::ZERO, |ms| now.saturating_sub(Duration::from_millis(ms)))
 }

@@ -1,5 +1,8 @@
 //! What the clients of a workload share.
 
+use std::fmt::Display;
+use std::io::Write as _;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,9 +30,18 @@ pub(super) struct Work {
     pub(super) ending: Ending,
     pub(super) tally: Tally,
     pub(super) journal: Arc<Journal>,
+    /// The program of another client library.
+    pub(super) library: Option<PathBuf>,
 }
 
 impl Work {
+    /// Writes an error after which a client goes on to standard error.
+    pub(super) fn log(&self, error: &dyn Display) {
+        let ms = self.clock.now_us() / 1000;
+        // Ignored if standard error is closed.
+        drop(writeln!(std::io::stderr(), "{}.{:03} s: {error}", ms / 1000, ms % 1000));
+    }
+
     /// The number of partitions of a topic. Waits until the topic exists; `None` if the workload
     /// ends before.
     pub(super) fn partitions(&self, topic: &str) -> Result<Option<i32>> {

@@ -1,9 +1,10 @@
 //! Statistics of all clients of a workload since the last sample.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use walrus_playbook::run::Sample;
+use walrus_playbook::run::{Sample, Slowest};
 
 use super::pauses::Pauses;
 use crate::latency::Latencies;
@@ -17,7 +18,12 @@ struct Counts {
     sample: Sample,
     latencies: Latencies,
     pauses: Pauses,
+    /// When the newest record was made that a client has handled in a partition.
+    newest: BTreeMap<(u32, i32), u64>,
 }
+
+/// Stands for all consumers of a workload, because they share its partitions.
+pub(super) const CONSUMERS: u32 = u32::MAX;
 
 impl Tally {
     fn counts(&self) -> MutexGuard<'_, Counts> {
@@ -81,11 +87,36 @@ impl Tally {
         self.counts().sample.commits += 1;
     }
 
+    /// Adds to one of [`walrus_playbook::counts::OF_WORKLOAD`].
+    pub(super) fn count(&self, name: &str, more: u64) {
+        if more > 0 {
+            *self.counts().sample.counts.entry(name.to_owned()).or_default() += more;
+        }
+    }
+
+    /// Reports that a client has to make progress in these partitions.
+    pub(super) fn expects(&self, client: u32, partitions: i32) {
+        let mut counts = self.counts();
+        for partition in 0..partitions {
+            counts.newest.entry((client, partition)).or_default();
+        }
+    }
+
+    /// Reports that a client is done with a record that was made at `made_us`.
+    pub(super) fn goes_on(&self, client: u32, partition: i32, made_us: u64) {
+        if let Some(newest) = self.counts().newest.get_mut(&(client, partition)) {
+            *newest = made_us.max(*newest);
+        }
+    }
+
     /// Returns the statistics since the last call.
     pub(super) fn take(&self, now_us: u64) -> Sample {
         let mut counts = self.counts();
         let mut sample = std::mem::take(&mut counts.sample);
         sample.pause_ms = counts.pauses.take(now_us) / 1000;
+        let slowest = counts.newest.iter().min_by_key(|(_, made_us)| **made_us);
+        sample.slowest =
+            slowest.map(|(&(_, partition), us)| Slowest { partition, made_ms: us / 1000 });
         let latencies = std::mem::take(&mut counts.latencies);
         drop(counts);
         [sample.p50_us, sample.p99_us, sample.max_us] = latencies.quantiles([0.5, 0.99, 1.0]);

@@ -1,7 +1,7 @@
 //! Describes the cluster, and each topic and workload in a line.
 
 use crate::{
-    spec::{Acks, Codec, Does, Produce, Target, Topic, Workload},
+    spec::{Acks, Codec, Does, Produce, Target, Topic, Transactions, Workload},
     words::{bytes, span},
 };
 
@@ -12,7 +12,8 @@ pub(super) fn cluster(cluster: &Target) -> String {
                 none if none.is_empty() => none,
                 racks => format!(" in racks {racks}"),
             };
-            format!("{}{racks}, only for this run", count(local.nodes, "local node"))
+            let secured = if local.secured { " with TLS and logins" } else { "" };
+            format!("{}{racks}{secured}, only for this run", count(local.nodes, "local node"))
         }
         Target::Existing(existing) => match &existing.context {
             Some(context) => format!("the running cluster of context {context}"),
@@ -39,7 +40,16 @@ pub(super) fn workload(workload: &Workload) -> String {
                 consume.churn.map(|churn| format!("; one is replaced every {}", span(churn)));
             let consumers = count(consume.clients, "consumer") + &group.unwrap_or_default();
             let verb = if consume.clients == 1 { "reads" } else { "read" };
-            format!("{consumers} {verb} {}{}", consume.topic, churn.unwrap_or_default())
+            let more = [
+                consume.lag.map(|lag| format!(", {} behind", span(lag))),
+                consume.reread.map(|every| format!(", from its beginning every {}", span(every))),
+                consume.copy.as_ref().map(|copy| {
+                    format!(", with copies to {}{}", copy.topic, transactions(copy.transactions))
+                }),
+                churn,
+            ];
+            let more: String = more.into_iter().flatten().collect();
+            format!("{consumers} {verb} {}{more}", consume.topic)
         }
         Does::Text(text) => format!(
             "PUT and GET by {} each on {}, {} PUTs per second",
@@ -60,7 +70,8 @@ pub(super) fn workload(workload: &Workload) -> String {
         all if all.is_empty() => all,
         phases => format!(", only in {phases}"),
     };
-    format!("{}: {does}{phases}", workload.name)
+    let library = workload.does.library().map(|it| format!(", by {}", it.program()));
+    format!("{}: {does}{}{phases}", workload.name, library.unwrap_or_default())
 }
 
 fn produce(produce: &Produce) -> String {
@@ -85,7 +96,28 @@ fn produce(produce: &Produce) -> String {
     };
     let skew = produce.skew.map(|skew| format!(", keys skewed by {skew}")).unwrap_or_default();
     let producers = count(produce.clients, "producer");
-    format!("{producers} {verb} {rate} of {size} to {}, {acks}{codecs}{skew}", produce.topic)
+    let keys = produce.keys.map(|keys| {
+        format!(
+            ", {}{}",
+            count(keys.count, "key"),
+            share(keys.tombstones_per_million, "tombstones")
+        )
+    });
+    let more =
+        keys.unwrap_or_default() + &produce.transactions.map(transactions).unwrap_or_default();
+    format!("{producers} {verb} {rate} of {size} to {}, {acks}{codecs}{skew}{more}", produce.topic)
+}
+
+fn transactions(
+    Transactions { lasts, aborts_per_million, deaths_per_million }: Transactions,
+) -> String {
+    let (aborts, deaths) =
+        (share(aborts_per_million, "aborted"), share(deaths_per_million, "left open"));
+    format!(", in transactions of {}{aborts}{deaths}", span(lasts))
+}
+
+fn share(per_million: u64, what: &str) -> String {
+    if per_million == 0 { String::new() } else { format!(", {}% {what}", per_million as f64 / 1e4) }
 }
 
 const fn codec_name(codec: Codec) -> &'static str {

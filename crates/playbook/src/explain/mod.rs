@@ -8,10 +8,14 @@ use serde::Serialize;
 
 use self::load::{cluster, topic, workload};
 use crate::{
+    rounds::{Draws, Rounds},
     spec::{Expect, Playbook, Who},
     timeline::{Scheduled, Timeline},
     words::{bytes, span},
 };
+
+/// Rounds that are listed.
+const ROUNDS_MAX: usize = 200;
 
 /// A playbook with its timeline.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -49,6 +53,10 @@ pub struct Event {
 impl Explained {
     #[must_use]
     pub fn new(playbook: Playbook, seed: u64, seed_is_drawn: bool) -> Self {
+        if let Some(rounds) = &playbook.rounds {
+            let (lasts_ms, timeline) = (rounds.lasts.as_millis(), of_rounds(rounds, seed));
+            return Self { seed, seed_is_drawn, lasts_ms, timeline, playbook };
+        }
         let timeline = Timeline::new(&playbook, seed);
         let phases = timeline.phases.iter().map(|phase| Event {
             at_ms: phase.begins.as_millis(),
@@ -96,8 +104,13 @@ impl Explained {
             let star = if event.is_random { " *" } else { "" };
             text += &format!("{at:<10}{indent}{}{lasts}{star}\n", event.what);
         }
-        text +=
-            &format!("{:<10}the load ends; new consumers read all topics\n", clock(self.lasts_ms));
+        let end = match playbook.rounds {
+            Some(_) => {
+                "no further round begins; rounds that wait for the cluster leave time for fewer"
+            }
+            None => "the load ends; new consumers read all topics",
+        };
+        text += &format!("{:<10}{end}\n", clock(self.lasts_ms));
         if is_random {
             let again = if self.seed_is_drawn { "; another run has another seed" } else { "" };
             text += &format!("\n* random, by seed {}{again}\n", self.seed);
@@ -105,6 +118,28 @@ impl Explained {
         section(&mut text, "Must hold", expectations(&playbook.expect).into_iter());
         text
     }
+}
+
+/// The rounds that fit into the run if none of them has to wait.
+fn of_rounds(rounds: &Rounds, seed: u64) -> Vec<Event> {
+    let (mut events, mut at) = (Vec::new(), Duration::ZERO);
+    for round in Draws::new(rounds, seed).take(ROUNDS_MAX) {
+        let (phase, lasts) = (format!("round {}", round.number), round.lasts());
+        let (what, lasts_ms) = (format!("{phase}: {}", round.words()), Some(lasts.as_millis()));
+        events.push(Event {
+            at_ms: at.as_millis(),
+            phase,
+            fault: None,
+            what,
+            lasts_ms,
+            is_random: true,
+        });
+        at += lasts;
+        if at >= rounds.lasts {
+            break;
+        }
+    }
+    events
 }
 
 fn what(one: &Scheduled) -> String {
@@ -147,6 +182,7 @@ fn expectations(expect: &Expect) -> Vec<String> {
         "the number of acknowledged records is at least",
         expect.records.map(|records| records.to_string()),
     );
+    add("all clients go on after the faults within", expect.progress.map(span));
     lines
 }
 

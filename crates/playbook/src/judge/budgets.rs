@@ -69,7 +69,7 @@ fn finding(measure: &Measure, outcome: Outcome) -> Finding {
 }
 
 fn measures(playbook: &Playbook, story: &Story, acked: u64) -> Vec<Measure> {
-    let Expect { longest_pause, p99, errors_per_million, recovery, bytes_moved, records } =
+    let Expect { longest_pause, p99, errors_per_million, recovery, bytes_moved, records, .. } =
         &playbook.expect;
     let ms = |budget: &Option<Duration>| {
         budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX))

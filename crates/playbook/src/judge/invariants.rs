@@ -16,7 +16,7 @@ struct Rule {
     wanted: fn(&Does) -> bool,
 }
 
-const RULES: [Rule; 10] = [
+const RULES: [Rule; 12] = [
     Rule {
         what: "every acknowledged record is in the log",
         broken_by: &[Kind::Lost, Kind::Vanished, Kind::Torn],
@@ -76,6 +76,18 @@ const RULES: [Rule; 10] = [
         broken_by: &[Kind::DeliveredTwice],
         exercised: |seen| seen.delivered,
         wanted: |_| false,
+    },
+    Rule {
+        what: "read_committed consumers receive whole transactions, and no aborted ones",
+        broken_by: &[Kind::AbortedRead, Kind::Torn, Kind::ProcessedTwice],
+        exercised: |seen| seen.transactions,
+        wanted: |does| does.writes().is_some_and(|(_, transactions)| transactions.is_some()),
+    },
+    Rule {
+        what: "compaction keeps the newest record of each key, and no deleted key comes back",
+        broken_by: &[Kind::Resurrected],
+        exercised: |seen| seen.keys,
+        wanted: |does| matches!(does, Does::Produce(load) if load.keys.is_some_and(|keys| keys.tombstones_per_million > 0)),
     },
 ];
 

@@ -2,6 +2,7 @@
 
 mod budgets;
 mod invariants;
+mod progress;
 mod story;
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,7 @@ pub fn judge(
     findings.extend(over);
     findings.extend(the_end(playbook, &story));
     findings.extend(faults(playbook, &story));
-    let invariants = invariants::judged(playbook, &seen, |kind| {
+    let mut invariants = invariants::judged(playbook, &seen, |kind| {
         anomalies
             .iter()
             .filter(counts)
@@ -54,6 +55,9 @@ pub fn judge(
             .map(|found| found.count)
             .sum()
     });
+    let (of_progress, stalls) = progress::judged(playbook, &story);
+    invariants.extend(of_progress);
+    findings.extend(stalls);
     match why {
         Some(why) => findings.push(not_proven(
             "no-history",
@@ -65,10 +69,10 @@ pub fn judge(
     // Failures come before missing proofs. The sort is stable.
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.outcome));
     let outcome = findings.first().map_or(Outcome::Pass, |finding| finding.outcome);
-    Verdict { outcome, findings, invariants, budgets, seen }
+    Verdict { findings, invariants, budgets, seen, ..Verdict::empty(outcome) }
 }
 
-fn not_proven(code: &str, what: String, next: &str) -> Finding {
+pub(crate) fn not_proven(code: &str, what: String, next: &str) -> Finding {
     let (code, next) = (code.to_owned(), next.to_owned());
     Finding { outcome: Outcome::NotProven, code, what, next, examples: Vec::new() }
 }

@@ -4,7 +4,7 @@ use std::{borrow::Borrow, collections::BTreeMap};
 
 use crate::{
     latencies::Latencies,
-    run::{How, RunEntry, Sample},
+    run::{How, Progress, RunEntry, Sample},
     verdict::Unit,
 };
 
@@ -41,6 +41,8 @@ pub(super) struct Story {
     /// Crashes: time, and node.
     pub(super) crashes: Vec<(u64, String)>,
     pub(super) reached: BTreeMap<String, u64>,
+    /// The waits for all clients to go on, with their ends.
+    pub(super) progress: Vec<(u64, Progress)>,
     pub(super) phase: String,
     /// The time of the last line.
     pub(super) t: u64,
@@ -91,6 +93,10 @@ impl Story {
             }
             RunEntry::Sample { t, workload, sample } => {
                 self.sample(*t, workload, sample);
+                *t
+            }
+            RunEntry::Progress { t, progress } => {
+                self.progress.push((*t, progress.clone()));
                 *t
             }
             RunEntry::Note { t, .. } => *t,

@@ -171,3 +171,24 @@ fn a_finding_says_what_where_when_and_what_was_done_meanwhile() {
     ];
     assert_eq!(found, expected);
 }
+
+#[test]
+fn a_client_that_does_not_go_on_fails_the_run_and_so_does_health_that_is_ok_meanwhile() {
+    let mut playbook = playbook();
+    playbook.phases[0].until = Some(crate::spec::Until::Progress);
+    for (waited, expected) in [
+        (None, "not-exercised not-exercised"),
+        (Some((vec![], true)), ""),
+        (Some((vec!["bill in partition 0".to_owned()], false)), "stalled"),
+        (Some((vec!["bill in partition 0".to_owned()], true)), "stalled false-health"),
+    ] {
+        let progress = waited.map(|(stalled, health_was_ok)| RunEntry::Progress {
+            t: 9_000,
+            progress: crate::run::Progress { since: 4_000, stalled, health_was_ok },
+        });
+        let verdict = judge(&playbook, log().into_iter().chain(progress), Ok(&history()));
+        let codes: Vec<&str> = verdict.findings.iter().map(|one| one.code.as_str()).collect();
+        assert_eq!(codes.join(" "), expected);
+        assert_eq!(verdict.outcome == Outcome::Fail, expected.starts_with("stalled"));
+    }
+}

@@ -33,6 +33,12 @@ pub const FAULTS: &[Verb] = &[
         keys: &[Key::new("to", Kind::Text, Refused, "path of the program")],
     },
     Verb {
+        name: "finish-upgrade",
+        kind: Kind::Nothing,
+        about: "raises the feature level of the cluster to the newest one",
+        keys: &[],
+    },
+    Verb {
         name: "pause",
         kind: Kind::Who,
         about: "suspends the process (SIGSTOP) and resumes it",

@@ -2,11 +2,13 @@
 //! Schema and the tables of `docs/playbooks.md` are generated from them.
 
 mod faults;
+mod rounds;
 mod sections;
 mod workloads;
 
 pub use self::{
     faults::FAULTS,
+    rounds::{FEATURE, ROUNDS},
     sections::{CLUSTER, COMMANDS, EXPECT, PHASE, PLAYBOOK, RANDOM, STEP, TOPIC},
     workloads::{WORKLOAD, WORKLOADS},
 };
@@ -109,6 +111,20 @@ pub enum Kind {
     Actions,
     /// Shell commands by node.
     Commands,
+    /// `true` or `false`.
+    Flag,
+    /// What a phase waits for.
+    Until,
+    /// A client library.
+    Library,
+    /// Quotas by client id.
+    Quotas,
+    /// Faults by name.
+    Events,
+    /// Workloads by name, or only some keys of them.
+    Changes,
+    /// Counts of the cluster or of workloads.
+    Evidence,
 }
 
 impl Key {
@@ -157,6 +173,13 @@ impl Kind {
             Self::Steps => "a list of faults with their times, like `- at: 10s`",
             Self::Actions => "a list of faults, like `- kill: random`",
             Self::Commands => "nodes, each with its commands",
+            Self::Flag => "true or false",
+            Self::Until => "healthy or progress",
+            Self::Library => "java or franz-go",
+            Self::Quotas => "client ids, each with quotas like `producer_byte_rate: 10KiB`",
+            Self::Events => "names, each with a fault",
+            Self::Changes => "names, each with keys of a workload",
+            Self::Evidence => "counts, like `compactions` or `commits of readers`",
         }
     }
 }

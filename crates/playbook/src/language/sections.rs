@@ -1,7 +1,7 @@
 //! The parts of a playbook except workloads and faults.
 
 use super::{
-    Key, Kind,
+    Key, Kind, ROUNDS,
     Without::{Else, Refused, Value},
 };
 
@@ -49,8 +49,14 @@ pub const PLAYBOOK: &[Key] = &[
     Key::new(
         "phases",
         Kind::Named(PHASE),
-        Refused,
+        Else("`rounds` must be given"),
         "parts of the run, one after the other, by name",
+    ),
+    Key::new(
+        "rounds",
+        Kind::Section(ROUNDS),
+        Else("`phases` must be given"),
+        "random combinations of features and events, each on a new cluster",
     ),
     Key::new(
         "expect",
@@ -91,6 +97,18 @@ pub const CLUSTER: &[Key] = &[
         Kind::Text,
         Else("no bucket"),
         "bucket of the local nodes: a URL, or `folder` for one that goes with the run",
+    ),
+    Key::new(
+        "secured",
+        Kind::Flag,
+        Value("false"),
+        "whether the local nodes have TLS on all ports, and clients log in",
+    ),
+    Key::new(
+        "quotas",
+        Kind::Quotas,
+        Else("no quotas"),
+        "quotas of the local nodes, by the `client.id` of a `client-config`",
     ),
     Key::new(
         "context",
@@ -148,6 +166,13 @@ pub const PHASE: &[Key] = &[
         Else("no random faults"),
         "random faults, one after the other",
     ),
+    Key::new("quiet", Kind::Flag, Value("false"), "whether `produce` sends nothing in this phase"),
+    Key::new(
+        "until",
+        Kind::Until,
+        Else("it ends on time"),
+        "it goes on until the cluster is `healthy` again, or until all clients make `progress` too",
+    ),
 ];
 
 /// `random` of a phase.
@@ -196,5 +221,11 @@ pub const EXPECT: &[Key] = &[
         Kind::Count,
         Else("any number"),
         "minimum of acknowledged records; with fewer the run proves nothing",
+    ),
+    Key::new(
+        "progress",
+        Kind::Duration,
+        Else("one minute"),
+        "longest time that a phase with `until: progress` waits for a client",
     ),
 ];

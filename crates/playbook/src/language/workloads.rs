@@ -9,6 +9,21 @@ use super::{
 pub const WORKLOAD: &[Key] =
     &[Key::new("phases", Kind::Phases, Else("all phases"), "phases in which it runs")];
 
+const ABORTS: Key = Key::new("aborts", Kind::Share, Value("0%"), "transactions that are aborted");
+const DEATHS: Key = Key::new(
+    "deaths",
+    Kind::Share,
+    Value("0%"),
+    "transactions that stay open, because the producer ends and a new one starts",
+);
+
+const LIBRARY: Key = Key::new(
+    "library",
+    Kind::Library,
+    Else("librdkafka"),
+    "`java` or `franz-go` in place of librdkafka",
+);
+
 /// Each of `workloads`.
 pub const WORKLOADS: &[Verb] = &[
     Verb {
@@ -38,10 +53,26 @@ pub const WORKLOADS: &[Verb] = &[
             ),
             Key::new("acks", Kind::Acks, Value("idempotent"), "what a producer waits for"),
             Key::new(
+                "keys",
+                Kind::Count,
+                Else("records have no keys"),
+                "number of random keys; a compacted topic needs them",
+            ),
+            Key::new("tombstones", Kind::Share, Value("0%"), "records that delete their key"),
+            Key::new(
+                "transaction",
+                Kind::Duration,
+                Else("no transactions"),
+                "producers write in transactions of this length",
+            ),
+            ABORTS,
+            DEATHS,
+            LIBRARY,
+            Key::new(
                 "client-config",
                 Kind::Settings,
-                Else("librdkafka's defaults"),
-                "settings of librdkafka",
+                Else("its defaults"),
+                "settings of the client library",
             ),
         ],
     },
@@ -64,10 +95,32 @@ pub const WORKLOADS: &[Verb] = &[
                 "how often a member is replaced by a new one",
             ),
             Key::new(
+                "lag",
+                Kind::Duration,
+                Else("records are taken at once"),
+                "without a group: a record is taken at this age, while the client fetches ahead",
+            ),
+            Key::new(
+                "reread",
+                Kind::Duration,
+                Else("the topic is read once"),
+                "without a group: how often a consumer starts again at the beginning",
+            ),
+            Key::new(
+                "copy-to",
+                Kind::Topic,
+                Else("the consumers write nothing"),
+                "members write a record to this topic for each one, and commit in that transaction",
+            ),
+            Key::new("transaction", Kind::Duration, Value("500ms"), "length of these transactions"),
+            ABORTS,
+            DEATHS,
+            LIBRARY,
+            Key::new(
                 "client-config",
                 Kind::Settings,
-                Else("librdkafka's defaults"),
-                "settings of librdkafka",
+                Else("its defaults"),
+                "settings of the client library",
             ),
         ],
     },

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Keys of a local cluster.
-const LOCAL: [&str; 5] = ["nodes", "racks", "settings", "walrusd", "bucket"];
+const LOCAL: [&str; 7] = ["nodes", "racks", "settings", "walrusd", "bucket", "secured", "quotas"];
 
 pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Target> {
     let nothing;
@@ -59,9 +59,25 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
     let bucket = fields.value(reading, "bucket", values::text);
+    let secured = fields.value(reading, "secured", values::flag);
+    let quotas = fields.node("quotas").map(|node| quotas(reading, node)).unwrap_or_default();
     reading.known.nodes = nodes;
     reading.known.racks.clone_from(&racks);
-    Some(Local { nodes: nodes?, racks, settings, walrusd, bucket })
+    Some(Local { nodes: nodes?, racks, settings, walrusd, bucket, secured: secured?, quotas })
+}
+
+fn quotas(reading: &mut Reading, node: &Node) -> BTreeMap<String, BTreeMap<String, f64>> {
+    let mut all: BTreeMap<String, BTreeMap<String, f64>> = BTreeMap::new();
+    for (client, quotas) in reading.entries(node, Kind::Quotas) {
+        let of_client = all.entry(client.text().unwrap_or_default().to_owned()).or_default();
+        for (name, value) in reading.entries(quotas, Kind::Quotas) {
+            match name.text().zip(value.text().and_then(values::quota)) {
+                Some((name, value)) => drop(of_client.insert(name.to_owned(), value)),
+                None => reading.refuse(value, "a number above 0, like 50 or 10KiB"),
+            }
+        }
+    }
+    all
 }
 
 /// Converts numbers and booleans.

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     language::{FAULTS, Kind, PHASE, RANDOM, STEP},
-    spec::{Action, Fault, Phase, Random, Step, Who},
+    spec::{Action, Fault, Phase, Random, Step, Until, Who},
     timeline::RANDOM_GAP_MIN,
 };
 
@@ -42,7 +42,13 @@ pub(super) fn phases(reading: &mut Reading, node: Option<&Node>, file: Place) ->
         let steps = fields.node("steps").map(|node| steps(reading, node, lasts));
         let random = fields.node("random").and_then(|node| random(reading, node, lasts));
         let (lasts, steps) = (lasts.unwrap_or_default(), steps.unwrap_or_default());
-        phases.push(Phase { name, lasts, steps, random });
+        let quiet = fields.value(reading, "quiet", values::flag).unwrap_or_default();
+        let until = fields.value(reading, "until", values::until);
+        if quiet && until == Some(Until::Progress) {
+            let expected = "a phase with load, in which clients can make progress";
+            reading.wrong(fields.place, "`until: progress` in a quiet phase", expected, None);
+        }
+        phases.push(Phase { name, lasts, steps, random, quiet, until });
     }
     if phases.is_empty() {
         reading.wrong(
@@ -87,8 +93,7 @@ fn random(reading: &mut Reading, node: &Node, phase: Option<Duration>) -> Option
     }
     let mut any_of = Vec::new();
     for item in items {
-        let Some((name, fields)) = fault(reading, item, &[], "a fault") else { continue };
-        any_of.extend(action(reading, name, &fields));
+        any_of.extend(single(reading, item));
     }
     let least = any_of.iter().map(|action| action.lasts.unwrap_or_default().max(RANDOM_GAP_MIN));
     if let (Some(phase), Some((quiet, _)), Some(least)) = (phase, quiet, least.min())
@@ -103,6 +108,12 @@ fn random(reading: &mut Reading, node: &Node, phase: Option<Duration>) -> Option
         reading.wrong(fields.place, found, "a shorter phase, or a longer `quiet`", None);
     }
     Some(Random { quiet: quiet?, any_of })
+}
+
+/// A fault without a time.
+pub(super) fn single(reading: &mut Reading, node: &Node) -> Option<Action> {
+    let (name, fields) = fault(reading, node, &[], "a fault")?;
+    action(reading, name, &fields)
 }
 
 /// Flattens nested lists, so that `[*processes, *network]` joins two lists.
@@ -135,6 +146,7 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
         "restart" => Fault::Restart,
         "rolling-restart" => Fault::RollingRestart,
         "upgrade" => Fault::Upgrade { walrusd: fields.value(reading, "to", values::text)? },
+        "finish-upgrade" => Fault::FinishUpgrade,
         "pause" => Fault::Pause,
         "isolate" => {
             Fault::Isolate { direction: fields.value(reading, "direction", values::direction)? }

@@ -137,7 +137,7 @@ fn take_includes(reading: &mut Reading, root: &mut Node) -> Vec<Node> {
 
 /// Adds the entries of `more` that `own` does not have. They come first, so that included phases
 /// run first.
-fn merged(own: Node, more: Node) -> Node {
+pub(super) fn merged(own: Node, more: Node) -> Node {
     let place = own.place;
     let value = match (own.value, more.value) {
         (Value::Map(own), Value::Map(more)) => {

@@ -10,7 +10,10 @@ use super::{
 };
 use crate::{
     language::{Kind, WORKLOAD, WORKLOADS},
-    spec::{Churn, Codec, Consume, Does, Produce, Text, Workload},
+    spec::{
+        Acks, Churn, Codec, Consume, CopyTo, Does, Keys, Library, Produce, Text, Transactions,
+        Workload,
+    },
 };
 
 pub(super) fn workloads(reading: &mut Reading, node: Option<&Node>) -> Vec<Workload> {
@@ -80,6 +83,20 @@ fn produce(reading: &mut Reading, fields: &Fields<'_>) -> Option<Produce> {
     let compression: Vec<Codec> = codecs.into_iter().flat_map(|(_, codecs)| codecs).collect();
     let acks = fields.value(reading, "acks", values::acks);
     let client_config = fields.settings(reading, "client-config");
+    let tombstones = fields.value(reading, "tombstones", values::share).unwrap_or_default();
+    let keys = fields.value(reading, "keys", values::count);
+    let transactions = transactions(reading, fields);
+    needs(
+        reading,
+        fields,
+        &[("tombstones", "keys"), ("aborts", "transaction"), ("deaths", "transaction")],
+    );
+    excludes(reading, fields, &[("skew", "keys")]);
+    if let (Some(node), Some(_), false) =
+        (fields.node("acks"), transactions, acks == Some(Acks::Idempotent))
+    {
+        reading.refuse(node, "idempotent, which transactions need");
+    }
     Some(Produce {
         topic: topic?,
         clients: clients?,
@@ -89,7 +106,41 @@ fn produce(reading: &mut Reading, fields: &Fields<'_>) -> Option<Produce> {
         compression,
         acks: acks?,
         client_config,
+        keys: keys.map(|count| Keys { count, tombstones_per_million: tombstones }),
+        transactions,
+        library: library(reading, fields, &["acks", "compression", "transaction"]),
     })
+}
+
+/// `lacks` are the keys that only librdkafka has.
+fn library(reading: &mut Reading, fields: &Fields<'_>, lacks: &[&str]) -> Option<Library> {
+    excludes(reading, fields, &lacks.iter().map(|key| (*key, "library")).collect::<Vec<_>>());
+    fields.value(reading, "library", values::library)
+}
+
+fn transactions(reading: &mut Reading, fields: &Fields<'_>) -> Option<Transactions> {
+    let lasts = fields.value(reading, "transaction", values::duration);
+    let [aborts, deaths] =
+        ["aborts", "deaths"].map(|key| fields.value(reading, key, values::share));
+    Some(Transactions { lasts: lasts?, aborts_per_million: aborts?, deaths_per_million: deaths? })
+}
+
+/// Reports each first key that is given without its second one.
+fn needs(reading: &mut Reading, fields: &Fields<'_>, pairs: &[(&str, &str)]) {
+    for (key, other) in pairs {
+        if let (Some(node), None) = (fields.node(key), fields.node(other)) {
+            reading.wrong(node.place, format!("`{key}` without `{other}`"), "both", None);
+        }
+    }
+}
+
+/// Reports each first key that is given with its second one.
+fn excludes(reading: &mut Reading, fields: &Fields<'_>, pairs: &[(&str, &str)]) {
+    for (key, other) in pairs {
+        if let (Some(node), Some(_)) = (fields.node(key), fields.node(other)) {
+            reading.wrong(node.place, format!("`{key}` beside `{other}`"), "one of them", None);
+        }
+    }
 }
 
 fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
@@ -107,7 +158,23 @@ fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
         );
     }
     reading.known.groups.extend(group.clone());
-    Some(Consume { topic: topic?, clients: clients?, group, churn, client_config })
+    let [lag, reread] = ["lag", "reread"].map(|key| fields.value(reading, key, values::duration));
+    let copy = self::topic(reading, fields, "copy-to").zip(transactions(reading, fields));
+    let copy = copy.map(|(topic, transactions)| CopyTo { topic, transactions });
+    let of_copies = ["transaction", "aborts", "deaths"].map(|key| (key, "copy-to"));
+    needs(reading, fields, &[&of_copies[..], &[("copy-to", "group")]].concat());
+    excludes(reading, fields, &[("lag", "group"), ("reread", "group"), ("reread", "lag")]);
+    Some(Consume {
+        topic: topic?,
+        clients: clients?,
+        group,
+        churn,
+        client_config,
+        lag,
+        reread,
+        copy,
+        library: library(reading, fields, &["clients", "lag", "reread", "copy-to"]),
+    })
 }
 
 fn text(reading: &mut Reading, fields: &Fields<'_>) -> Option<Text> {

@@ -62,7 +62,7 @@ pub(super) fn nearest<'w>(given: &str, words: impl IntoIterator<Item = &'w str>)
 }
 
 /// Normalizes a key: `replication_factor` and `replicationFactor` are the same.
-pub(super) fn plain(key: &str) -> String {
+pub(crate) fn plain(key: &str) -> String {
     let kept = key.chars().filter(|one| !matches!(one, '-' | '_' | ' '));
     kept.flat_map(char::to_lowercase).collect()
 }

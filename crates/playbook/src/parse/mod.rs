@@ -7,6 +7,7 @@ mod include;
 mod load;
 mod mistake;
 mod reading;
+mod rounds;
 mod syntax;
 mod tree;
 mod values;
@@ -23,10 +24,11 @@ use self::{
     tree::{Node, Value},
 };
 use crate::{
-    language::{EXPECT, PLAYBOOK, VERSION},
+    language::{EXPECT, Key, PLAYBOOK, VERSION, Without},
     spec::{Expect, Playbook},
 };
 
+pub(crate) use self::mistake::plain;
 pub use self::mistake::{Mistake, Mistakes};
 
 /// Variables from the command line, by name.
@@ -87,7 +89,7 @@ fn playbook(reading: &mut Reading, root: &Node, path: &Path) -> Option<Playbook>
         reading.refuse(root, expected);
         return None;
     }
-    let fields = reading.fields(root, PLAYBOOK, "a playbook");
+    let fields = reading.fields(root, &keys(root), "a playbook");
     fields.value(reading, "playbook", |text| values::whole(text).filter(|given| *given == VERSION));
     let file_name = || PathBuf::from(path.file_stem().unwrap_or_default()).display().to_string();
     let name = fields.value(reading, "name", values::text).unwrap_or_else(file_name);
@@ -99,7 +101,38 @@ fn playbook(reading: &mut Reading, root: &Node, path: &Path) -> Option<Playbook>
     let workloads = load::workloads(reading, fields.node("workloads"));
     let phases = faults::phases(reading, fields.node("phases"), fields.place);
     let expect = fields.node("expect").map(|node| expect(reading, node)).unwrap_or_default();
-    Some(Playbook { name, about, seed, cluster: cluster?, topics, workloads, phases, expect })
+    let mut rounds = None;
+    if let Some(node) = fields.node("rounds") {
+        if !phases.is_empty() {
+            reading.wrong(node.place, "`rounds` beside `phases`", "one of them", None);
+        }
+        rounds = rounds::rounds(reading, node, &fields).map(Box::new);
+    }
+    Some(Playbook {
+        name,
+        about,
+        seed,
+        cluster: cluster?,
+        topics,
+        workloads,
+        phases,
+        expect,
+        rounds,
+    })
+}
+
+/// The keys of a playbook. One without `rounds` needs `phases`.
+fn keys(root: &Node) -> Vec<Key> {
+    let is_rounds = |(key, value): &(Node, Node)| {
+        key.text().is_some_and(|key| plain(key) == "rounds")
+            && !matches!(value.value, Value::Nothing)
+    };
+    let has_rounds = matches!(&root.value, Value::Map(entries) if entries.iter().any(is_rounds));
+    let key = |key: &Key| match key.name {
+        "phases" if !has_rounds => Key { without: Without::Refused, ..*key },
+        _ => *key,
+    };
+    PLAYBOOK.iter().map(key).collect()
 }
 
 fn expect(reading: &mut Reading, node: &Node) -> Expect {
@@ -111,6 +144,7 @@ fn expect(reading: &mut Reading, node: &Node) -> Expect {
         recovery: fields.value(reading, "recovery", values::duration),
         bytes_moved: fields.value(reading, "bytes-moved", values::bytes),
         records: fields.value(reading, "records", values::count),
+        progress: fields.value(reading, "progress", values::duration),
     }
 }
 

@@ -52,7 +52,7 @@ fn each_mistake_has_its_place_and_all_are_reported() {
         "playbook: 1\ntopic: {}\nphases:\n  a: {last: 1s}\n  b: {lasts: 10}\n  b: {lasts: 1s}\n",
         &[
             "p.yaml:2:1: found `topic`, expected a key of a playbook: playbook, name,",
-            "p.yaml:4:7: found `last`, expected a key of a phase: lasts, steps, random; did you mean `lasts`?",
+            "p.yaml:4:7: found `last`, expected a key of a phase: lasts, steps, random, quiet, until; did you mean `lasts`?",
             "p.yaml:5:14: found `10`, expected a duration, like",
             "p.yaml:6:3: found `b` again",
         ],

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use walrus_types::NodeId;
 
-use crate::spec::{Acks, Codec, Direction, RestoreCase, Sizes, Who};
+use crate::spec::{Acks, Codec, Direction, Library, RestoreCase, Sizes, Until, Who};
 
 /// The longest duration: a year.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -174,6 +174,24 @@ pub(super) fn direction(given: &str) -> Option<Direction> {
 
 pub(super) fn restore_case(given: &str) -> Option<RestoreCase> {
     serde_json::from_value(given.trim().to_ascii_lowercase().replace([' ', '_'], "-").into()).ok()
+}
+
+pub(super) fn flag(given: &str) -> Option<bool> {
+    given.trim().to_ascii_lowercase().parse().ok()
+}
+
+pub(super) fn until(given: &str) -> Option<Until> {
+    serde_json::from_value(given.trim().to_ascii_lowercase().into()).ok()
+}
+
+pub(super) fn library(given: &str) -> Option<Library> {
+    serde_json::from_value(given.trim().to_ascii_lowercase().into()).ok()
+}
+
+/// The value of a quota: a number above 0, or bytes with a unit.
+pub(super) fn quota(given: &str) -> Option<f64> {
+    let value = bytes(given).map(|bytes| bytes as f64).or_else(|| given.trim().parse().ok());
+    value.filter(|value| value.is_finite() && *value > 0.0)
 }
 
 /// A name that Kafka allows for a topic.

@@ -9,6 +9,7 @@ use crate::{
     words::{amount, outcome, place, short, span, whole},
 };
 
+mod rounds;
 mod tables;
 mod timeline;
 
@@ -49,6 +50,7 @@ fn body(report: &Report) -> Markup {
                     @for finding in &verdict.findings { (found(finding)) }
                 }
             }
+            (rounds::section(report))
             (timeline::section(report))
             (tables::invariants_and_budgets(report))
             (tables::workloads(report))

@@ -15,7 +15,7 @@ use crate::{
 const MANY: usize = 12;
 
 /// A table with its own scroll bars if it is too wide or too long.
-fn table(name: &str, head: &[&str], rows: &Markup) -> Markup {
+pub(super) fn table(name: &str, head: &[&str], rows: &Markup) -> Markup {
     html! {
         div.scroll role="region" aria-label=(name) tabindex="0" {
             table {

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 use walrus_admin::Endpoint;
+use walrus_client::Credentials;
 use walrus_playbook::spec::Fault;
 
 use super::Act;
@@ -17,6 +18,9 @@ use crate::{
     local::how,
     node_process::NodeProcess,
 };
+
+/// The admin port of a node, and the login for it.
+type Place = (Endpoint, Credentials);
 
 /// A fault expires after this time unless it is renewed.
 const EXPIRES: Duration = Duration::from_secs(15);
@@ -53,7 +57,7 @@ pub(super) async fn inject(
             let why = "disk and clock faults need local nodes, which the runner starts";
             return Err(Error::new(Kind::Refused, fault.name(), why));
         };
-        places.push(node.admin());
+        places.push((node.admin(), node.setup.credentials.clone()));
     }
     if *fault == Fault::FailingDisk {
         return failing(act, &mut processes, &places, &wanted).await;
@@ -80,7 +84,7 @@ pub(super) async fn inject(
 async fn failing(
     act: &mut Act<'_>,
     processes: &mut [tokio::sync::MutexGuard<'_, NodeProcess>],
-    places: &[Endpoint],
+    places: &[Place],
     wanted: &Value,
 ) -> Result<(), Error> {
     let begun = set(places, wanted).await;
@@ -107,7 +111,7 @@ async fn failing(
     begun.and(served.into_iter().collect::<Result<Vec<()>, _>>().map(drop))
 }
 
-async fn set(places: &[Endpoint], wanted: &Value) -> Result<(), Error> {
+async fn set(places: &[Place], wanted: &Value) -> Result<(), Error> {
     let body = wanted.to_string();
     let asked = join_all(places.iter().map(|at| http::ask(at, "POST", "/test/fault", &body))).await;
     for answer in asked {
@@ -117,7 +121,7 @@ async fn set(places: &[Endpoint], wanted: &Value) -> Result<(), Error> {
 }
 
 /// Checks that the nodes report the fault, and describes it.
-async fn proof(fault: &Fault, places: &[Endpoint], wanted: &Value) -> Result<String, Error> {
+async fn proof(fault: &Fault, places: &[Place], wanted: &Value) -> Result<String, Error> {
     // The nodes check their disks periodically.
     sleep(Duration::from_millis(200)).await;
     let failed = |why| Error::failed("cannot read the active faults of a node", why);
@@ -130,7 +134,7 @@ async fn proof(fault: &Fault, places: &[Endpoint], wanted: &Value) -> Result<Str
                     let why =
                         format!("{section}.{name} is {}, not {value}", response[section][name]);
                     return Err(Error::failed(
-                        format_args!("the node at {at} did not inject the fault"),
+                        format_args!("the node at {} did not inject the fault", at.0),
                         why,
                     ));
                 }

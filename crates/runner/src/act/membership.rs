@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use walrus_admin::{
     cluster::ClusterStatus,
+    features::{ClusterFeatures, FinishRequest},
     plan::{Wanted, Which},
     raft::RaftStatus,
 };
@@ -15,7 +16,7 @@ use walrus_types::NodeId;
 
 use super::Act;
 use crate::{
-    admin::carry_out,
+    admin::{carry_out, repeated},
     cluster::{Cluster, Member},
     error::{Error, Kind},
     local::Node,
@@ -59,7 +60,7 @@ pub(super) async fn drain(act: &mut Act<'_>, members: &[Arc<Member>]) -> Result<
     let mut done = Ok(());
     for member in members {
         let (node, endpoints) = (member.id, endpoints.clone());
-        undos.push((node, act.run.undos.add(Undo::Undrain { endpoints, node })?));
+        undos.push((node, remember(act, Undo::Undrain { endpoints, node })?));
         let drained = act.unless_stopped(carry_out(admin, Wanted::Drain { node }, REASON)).await;
         match drained {
             Some(Ok(Some(operation))) => {
@@ -75,7 +76,9 @@ pub(super) async fn drain(act: &mut Act<'_>, members: &[Arc<Member>]) -> Result<
     }
     for (node, undo) in undos {
         carry_out(admin, Wanted::Undrain { node }, REASON).await?;
-        act.run.undos.done(undo);
+        if let Some(undo) = undo {
+            act.run.undos.done(undo);
+        }
     }
     done
 }
@@ -130,6 +133,17 @@ pub(super) async fn rollover(act: &mut Act<'_>, per_second: u32) -> Result<(), E
     }
     if rolled > 0 {
         act.took_effect(format!("{rolled} segments were sealed and replaced"));
+    }
+    Ok(())
+}
+
+/// Raises the feature level to the newest one.
+pub(super) async fn finish_upgrade(act: &Act<'_>) -> Result<(), Error> {
+    let (admin, request) = (act.run.cluster.admin()?, FinishRequest { dry_run: false });
+    let finish = async || admin.send("/v1/cluster/upgrade/finish", &request).await;
+    let ClusterFeatures { finalized, newest, .. } = repeated(finish).await?;
+    if finalized == newest {
+        act.took_effect(format!("the cluster uses feature level {finalized}"));
     }
     Ok(())
 }
@@ -195,12 +209,15 @@ pub(super) async fn retention(act: &mut Act<'_>, topic: &str, bytes: u64) -> Res
     let was = configs.into_iter().find(|config| config.name == NAME && config.is_set);
     let was = was.and_then(|config| config.value);
     let change = |value| ConfigChange { name: NAME.to_owned(), value };
-    let undo = act.run.undos.add(Undo::Config {
-        bootstrap: cluster.bootstrap.clone(),
-        topic: topic.to_owned(),
-        name: NAME.to_owned(),
-        value: was.clone(),
-    })?;
+    let undo = remember(
+        act,
+        Undo::Config {
+            bootstrap: cluster.bootstrap.clone(),
+            topic: topic.to_owned(),
+            name: NAME.to_owned(),
+            value: was.clone(),
+        },
+    )?;
     let before = starts(cluster, topic).await?;
     cluster.kafka.alter_topic(topic, &[change(Some(bytes.to_string()))], false).await?;
     let effect = async {
@@ -217,8 +234,15 @@ pub(super) async fn retention(act: &mut Act<'_>, topic: &str, bytes: u64) -> Res
     };
     act.hold_and_watch(effect).await;
     cluster.kafka.alter_topic(topic, &[change(was)], false).await?;
-    act.run.undos.done(undo);
+    if let Some(undo) = undo {
+        act.run.undos.done(undo);
+    }
     Ok(())
+}
+
+/// Saves how to undo an action. Local nodes do not need this: they end with the run.
+fn remember(act: &Act<'_>, undo: Undo) -> Result<Option<u32>, Error> {
+    act.run.cluster.place.is_none().then(|| act.run.undos.add(undo)).transpose()
 }
 
 async fn starts(cluster: &Cluster, topic: &str) -> Result<BTreeMap<i32, i64>, Error> {

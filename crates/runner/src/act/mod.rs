@@ -90,6 +90,7 @@ impl Act<'_> {
             }
             Fault::RollingRestart => process::rolling(self, members, None).await,
             Fault::Upgrade { walrusd } => process::rolling(self, members, Some(walrusd)).await,
+            Fault::FinishUpgrade => membership::finish_upgrade(self).await,
             Fault::Isolate { .. }
             | Fault::Cut
             | Fault::Delay { .. }

@@ -76,6 +76,10 @@ pub(super) async fn rolling(
         drop(processes);
         act.run.cluster.healthy(HEALTHY_MAX).await?;
     }
+    // Nodes that join later have the new version.
+    if let (Some(program), Some(place)) = (program, &act.run.cluster.place) {
+        place.lock().await.program = PathBuf::from(program);
+    }
     act.took_effect(proofs.join("; "));
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 pub mod node;
 pub mod ports;
+pub mod secured;
 mod temporary;
 
 use std::{
@@ -13,12 +14,14 @@ use std::{
 };
 
 use serde_json::Value;
+use walrus_client::Credentials;
 use walrus_playbook::spec::{BUCKET_FOLDER, Local};
 use walrus_types::NodeId;
 
 pub use self::{
     node::{Node, Setup, how, last_lines},
     ports::{Addresses, PORTS, PROXIED, Ports},
+    secured::Secured,
     temporary::TemporaryNode,
 };
 use crate::{
@@ -57,6 +60,7 @@ pub struct Place {
     pub has_hooks: bool,
     /// The URL of the nodes' bucket.
     pub bucket: Option<String>,
+    pub secured: Option<Secured>,
     config: PathBuf,
 }
 
@@ -78,8 +82,13 @@ impl Place {
             fs::create_dir_all(folder.join(name)).map_err(failed)?;
         }
         let config = folder.join("nodes/settings.yaml");
+        let mut settings = local.settings.clone();
+        if local.secured {
+            settings
+                .insert("security.super-users".into(), format!("User:{}", secured::USER).into());
+        }
         // JSON is valid YAML.
-        let text = format!("{:#}\n", nested(&local.settings)?);
+        let text = format!("{:#}\n", nested(&settings)?);
         fs::write(&config, text).map_err(failed)?;
         let bucket = local.bucket.as_ref().map(|given| match given.as_str() {
             BUCKET_FOLDER => format!("file://{}", bucket_folder(folder).display()),
@@ -87,6 +96,7 @@ impl Place {
         });
         Ok(Self {
             bucket,
+            secured: local.secured.then(|| Secured::new(&folder.join("data/tls"))).transpose()?,
             folder: folder.to_path_buf(),
             program,
             ports,
@@ -122,6 +132,7 @@ impl Place {
         if self.has_hooks {
             flags.push("--enable-test-hooks".to_owned());
         }
+        flags.extend(self.secured.iter().flat_map(|secured| secured.flags(addresses.client)));
         Setup {
             id,
             addresses,
@@ -130,7 +141,18 @@ impl Place {
             log: self.folder.join(format!("nodes/{id}.log")),
             flags,
             pids: Arc::clone(&self.pids),
+            credentials: self.credentials(),
         }
+    }
+
+    /// The login for the admin ports.
+    pub fn credentials(&self) -> Credentials {
+        self.secured.as_ref().map(|secured| secured.credentials.clone()).unwrap_or_default()
+    }
+
+    /// The address that Kafka clients use.
+    pub fn bootstrap(&self, Addresses { client, .. }: Addresses) -> String {
+        self.secured.as_ref().map_or(client, |_| secured::entrance(client)).to_string()
     }
 
     /// The peer address that other nodes use.
@@ -150,6 +172,9 @@ impl Place {
         if let Some(net) = &self.net {
             let front = SocketAddr::from((PROXIED, addresses.peer.port()));
             net.front(self.last, front, addresses.peer)?;
+        }
+        if let Some(secured) = &mut self.secured {
+            secured.open(addresses.client)?;
         }
         Ok((self.last, addresses))
     }

@@ -12,7 +12,7 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::sleep;
 use walrus_admin::{Endpoint, cluster::SelfStatus};
-use walrus_client::Client;
+use walrus_client::{Client, Credentials};
 use walrus_types::NodeId;
 
 use super::ports::Addresses;
@@ -46,6 +46,8 @@ pub struct Setup {
     pub flags: Vec<String>,
     /// Process IDs of all nodes.
     pub pids: Pids,
+    /// The login for its admin port.
+    pub credentials: Credentials,
 }
 
 /// A node, and its process while it runs.
@@ -108,7 +110,8 @@ impl Node {
     pub async fn ready(&mut self) -> Result<(), Error> {
         let id = self.setup.id;
         let admin = self.admin();
-        let client = Client::new(vec![admin.clone()], Duration::from_secs(2));
+        let client = Client::new(vec![admin.clone()], Duration::from_secs(2))
+            .with_credentials(self.setup.credentials.clone());
         let began = Instant::now();
         while began.elapsed() < TIMEOUT {
             if let Some(status) = self.has_ended() {

@@ -57,6 +57,9 @@ impl Plan {
             let reason = format!("the simulator supports at most {PARTITIONS_MAX}");
             missing.push(format!("{partitions} partitions: {reason}"));
         }
+        if playbook.rounds.is_some() {
+            missing.push("rounds: their features need real nodes".to_owned());
+        }
         playbook.workloads.retain(|workload| {
             let reason = no_load(&workload.does, &playbook.topics);
             what.extend(reason.map(|reason| format!("workload {}: {reason}", workload.name)));
@@ -116,6 +119,9 @@ fn keep_playable(phase: &mut Phase, what: &mut BTreeSet<String>) {
         random.any_of.retain(keep);
     }
     phase.random.take_if(|random| random.any_of.is_empty());
+    if std::mem::take(&mut phase.quiet) | phase.until.take().is_some() {
+        what.insert(format!("phase {}: `quiet` and `until` are not simulated", phase.name));
+    }
 }
 
 /// Why a workload cannot be simulated.
@@ -126,6 +132,13 @@ fn no_load(does: &Does, topics: &[Topic]) -> Option<&'static str> {
             if !has(topic) =>
         {
             Some("its topic is not one of the playbook's")
+        }
+        _ if does.library().is_some() => Some("client libraries are not simulated"),
+        Does::Produce(Produce { keys: Some(_), .. }) => Some("keys are not simulated"),
+        Does::Produce(Produce { transactions: Some(_), .. })
+        | Does::Consume(Consume { copy: Some(_), .. }) => Some("transactions are not simulated"),
+        Does::Consume(Consume { lag: Some(_), .. } | Consume { reread: Some(_), .. }) => {
+            Some("simulated consumers read each record once, without a lag")
         }
         Does::Produce(Produce { acks: Acks::Idempotent, .. }) => None,
         Does::Produce(_) => Some("simulated producers are idempotent, with acks=all"),
@@ -154,7 +167,9 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         | Fault::Rollover { .. }
         | Fault::TransferController
         | Fault::MoveLeaders { .. } => None,
-        Fault::Upgrade { .. } => Some("all simulated nodes have the same version"),
+        Fault::Upgrade { .. } | Fault::FinishUpgrade => {
+            Some("all simulated nodes have the same version")
+        }
         Fault::Throttle { .. } => Some("bandwidth is not simulated"),
         Fault::FullDisk => Some("full disks are not simulated"),
         Fault::Clock { .. } => Some("wall clocks are not simulated"),

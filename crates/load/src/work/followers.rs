@@ -1,0 +1,46 @@
+//! Counts the records that a consumer with `client.rack` fetches from followers, by the statistics
+//! of librdkafka.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use rdkafka::consumer::ConsumerContext;
+use rdkafka::{ClientConfig, ClientContext, Statistics};
+use walrus_playbook::counts;
+
+use super::shared::Work;
+
+/// Turns the statistics on if the consumer has a rack.
+pub(super) fn watch(config: &mut ClientConfig) {
+    if config.get("client.rack").is_some() {
+        config.set("statistics.interval.ms", "500");
+    }
+}
+
+/// Receives the statistics of one consumer.
+pub(super) struct Followers {
+    work: Arc<Work>,
+    /// Records of each partition at the last statistics, if they came from a follower then.
+    fetched: Mutex<BTreeMap<i32, u64>>,
+}
+
+impl Followers {
+    pub(super) fn new(work: &Arc<Work>) -> Self {
+        Self { work: Arc::clone(work), fetched: Mutex::default() }
+    }
+}
+
+impl ClientContext for Followers {
+    fn stats(&self, statistics: Statistics) {
+        let partitions = statistics.topics.into_values().flat_map(|topic| topic.partitions);
+        let at_followers = partitions
+            .filter(|(_, one)| one.leader >= 0 && one.broker >= 0 && one.broker != one.leader);
+        let now: BTreeMap<i32, u64> = at_followers.map(|(at, one)| (at, one.rxmsgs)).collect();
+        let mut known = self.fetched.lock().expect("nothing panics with the counts in hand");
+        let more = now.iter().filter_map(|(at, records)| records.checked_sub(*known.get(at)?));
+        self.work.tally.count(counts::FOLLOWER_READS, more.sum());
+        *known = now;
+    }
+}
+
+impl ConsumerContext for Followers {}

@@ -1,0 +1,178 @@
+//! Runs the rounds of a playbook, each as a run of its own in a subfolder. The run log of the whole
+//! has the entries of all of them.
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use tokio::sync::watch;
+use walrus_playbook::{
+    parse,
+    rounds::{Draws, Proof, Round, Rounds},
+    run::{Begun, How, RunEntry},
+    verdict::Outcome,
+};
+
+use crate::{
+    error::{Error, Kind},
+    judge,
+    log::{Log, now_ms},
+    programs,
+    run::{Done, Options, folder, single, write_json},
+};
+
+/// The playbook of a round, in its folder.
+const PLAYBOOK: &str = "playbook.yaml";
+
+/// Runs rounds while another one fits into the time, and at least one.
+pub(crate) async fn run(
+    options: &Options,
+    rounds: &Rounds,
+    stop: &watch::Sender<bool>,
+) -> Result<Done, Error> {
+    let report = folder(&options.report)?;
+    write_json(&report.join(walrus_report::PLAYBOOK), &options.playbook)?;
+    let mut whole = Whole::new(options, Log::create(&report.join(walrus_report::RUN_LOG))?);
+    let rounds = &mut rounds.clone();
+    for note in programs::fit(rounds) {
+        options.view.note(&note);
+        whole.log.note(note);
+    }
+    let (mut proof, mut how) = (Proof::new(rounds), How::Finished);
+    for round in Draws::new(rounds, options.seed) {
+        if round.number > 1 && whole.log.began().elapsed() + round.lasts() > rounds.lasts {
+            break;
+        }
+        options.view.note(&format!("\nround {}: {}", round.number, round.words()));
+        let text = round.text(&options.playbook);
+        let done = match one(options, (&round, &text), &report, stop).await {
+            Ok(done) => done,
+            Err(why) if round.number == 1 => return Err(why),
+            Err(why) => {
+                let is_stopped = why.kind == Kind::Interrupted;
+                how = if is_stopped { How::Stopped } else { How::Broken(why.to_string()) };
+                break;
+            }
+        };
+        let log: Vec<RunEntry> = judge::entries(&done.report)?.collect();
+        options.view.note(&result(round.number, &done, &text));
+        proof.add(&round, (&done.verdict, &log), (done.report.display().to_string(), text));
+        whole.add(round.number, log);
+        // For the report of a run that is killed.
+        write_json(&report.join(walrus_report::VERDICT), &proof.verdict(None))?;
+        if done.was_stopped || *stop.borrow() {
+            how = How::Stopped;
+            break;
+        }
+    }
+    let (verdict, was_stopped) = (proof.verdict(Some(&how)), how == How::Stopped);
+    whole.log.write(&RunEntry::Over { t: whole.log.now(), how });
+    write_json(&report.join(walrus_report::VERDICT), &verdict)?;
+    let page = judge::report(&report)?.text;
+    Ok(Done { verdict, page, was_stopped, report })
+}
+
+/// Runs a round from its file, as a user who repeats it does.
+async fn one(
+    whole: &Options,
+    (round, text): (&Round<'_>, &str),
+    folder: &Path,
+    stop: &watch::Sender<bool>,
+) -> Result<Done, Error> {
+    let report = folder.join(format!("round-{:03}", round.number));
+    let path = report.join(PLAYBOOK);
+    let what = format!("cannot write {}", path.display());
+    let written = fs::create_dir_all(&report).and_then(|()| fs::write(&path, text));
+    written.map_err(|why| Error::failed(what, why))?;
+    let playbook = parse::load(&path, &parse::Variables::new()).map_err(|mistakes| {
+        let what = format!("the features of round {} do not fit together", round.number);
+        Error::new(Kind::Usage, what, mistakes).next("keep them apart with `not-with`")
+    })?;
+    let options =
+        Options { playbook, seed: round.seed, again: again(&report), report, ..whole.clone() };
+    // A round that fails stops only itself.
+    let (own, mut stopped) = (watch::Sender::new(false), stop.subscribe());
+    let forward = async {
+        // Cannot fail: the caller has the sender.
+        drop(stopped.wait_for(|stop| *stop).await);
+        own.send_replace(true);
+        std::future::pending().await
+    };
+    tokio::select! {
+        done = Box::pin(single(options, own.clone())) => done,
+        never = forward => never,
+    }
+}
+
+fn again(folder: &Path) -> String {
+    format!("walrusctl playbook run {}", folder.join(PLAYBOOK).display())
+}
+
+/// The verdict on a round, and its playbook if it has failed.
+fn result(number: u32, Done { verdict, report, .. }: &Done, playbook: &str) -> String {
+    let findings: String = verdict.findings.iter().map(|one| format!("\n  {}", one.what)).collect();
+    match verdict.outcome {
+        Outcome::Pass => format!("round {number} has passed"),
+        Outcome::NotProven => format!("round {number} is not proven:{findings}"),
+        Outcome::Fail => {
+            format!("round {number} has failed:{findings}\n\n# {}\n{playbook}", again(report))
+        }
+    }
+}
+
+/// The run log of all rounds.
+#[derive(Debug)]
+struct Whole {
+    log: Log,
+    /// The line that describes the run, which is written when the versions of the nodes are known.
+    begun: Option<Begun>,
+    at_ms: i64,
+    /// The numbers of actions that earlier rounds have used.
+    actions: u32,
+    /// The counts of earlier rounds.
+    counts: BTreeMap<String, u64>,
+}
+
+impl Whole {
+    fn new(options: &Options, log: Log) -> Self {
+        let at_ms = now_ms();
+        let begun = Begun {
+            at_ms,
+            run: at_ms.unsigned_abs(),
+            seed: options.seed,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            nodes: BTreeMap::new(),
+            again: options.again.clone(),
+            playbook: options.playbook.clone(),
+        };
+        Self { log, begun: Some(begun), at_ms, actions: 0, counts: BTreeMap::new() }
+    }
+
+    fn add(&mut self, number: u32, entries: Vec<RunEntry>) {
+        let (mut later_ms, actions, before) = (0, self.actions, self.counts.clone());
+        for entry in entries {
+            let entry = match entry.later(later_ms, actions) {
+                RunEntry::Begun(round) => {
+                    later_ms = u64::try_from(round.at_ms - self.at_ms).unwrap_or(0);
+                    let Some(begun) = self.begun.take() else { continue };
+                    RunEntry::Begun(Box::new(Begun { nodes: round.nodes, ..begun }))
+                }
+                RunEntry::Over { .. } => continue,
+                RunEntry::Phase { t, name } => {
+                    RunEntry::Phase { t, name: format!("round {number}: {name}") }
+                }
+                RunEntry::Reached { t, counts } => {
+                    for (name, count) in counts {
+                        let count = count + before.get(&name).unwrap_or(&0);
+                        self.counts.insert(name, count);
+                    }
+                    RunEntry::Reached { t, counts: self.counts.clone() }
+                }
+                entry @ RunEntry::Began { id, .. } => {
+                    self.actions = self.actions.max(id);
+                    entry
+                }
+                entry => entry,
+            };
+            self.log.write(&entry);
+        }
+    }
+}
