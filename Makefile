@@ -91,7 +91,7 @@ soak-tests: ## Run the playbooks: load, faults and a verdict, about 45 minutes
 soak-test-long: ## Run the mixed soak for SOAK_LONG_DURATION_SEC seconds
 	$(call PLAY,soak,--set duration=$(SOAK_LONG_DURATION_SEC)s)
 
-all-tests: test soak-tests ## Run all tests and all playbooks but the one of 8 hours
+all-tests: test soak-tests ## Run all tests and the playbooks of soak-tests
 
 cluster-bootstrap: ## Build the image, start the nodes and wait until the cluster is healthy
 	$(COMPOSE) build node1

@@ -44,6 +44,8 @@ phases:
   new version:
     lasts: 30s
     steps:
+      - at: 0s
+        finish-upgrade:
       - at: 10s
         kill: random
         for: 5s

@@ -1,0 +1,224 @@
+# yaml-language-server: $schema=schema.json
+#
+# Features that hold alone may fail together. Each round starts a new cluster with about half of the
+# features, and lets about half of the events happen to it. The features meet in the topic orders.
+#
+#   walrusctl playbook run playbooks/everything.yaml --for 2h
+#
+# A new feature is one more entry of `features`.
+
+playbook: 1
+about: Random combinations of all features lose no record and stop no client, whatever happens
+
+cluster:
+  racks: [a, b, c]
+  settings:
+    storage.wal-ring-bytes: 64MiB
+    segments.check-ms: 500
+    groups.offsets-partitions: 3
+    groups.initial-delay-ms: 0
+    groups.consumer-session-ms: 10000
+    groups.consumer-heartbeat-ms: 1000
+    transactions.partitions: 3
+
+topics:
+  orders: {partitions: 3, replication-factor: 3}
+
+workloads:
+  writers: {produce: orders, rate: 20/s, keys: 900}
+  readers:
+    consume: orders
+    # As in most applications: after a truncation the client moves by itself. It checks its
+    # position when its metadata changes.
+    client-config: &consumer
+      auto.offset.reset: earliest
+      topic.metadata.refresh.interval.ms: 7000
+
+expect:
+  progress: 1m
+  recovery: 2m
+
+rounds:
+  lasts: 10m
+
+  features:
+    transactions:
+      workloads:
+        transactors:
+          produce: orders
+          rate: 15/s
+          keys: 900
+          transaction: 400ms
+          aborts: 30%
+          client-config: {transaction.timeout.ms: 10000}
+        uncommitted-readers:
+          consume: orders
+          client-config: {<<: *consumer, isolation.level: read_uncommitted}
+      shown-by:
+        - committed transactions of transactors
+        - aborted transactions of transactors
+        - reads of readers
+
+    dying producers:
+      workloads:
+        dying:
+          produce: orders
+          rate: 10/s
+          keys: 900
+          transaction: 400ms
+          deaths: 34%
+          client-config: {transaction.timeout.ms: 5000}
+      shown-by: deaths of dying
+
+    exactly-once copies:
+      topics:
+        copies: {partitions: 3, replication-factor: 3}
+      workloads:
+        copiers:
+          consume: orders
+          group: copiers
+          clients: 2
+          copy-to: copies
+          aborts: 15%
+          deaths: 5%
+          client-config: &member
+            <<: *consumer
+            session.timeout.ms: 10000
+            heartbeat.interval.ms: 1000
+            transaction.timeout.ms: 10000
+        copy-readers: {consume: copies, client-config: *consumer}
+      shown-by: [committed transactions of copiers, reads of copy-readers]
+
+    compaction:
+      topics:
+        orders:
+          config:
+            cleanup.policy: compact
+            segment.ms: 2000
+            min.cleanable.dirty.ratio: 0.01
+            delete.retention.ms: 10000
+      workloads:
+        writers: {tombstones: 20%}
+        rereaders: &rereaders {consume: orders, reread: 3s, client-config: *consumer}
+      shown-by: [compactions, tombstones of readers]
+
+    tiering:
+      not-with: compaction
+      cluster:
+        bucket: folder
+        settings: {bucket.cache-bytes: 128MiB}
+      topics:
+        orders:
+          config: {remote.storage.enable: true, local.retention.ms: 1, segment.ms: 2000}
+      workloads:
+        rereaders: *rereaders
+      shown-by: reads that waited for the bucket
+
+    client.rack:
+      workloads:
+        readers: &rack {client-config: {client.rack: c}}
+        laggards: *rack
+        copiers: *rack
+        classic-members: *rack
+        consumer-members: *rack
+        java-member: *rack
+        franz-go-member: *rack
+        rack-readers:
+          consume: orders
+          client-config: {<<: *consumer, client.rack: b}
+      shown-by: reads from followers of rack-readers
+
+    classic groups:
+      workloads:
+        classic-members:
+          {consume: orders, group: classic, clients: 2, churn: 9s, client-config: *member}
+      shown-by: commits of classic-members
+
+    consumer protocol:
+      workloads:
+        consumer-members:
+          consume: orders
+          group: consumer
+          clients: 2
+          churn: 9s
+          client-config: {<<: *consumer, group.protocol: consumer}
+      shown-by: commits of consumer-members
+
+    no idempotence:
+      workloads:
+        plain-writers: {produce: orders, rate: 10/s, keys: 900, acks: all, compression: lz4}
+      shown-by: acknowledgements of plain-writers
+
+    quotas:
+      cluster:
+        quotas:
+          limited: {producer_byte_rate: 1800, consumer_byte_rate: 32KiB}
+      topics:
+        # With one partition the producer is always throttled, and keeps up by larger batches.
+        metered: {replication-factor: 3}
+      workloads:
+        limited-writers:
+          {produce: metered, rate: 20/s, value-size: 32, client-config: {client.id: limited}}
+        limited-readers:
+          {consume: orders, client-config: {<<: *consumer, client.id: limited}}
+      shown-by: throttled requests
+
+    TLS and logins:
+      cluster: {secured: true}
+      workloads:
+        # Each pass has new connections.
+        rereaders: *rereaders
+      shown-by: logins
+
+    lag:
+      workloads:
+        laggards: {consume: orders, lag: 7s, client-config: *consumer}
+      shown-by: late reads of laggards
+
+    quiet:
+      quiet: 3s
+      shown-by: withheld records of writers
+
+    # These two are left out unless their programs are installed: tests/playbooks/libraries.
+    Java:
+      workloads:
+        java-writer: {produce: orders, library: java, rate: 10/s, keys: 900}
+        java-member:
+          consume: orders
+          library: java
+          group: java
+          churn: 30s
+          client-config: &other
+            metadata.max.age.ms: 7000
+            session.timeout.ms: 10000
+            heartbeat.interval.ms: 1000
+      shown-by: [acknowledgements of java-writer, commits of java-member]
+
+    franz-go:
+      workloads:
+        franz-go-writer: {produce: orders, library: franz-go, rate: 10/s, keys: 900}
+        franz-go-member:
+          {consume: orders, library: franz-go, group: franz-go, churn: 9s, client-config: *other}
+      shown-by: [acknowledgements of franz-go-writer, commits of franz-go-member]
+
+  settings:
+    tiny segments:
+      topics:
+        orders: {config: {segment.bytes: 4096, segment.ms: 2000}}
+    leaders rotate:
+      topics:
+        orders: {config: {walrus.rollover.leader: rotate}}
+    leaders stay:
+      not-with: leaders rotate
+      topics:
+        orders: {config: {walrus.rollover.leader: keep}}
+
+  events:
+    kill: {kill: leader of orders/0, for: 3s}
+    pause: {pause: leader of orders/1, for: 4s}
+    drain: {drain: leader of orders/2, for: 3s}
+    roll: {rollover: 100/s}
+    rolling restart: {rolling-restart: all}
+    join: {join: }
+    removal: {replace: node 1}
+    full disk: {full-disk: leader of orders/0, for: 4s}
