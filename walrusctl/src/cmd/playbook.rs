@@ -83,7 +83,12 @@ pub(crate) fn run(verb: &Playbook, console: &Console) -> Result<(), Failure> {
             validated(Validation { items: files.iter().map(check).collect() }, console)
         }
         Playbook::Explain(chosen) => {
-            let playbook = read(chosen, console)?;
+            let mut playbook = read(chosen, console)?;
+            // The rounds of a seed depend on the features that are left.
+            let rounds = playbook.rounds.as_deref_mut();
+            for skipped in rounds.map(walrus_runner::programs::fit).unwrap_or_default() {
+                console.note(skipped);
+            }
             let given = chosen.seed.or(playbook.seed);
             let explained =
                 Explained::new(playbook, given.unwrap_or_else(draw_seed), given.is_none());

@@ -37,7 +37,10 @@ impl Copier {
         number: u32,
     ) -> Result<Option<Self>> {
         let producing = Producing { idempotence: true, ..Producing::default() };
-        let config = work.cluster.with(&consume.client_config).producer(&producing)?;
+        let mut config = work.cluster.with(&consume.client_config).producer(&producing)?;
+        // If the group's coordinator was away, `send_offsets_to_transaction` of librdkafka 2.12 may
+        // ignore its timeout. It looks for the coordinator again only when a connection changes.
+        config.set("connections.max.idle.ms", "5000");
         let mut transactor = Transactor::new(work, config, copy.transactions, number);
         let Some(partitions) = work.partitions(&copy.topic)? else { return Ok(None) };
         let Some(writer) = transactor.writer((&copy.topic, partitions))? else { return Ok(None) };
