@@ -35,7 +35,7 @@ workloads:
       topic.metadata.refresh.interval.ms: 7000
 
 expect:
-  progress: 1m
+  progress: 90s
   recovery: 2m
 
 rounds:

@@ -25,7 +25,7 @@ const TRANSCRIPTS: &[(&[u8], &str)] = &[
     (
         b"\xef\xbb\xbfplaybook: 1\r\nphases:\r\n  one:\r\n    last: 1m\r\n",
         "\
-p.yaml:4:5: found `last`, expected a key of a phase: lasts, steps, random; did you mean `lasts`?
+p.yaml:4:5: found `last`, expected a key of a phase: lasts, steps, random, quiet, until; did you mean `lasts`?
 ! walrusctl: the playbook is not valid: 1 mistake
 = 1
 ",

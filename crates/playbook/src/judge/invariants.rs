@@ -87,9 +87,14 @@ const RULES: [Rule; 12] = [
         what: "compaction keeps the newest record of each key, and no deleted key comes back",
         broken_by: &[Kind::Resurrected],
         exercised: |seen| seen.keys,
-        wanted: |does| matches!(does, Does::Produce(load) if load.keys.is_some_and(|keys| keys.tombstones_per_million > 0)),
+        wanted: deletes_keys,
     },
 ];
+
+fn deletes_keys(does: &Does) -> bool {
+    let Does::Produce(load) = does else { return false };
+    load.keys.is_some_and(|keys| keys.tombstones_per_million > 0)
+}
 
 fn promises(does: &Does, acks: &[Acks]) -> bool {
     matches!(does, Does::Produce(load) if acks.contains(&load.acks))

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+pub(super) use crate::language::plain;
+
 /// Mistakes that a message lists. The others are only counted.
 const SHOWN_MAX: usize = 20;
 
@@ -59,12 +61,6 @@ pub(super) fn nearest<'w>(given: &str, words: impl IntoIterator<Item = &'w str>)
     let given = plain(given);
     let near = words.into_iter().map(|word| (distance(&plain(word), &given), word)).min()?;
     (near.0 <= 1 + given.len() / 4 && near.0 < given.len()).then(|| near.1.to_owned())
-}
-
-/// Normalizes a key: `replication_factor` and `replicationFactor` are the same.
-pub(crate) fn plain(key: &str) -> String {
-    let kept = key.chars().filter(|one| !matches!(one, '-' | '_' | ' '));
-    kept.flat_map(char::to_lowercase).collect()
 }
 
 /// Levenshtein distance.

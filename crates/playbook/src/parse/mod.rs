@@ -24,11 +24,10 @@ use self::{
     tree::{Node, Value},
 };
 use crate::{
-    language::{EXPECT, Key, PLAYBOOK, VERSION, Without},
+    language::{EXPECT, Key, PLAYBOOK, VERSION, Without, plain},
     spec::{Expect, Playbook},
 };
 
-pub(crate) use self::mistake::plain;
 pub use self::mistake::{Mistake, Mistakes};
 
 /// Variables from the command line, by name.

@@ -6,8 +6,7 @@ use serde_yaml::{Mapping, Value};
 
 use super::{Event, Round};
 use crate::{
-    language::{VERSION, WORKLOADS},
-    parse::plain,
+    language::{VERSION, WORKLOADS, plain},
     spec::Playbook,
 };
 
