@@ -1,18 +1,30 @@
 //! The status of deletions names the users of a pruned segment, and lists failed deletions.
+//! Deleted batches leave the write-ahead log too.
 
 #![expect(clippy::unwrap_used, reason = "what fails in a test's helper fails the test")]
 
 #[expect(dead_code, reason = "other tests use the rest")]
 mod store_support;
 
-use std::{fs, sync::Arc};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
-use store_support::{config, fill, id, log_path, open, open_with, partition};
+use store_support::{
+    append, batch_of, config, fill, id, log_path, open, open_with, partition, read_all,
+};
 use walrus_storage::{
     segment::{HOLDERS_MAX, HeldFor, Purpose, Segment},
     store::{DeletionStats, PrunedHeld, Removal, Store, StoreConfig},
+    wal::WalConfig,
 };
-use walrus_types::Offset;
+use walrus_types::{
+    Offset,
+    batch::{self, BatchHeader},
+};
 
 /// Seals the segment, waits until all of it is in its file, and returns its length.
 fn sealed(store: &Store, segment: &Arc<Segment>) -> u64 {
@@ -139,4 +151,47 @@ fn a_failed_deletion_is_listed_until_it_succeeds() {
     store.prune(id(0, 0, 1)).unwrap();
     assert!(store.stats().deletions.leftovers.is_empty());
     assert_eq!(store.stats().deletions.freed_segments, 0, "there was nothing to free");
+}
+
+/// The files of the write-ahead log that have `value`.
+fn files_with(dir: &Path, value: &[u8]) -> Vec<PathBuf> {
+    let files = fs::read_dir(dir.join("wal")).unwrap().map(|entry| entry.unwrap().path());
+    let has = |bytes: Vec<u8>| bytes.windows(value.len()).any(|window| window == value);
+    files.filter(|path| fs::read(path).is_ok_and(has)).collect()
+}
+
+#[test]
+fn deleted_batches_leave_the_write_ahead_log_and_the_others_survive_a_crash() {
+    const SECRET: &[u8] = b"born-1970-01-01";
+    let wal = WalConfig { file_bytes: 64 << 10, ..config().wal };
+    let config = StoreConfig { wal, checkpoint_bytes: 64 << 10, ..config() };
+    // One group; several files; more than the ring. Then the process may end before it erases.
+    for (batches, restarts) in [(1, false), (20, false), (90, false), (20, true)] {
+        let dir = tempfile::tempdir().unwrap();
+        let (mut store, _) = open_with(dir.path(), config);
+        let (gone, stays) = (id(0, 0, 1), id(1, 0, 1));
+        let mut kept = fill(&store.segment(stays), 2);
+        for base in 0..batches {
+            let header = BatchHeader::parse(&batch_of(gone, base, 1, 0, 0)).unwrap();
+            let value = SECRET.repeat(1 + usize::try_from(base % 7).unwrap() * 100);
+            append(&store.segment(gone), batch::build(&header, &value).into());
+        }
+        assert!(!files_with(dir.path(), SECRET).is_empty());
+        store.prune(gone).unwrap();
+        if restarts {
+            store.close().unwrap();
+            store = open_with(dir.path(), config).0;
+            store.erase_wal();
+        }
+        let began = Instant::now();
+        while let [file, ..] = &files_with(dir.path(), SECRET)[..] {
+            assert!(began.elapsed().as_secs() < 60, "{batches} batches: {}", file.display());
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        kept.extend(fill(&store.segment(stays), 2));
+        drop(store);
+        let (store, opened) = open_with(dir.path(), config);
+        assert!(opened.wal.damage.is_empty() && opened.damage.is_empty(), "{opened:?}");
+        assert_eq!(read_all(&store.segment(stays), Offset(0), 1 << 20), kept.concat());
+    }
 }

@@ -1,6 +1,6 @@
 //! A seeded simulation of the WAL on a disk that fails.
 //!
-//! Each seed is one history of a log: appends, releases, steps of the driver in any order, failed
+//! Each seed is one history of a log: appends, releases, erasures, steps of the driver in any order, failed
 //! writes and flushes, a full disk, kills, power cuts, power cuts during recovery, and damage.
 //! After every restart the [`Model`] checks the replay.
 //!
@@ -46,6 +46,8 @@ const STEPS: [WalStep; 9] = [
 /// The history of one log.
 struct Life {
     random: Chance,
+    /// Apart from `random`, so that a seed takes the same other steps with and without erasures.
+    erasures: Chance,
     disk: SimDisk,
     config: WalConfig,
     model: Model,
@@ -71,7 +73,18 @@ impl Life {
         };
         let full_disk = random.one_in(10);
         let model = Model::default();
-        Self { random, disk, config, model, wal: None, name_next: 0, full_disk, loud: false }
+        let erasures = Chance::seeded(seed);
+        Self {
+            random,
+            erasures,
+            disk,
+            config,
+            model,
+            wal: None,
+            name_next: 0,
+            full_disk,
+            loud: false,
+        }
     }
 
     fn say(&self, what: impl FnOnce() -> String) {
@@ -125,6 +138,9 @@ impl Life {
     }
 
     fn act(&mut self) {
+        if self.erasures.one_in(4) {
+            self.erase();
+        }
         match self.random.below(5 + STEPS.len() as u64) {
             0..=3 => self.append(),
             4 => self.release(),
@@ -139,6 +155,14 @@ impl Life {
             }
         }
         self.model.check_order();
+    }
+
+    fn erase(&mut self) {
+        if self.erasures.one_in(8) {
+            self.wal.as_ref().unwrap().0.erase();
+        }
+        let done = self.driver().erase();
+        self.say(|| format!("erase {done}"));
     }
 
     fn driver(&mut self) -> &mut WalDriver {
@@ -301,6 +325,8 @@ const PLANTED: &[(&str, u64)] = &[
     ("tail-not-cut", 5000),
     ("cut-at-later-group", 1000),
     ("unsure-trusted", 5000),
+    ("unreleased-erased", 1000),
+    ("first-header-erased", 5000),
 ];
 
 /// Each bug runs in its own process, with the test below.

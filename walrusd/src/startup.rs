@@ -297,6 +297,7 @@ async fn open_store(
     let opened = tasks::spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
     let (store, opened) = opened.context("cannot open the log")?;
     log_opened(&opened);
+    store.erase_wal();
     Ok((store, opened.wal.backend))
 }
 

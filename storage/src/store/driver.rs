@@ -68,6 +68,11 @@ impl StoreDriver {
         self.wal.0.take(step)
     }
 
+    /// Erases a few pages of the WAL after a deletion; returns whether it could.
+    pub fn erase_wal(&mut self) -> bool {
+        self.wal.0.erase()
+    }
+
     /// Writes everything that is durable in the WAL to the segment files.
     ///
     /// # Errors

@@ -97,6 +97,12 @@ impl Store {
         removed
     }
 
+    /// Erases in the background what the write-ahead log has so far. Every deletion does that; call
+    /// it after a start, because the last process may have ended before it was done.
+    pub fn erase_wal(&self) {
+        self.shared().wal.erase();
+    }
+
     /// The number and size of the log files of pruned segments. May wait for the disk.
     ///
     /// # Errors
@@ -177,17 +183,30 @@ impl Shared {
         self.deletions.pruned(pruned(&segments, logs));
     }
 
-    /// Records the deletion in the WAL, so that a replay does not create the files again.
+    /// Records the deletion in the WAL, so that a replay does not create the files again, and
+    /// has the deleted batches erased there.
     fn record(self: &Arc<Self>, what: Removal) -> Result<(), RemoveError> {
-        let shared = Arc::clone(self);
-        let done: Done = Box::new(move |result| {
-            if let Ok(lsn) = result {
-                shared.progress.durable_up_to(lsn);
-            }
-        });
+        let done = self.on_logged(|shared| shared.wal.erase());
         self.direct.log_removal(what.entry(), done, what).map_err(|refused| match refused {
             AppendRefused::Full | AppendRefused::TooLarge { .. } => RemoveError::Busy,
             AppendRefused::Failed(failed) => RemoveError::Failed(failed.into()),
+        })
+    }
+
+    /// Appends a mark, so that the next checkpoint releases all groups before it.
+    pub(super) fn advance_wal(self: &Arc<Self>) {
+        // The entries of a full queue do the same, and a WAL that has stopped has reported it.
+        let _queued = self.direct.log(entry::mark(), self.on_logged(|_| {}));
+    }
+
+    /// The `done` of an entry that nobody waits for.
+    fn on_logged(self: &Arc<Self>, then: fn(&Self)) -> Done {
+        let shared = Arc::clone(self);
+        Box::new(move |result| {
+            if let Ok(lsn) = result {
+                shared.progress.durable_up_to(lsn);
+                then(&shared);
+            }
         })
     }
 

@@ -174,6 +174,11 @@ impl Schedule {
             writer.flush(Flush::Large)?;
         }
         self.note(writer);
+        if self.unsynced_since.is_none() && shared.wal.erasure_waits() {
+            // A quiet store would write no further group, and take no checkpoint.
+            shared.advance_wal();
+            self.unsynced_since = Some(Instant::now());
+        }
         refresh_reserve(&shared);
         let due =
             writer.is_checkpoint_full() || aged(self.unsynced_since, config.checkpoint_age_ms);

@@ -33,6 +33,8 @@ struct Flight {
     file: u32,
     at: u64,
     bytes: u64,
+    /// The group records those below as released.
+    released: Lsn,
     dones: Vec<Done>,
     begun: Instant,
 }
@@ -180,6 +182,7 @@ impl Driver {
             file: begun.file,
             at: begun.at,
             bytes: plan.bytes,
+            released: header.released,
             dones,
             begun: Instant::now(),
         };
@@ -193,6 +196,7 @@ impl Driver {
                 done(Ok(lsn));
             }
         }
+        self.shared.eraser.writing(lsn, begun.file, begun.at..begun.at + plan.bytes);
         let started = self.writer.submit(lsn.0, begun.file as usize, buffer, bytes, begun.at);
         if let Err(source) = started {
             self.write_failed(lsn, source);
@@ -234,6 +238,7 @@ impl Driver {
                 seen.stats.flush.record(flight.begun.elapsed());
             }
             self.show();
+            self.shared.eraser.durable(flight.released);
             self.shared.take(&mut self.waiting);
             self.last_group = (flight.dones.len(), self.waiting.len(), flight.begun.elapsed());
             for done in flight.dones {

@@ -19,7 +19,7 @@ use super::{
     ring::{Shape, path_of},
     shared::{Entries, Shared},
 };
-use crate::disk::Disk;
+use crate::disk::{ALIGN_BYTES, Disk};
 
 /// A write-ahead log: an entry whose `done` was called with success survives a crash.
 ///
@@ -38,6 +38,7 @@ struct Inner {
 struct Threads {
     writer: Option<JoinHandle<()>>,
     filler: Option<JoinHandle<()>>,
+    eraser: Option<JoinHandle<()>>,
 }
 
 impl Wal {
@@ -70,7 +71,9 @@ impl Wal {
             let work = move || fill::run(&*disk, &folder, &shape, &shared);
             filler = Some(spawn(dir, "wal-fill", work)?);
         }
-        let threads = Threads { writer: Some(writer), filler };
+        let of_eraser = Arc::clone(&shared);
+        let eraser = spawn(dir, "wal-erase", move || of_eraser.eraser.run())?;
+        let threads = Threads { writer: Some(writer), filler, eraser: Some(eraser) };
         Ok((Self { inner: Arc::new(Inner { shared, threads: Mutex::new(threads) }) }, report))
     }
 
@@ -128,6 +131,17 @@ impl Wal {
         self.inner.shared.release(below);
     }
 
+    /// Overwrites all groups so far with zeros, in the background, once they are released and two
+    /// later groups record that. The request ends with the process.
+    pub fn erase(&self) {
+        self.inner.shared.eraser.request();
+    }
+
+    /// Whether an erasure needs more groups to be written and released.
+    pub(crate) fn erasure_waits(&self) -> bool {
+        self.inner.shared.eraser.waits()
+    }
+
     /// The log's counters.
     #[must_use]
     pub fn stats(&self) -> WalStats {
@@ -161,8 +175,9 @@ impl Inner {
     fn close(&self) {
         self.shared.close();
         self.shared.filler.stop();
-        let Threads { writer, filler } = std::mem::take(&mut *self.threads.lock());
-        for ended in [writer, filler].into_iter().flatten() {
+        self.shared.eraser.stop();
+        let Threads { writer, filler, eraser } = std::mem::take(&mut *self.threads.lock());
+        for ended in [writer, filler, eraser].into_iter().flatten() {
             join(ended);
         }
     }
@@ -259,6 +274,11 @@ impl WalDriver {
             }
             WalStep::Mark => self.driver.begin_mark(),
         }
+    }
+
+    /// Erases a few pages for [`Wal::erase`]; returns whether that was possible.
+    pub fn erase(&mut self) -> bool {
+        self.shared.eraser.erase_next(3 * ALIGN_BYTES as u64).unwrap_or(false)
     }
 }
 

@@ -10,11 +10,12 @@
 //! An entry is a kind, a short head and a body. The WAL does not interpret them.
 //!
 //! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
-//! restart.
+//! restart. `erase.rs` overwrites released groups on request.
 
 mod config;
 mod core;
 mod driver;
+mod erase;
 mod fill;
 mod find;
 mod format;
@@ -26,6 +27,7 @@ mod recover;
 mod ring;
 mod salvage;
 mod shared;
+mod stale;
 mod stats;
 mod types;
 

@@ -12,6 +12,7 @@ use super::{
     Lsn, WalConfig, WalOpenError, WalOpened,
     core::{Core, Limits, Start},
     driver::Driver,
+    erase::Eraser,
     fill::first_bytes,
     find::{self, Ring, failed},
     recover::{self, Recovered, Replay, Unconfirmed},
@@ -78,7 +79,8 @@ pub(crate) fn open(
         took: Duration::ZERO,
     };
     let (shape, files_ready, first_ready) = (start.shape, start.files_ready, start.first_ready);
-    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker()));
+    let eraser = Eraser::new(Arc::clone(disk), dir, &start);
+    let shared = Arc::new(Shared::new(dir, config, &shape, (writer.waker(), eraser)));
     shared.release(start.released);
     shared.first_was_made(first_ready);
     shared.files_were_made(files_ready);

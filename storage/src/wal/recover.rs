@@ -37,7 +37,7 @@ use super::{
 use crate::planted;
 
 /// The number of files after the log's end that groups in flight may have reached.
-const REACH_TURNS: u64 = 4;
+pub(crate) const REACH_TURNS: u64 = 4;
 
 /// The callback for every entry.
 pub(crate) type Replay<'a> = dyn FnMut(Replayed<'_>) -> io::Result<()> + 'a;

@@ -16,6 +16,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
+    erase::Eraser,
     fill::Filler,
     format::{HEADER_BYTES, entry_bytes},
     ring::Shape,
@@ -57,6 +58,7 @@ pub(crate) struct Shared {
     /// The part of the first file that is filled with zeros and may be used.
     first_made: AtomicU64,
     pub(crate) filler: Filler,
+    pub(crate) eraser: Eraser,
     waker: Arc<dyn Waker>,
     pub(crate) seen: Mutex<Seen>,
 }
@@ -74,7 +76,7 @@ impl Shared {
         dir: &Path,
         config: &WalConfig,
         shape: &Shape,
-        waker: Arc<dyn Waker>,
+        (waker, eraser): (Arc<dyn Waker>, Eraser),
     ) -> Self {
         let group_bytes_max =
             usize::try_from(shape.group_bytes_max()).expect("a file is at most 1 GiB");
@@ -94,6 +96,7 @@ impl Shared {
             files_made: AtomicU32::new(0),
             first_made: AtomicU64::new(0),
             filler: Filler::default(),
+            eraser,
             waker,
             seen: Mutex::new(Seen { stats, oldest_flush: None }),
         }
@@ -243,8 +246,10 @@ impl Shared {
     }
 
     pub(crate) fn stats(&self) -> WalStats {
+        let unerased_bytes = self.eraser.left_bytes();
         let seen = self.seen.lock();
         WalStats {
+            unerased_bytes,
             queued_bytes: self.queued_bytes.load(Ordering::Relaxed) as u64,
             refused_full: self.refused_full.load(Ordering::Relaxed),
             oldest_flush_age: seen.oldest_flush.map(|since| since.elapsed()),

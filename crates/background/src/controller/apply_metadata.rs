@@ -151,7 +151,8 @@ enum Gone {
 /// a deleted key must not stay on disk.
 fn is_expired(chain: &Chain, segment: SegmentId) -> bool {
     let is_replaced = chain.segment_at(segment.base).is_some_and(|link| link.key().revision > 0);
-    segment.revision == 0 && !is_replaced
+    // Retention may have deleted the replacement too, before this broker has seen it.
+    segment.revision == 0 && !is_replaced && segment.base >= chain.cleaned().to
 }
 
 /// Whether a running compaction may still put this segment into the chain.

@@ -51,6 +51,12 @@ pub(super) const WAL: &[Family] = &[
         |node, out| each(node, out, |wal| wal.ring_used_bytes),
     )
     .by(WALS),
+    Family::gauge(
+        "walrus_wal_unerased_bytes",
+        "Bytes of the write-ahead log that may hold deleted records and wait to be overwritten",
+        |node, out| each(node, out, |wal| wal.unerased_bytes),
+    )
+    .by(WALS),
     Family::gauge("walrus_wal_ring_bytes", "Size of the write-ahead log", |node, out| {
         each(node, out, |wal| wal.ring_bytes);
     })
