@@ -255,13 +255,27 @@ async fn read_kafka(
     Ok(Ended::Quietly)
 }
 
-/// Waits while a quota pauses the connection.
+/// Waits while a quota pauses the connection. A change of that quota ends the pause.
 async fn wait_for_quota(frontend: &Frontend, client: &Client) {
-    if client.connection.was_paused() {
-        let wait = client.connection.paused_for(frontend.clock.uptime());
-        if !wait.is_zero() {
-            sleep(wait).await;
+    let connection = &client.connection;
+    if !connection.was_paused() {
+        return;
+    }
+    let wait = connection.paused_for(frontend.clock.uptime());
+    if wait.is_zero() {
+        return;
+    }
+    let Some((quota, client_id)) = connection.paused_by() else { return };
+    let mut views = frontend.raft.watch();
+    let changed = async {
+        while frontend.throttle(client, Some(&client_id)).has(&quota) {
+            if views.changed().await.is_err() {
+                return;
+            }
         }
+    };
+    if timeout(wait, changed).await.is_ok() {
+        connection.resume(frontend.clock.uptime());
     }
 }
 

@@ -1,7 +1,8 @@
 //! Applies client quotas to requests (KIP-219).
 //!
 //! A request over its quota is served and answered at once. Its response says how long the client
-//! should wait, and the node reads nothing from the connection for that long.
+//! should wait, and the node reads nothing from the connection for that long, or until that quota
+//! changes.
 
 use std::{
     future::poll_fn,
@@ -65,6 +66,7 @@ impl Usage {
         let limited = |applied| Limited {
             usage: Arc::clone(self),
             connection: Arc::clone(connection),
+            client_id: client.client_id.into(),
             applied,
         };
         Throttle((!applied.is_empty()).then(|| Arc::new(limited(applied))))
@@ -90,6 +92,7 @@ pub struct Throttle(Option<Arc<Limited>>);
 struct Limited {
     usage: Arc<Usage>,
     connection: Arc<Connection>,
+    client_id: Arc<str>,
     applied: Vec<Applied>,
 }
 
@@ -103,14 +106,21 @@ impl Throttle {
         Some((limited, limited.applied.iter().find(|applied| applied.kind == kind)?))
     }
 
+    /// Whether exactly this quota applies.
+    pub fn has(&self, quota: &Applied) -> bool {
+        self.find(quota.kind).is_some_and(|(_, applied)| applied == quota)
+    }
+
     /// Counts bytes or partitions, and pauses the connection if that exceeds the quota.
     pub fn charge(&self, kind: Kind, amount: usize) {
         self.charge_share(kind, amount as f64);
     }
 
     fn charge_share(&self, kind: Kind, amount: f64) {
-        let Some((Limited { usage, connection, .. }, applied)) = self.find(kind) else { return };
-        connection.pause(kind, usage.charge(applied, amount), usage.clock.uptime());
+        let Some((Limited { usage, connection, client_id, .. }, applied)) = self.find(kind) else {
+            return;
+        };
+        connection.pause((applied, client_id), usage.charge(applied, amount), usage.clock.uptime());
     }
 
     /// The `throttle_time_ms` of the response: how much longer the connection is paused.

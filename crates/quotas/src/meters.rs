@@ -1,7 +1,8 @@
 //! Measures what clients use on one node.
 //!
 //! Each meter is the time at which its use so far is paid for at the quota's rate. A client waits
-//! until then. Time without use is saved up to a limit, so that a short burst does not wait.
+//! until then. Time without use is saved up to a limit, so that a short burst does not wait. A
+//! debt has a limit too, so that a large burst does not stop a client for minutes.
 
 use std::time::Duration;
 
@@ -11,6 +12,11 @@ use crate::table::{Applied, Entity, Kind, Rate};
 
 /// Meters of one node. At the limit, clients without one share a single meter of each kind.
 pub const METERS_MAX: usize = 100_000;
+/// The greatest debt. What a client has used beyond it is forgotten, as in Kafka after its windows.
+const DEBT_MS_MAX: f64 = 15_000.0;
+/// The longest pause for `request_percentage`: one of Kafka's windows. One slow request must not
+/// make a consumer miss its heartbeats.
+const REQUESTS_WAIT_MS_MAX: f64 = 1_000.0;
 
 #[derive(Debug, Clone, Copy)]
 struct Meter {
@@ -49,11 +55,10 @@ impl Meters {
         if meter.rate != rate && meter.paid_at_ms > now_ms {
             meter.paid_at_ms = now_ms + (meter.paid_at_ms - now_ms) * meter.rate.get() / rate.get();
         }
-        *meter = Meter {
-            rate,
-            paid_at_ms: meter.paid_at_ms.max(earliest) + amount * 1_000.0 / rate.get(),
-        };
-        let wait_ms = (meter.paid_at_ms - now_ms).clamp(0.0, f64::from(i32::MAX));
+        let paid_at_ms = meter.paid_at_ms.max(earliest) + amount * 1_000.0 / rate.get();
+        *meter = Meter { rate, paid_at_ms: paid_at_ms.min(now_ms + DEBT_MS_MAX) };
+        let wait_ms_max = if kind == Kind::Requests { REQUESTS_WAIT_MS_MAX } else { DEBT_MS_MAX };
+        let wait_ms = (meter.paid_at_ms - now_ms).clamp(0.0, wait_ms_max);
         Duration::try_from_secs_f64(wait_ms / 1_000.0).unwrap_or_default()
     }
 }
@@ -82,6 +87,30 @@ mod tests {
         ] {
             let wait = meters.charge(of(user, rate), bytes, UptimeMs(at_ms));
             assert_eq!(wait.as_millis(), expected_ms, "{user} at {at_ms}");
+        }
+    }
+
+    #[test]
+    fn a_debt_lasts_fifteen_seconds_at_most_and_a_pause_for_requests_one() {
+        for (kind, first_ms) in [
+            (Kind::Produce, 15_000),
+            (Kind::Fetch, 15_000),
+            (Kind::Mutations, 15_000),
+            (Kind::Requests, 1_000),
+        ] {
+            let mut meters = Meters::default();
+            for (at_ms, rate, amount, expected_ms) in [
+                (20_000, 100.0, 1e6, first_ms),
+                (20_000, 100.0, 1e6, first_ms),
+                // A lower quota does not lengthen it.
+                (20_000, 1.0, 0.0, first_ms),
+                (34_500, 1.0, 0.0, 500),
+                (35_000, 1.0, 0.0, 0),
+            ] {
+                let wait =
+                    meters.charge(Applied { kind, ..of("a", rate) }, amount, UptimeMs(at_ms));
+                assert_eq!(wait.as_millis(), expected_ms, "{kind:?} at {at_ms}");
+            }
         }
     }
 

@@ -8,14 +8,14 @@ use std::{
     net::SocketAddr,
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicI32, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
 
 use parking_lot::Mutex;
 use walrus_admin::connection::{Activity, Client, Protocol, Throttled};
-use walrus_quotas::Kind;
+use walrus_quotas::Applied;
 use walrus_types::{NodeId, SortedMap, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
@@ -52,10 +52,10 @@ pub struct Connection {
     /// The API key of the last request, [`NOTHING`] or [`TEXT`].
     last: AtomicI32,
     last_at: AtomicU64,
-    /// Until when a quota pauses it, the sum of all pauses, and the last one's place in [`Kind::ALL`].
+    /// Until when a quota pauses it, the sum of all pauses, and the last one's quota and client id.
     paused_until: AtomicU64,
     paused_ms: AtomicU64,
-    paused_by: AtomicUsize,
+    paused_by: Mutex<Option<(Applied, Arc<str>)>>,
     /// Number of requests of each kind, in the order of [`ACTIVITIES`].
     did: [AtomicU64; ACTIVITIES.len()],
 }
@@ -121,7 +121,7 @@ impl Connection {
             last_at: AtomicU64::new(0),
             paused_until: AtomicU64::new(0),
             paused_ms: AtomicU64::new(0),
-            paused_by: AtomicUsize::new(0),
+            paused_by: Mutex::new(None),
             did: Default::default(),
         }
     }
@@ -138,13 +138,25 @@ impl Connection {
     }
 
     /// The client has exceeded a quota: no request is read for this long.
-    pub fn pause(&self, quota: Kind, wait: Duration, now: UptimeMs) {
+    pub fn pause(&self, (quota, client_id): (&Applied, &Arc<str>), wait: Duration, now: UptimeMs) {
         let until = now.0.saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
         let before = self.paused_until.fetch_max(until, Relaxed).max(now.0);
         if until > before {
             self.paused_ms.fetch_add(until - before, Relaxed);
-            self.paused_by.store(quota as usize, Relaxed);
+            *self.paused_by.lock() = Some((quota.clone(), Arc::clone(client_id)));
         }
+    }
+
+    /// The quota of the last pause, and the client id of its request.
+    pub fn paused_by(&self) -> Option<(Applied, Arc<str>)> {
+        self.paused_by.lock().clone()
+    }
+
+    /// Ends a pause early.
+    pub fn resume(&self, now: UptimeMs) {
+        let until = UptimeMs(self.paused_until.fetch_min(now.0, Relaxed));
+        let rest = |total: u64| Some(total.saturating_sub(until.since(now)).max(1));
+        let _before = self.paused_ms.try_update(Relaxed, Relaxed, rest);
     }
 
     /// How much longer a quota pauses the connection.
@@ -246,8 +258,8 @@ impl Connection {
             last: name_of(last),
             idle_ms: (requests > 0).then(|| now.since(UptimeMs(self.last_at.load(Relaxed)))),
             mostly: self.mostly(),
-            throttled: self.was_paused().then(|| Throttled {
-                quota: Kind::ALL[self.paused_by.load(Relaxed)].name().to_owned(),
+            throttled: self.paused_by().map(|(quota, _)| Throttled {
+                quota: quota.kind.name().to_owned(),
                 total_ms: self.paused_ms.load(Relaxed),
                 ago_ms: now.since(UptimeMs(self.paused_until.load(Relaxed))),
             }),
