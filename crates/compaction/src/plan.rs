@@ -12,6 +12,37 @@ use crate::mark::Marked;
 /// A run takes no further segments when it has this many records, each of which costs one bit.
 pub const RECORDS_PER_RUN_MAX: u64 = 1 << 29;
 
+/// Retention deletes whole segments, so a joined one covers this part of a limit at most.
+const RETENTION_PARTS: u64 = 10;
+
+/// Which neighbours may become one segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Joining {
+    /// About the greatest size of the result.
+    pub bytes_max: u64,
+    /// `retention.ms` and `retention.bytes`, if retention deletes segments of the topic.
+    pub retention_ms: Option<u64>,
+    pub retention_bytes: Option<u64>,
+    /// Whether retention counts segments. Joined ones would never reach the limit.
+    pub is_counted: bool,
+}
+
+impl Joining {
+    /// Whether neighbours with these greatest timestamps may become a segment of `bytes`.
+    fn allows(&self, [previous, next]: [TimestampMs; 2], bytes: u64) -> bool {
+        // Fixed periods, because a segment does not show how old its oldest record is: by their
+        // distance alone, each run could join one more.
+        let period = |newest: TimestampMs| {
+            let period_ms = (self.retention_ms? / RETENTION_PARTS).max(1);
+            Some(u64::try_from(newest.0).unwrap_or(0) / period_ms)
+        };
+        !self.is_counted
+            && period(previous) == period(next)
+            && bytes <= self.bytes_max
+            && self.retention_bytes.is_none_or(|limit| bytes <= limit / RETENTION_PARTS)
+    }
+}
+
 /// The configs of a topic that decide about compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Policy {
@@ -102,11 +133,11 @@ impl Plan {
     }
 }
 
-/// The inputs that are rewritten, by their places in the plan. Each range becomes one segment of
-/// about `bytes_max` at most. Segments between which records were lost are never joined: clients
+/// The inputs that are rewritten, by their places in the plan. Each range becomes one segment.
+/// Segments between which records were lost are never joined: clients
 /// find a truncation by their epochs.
 #[must_use]
-pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, bytes_max: u64) -> Vec<Range<usize>> {
+pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, joining: Joining) -> Vec<Range<usize>> {
     let mut groups: Vec<(Range<usize>, u64, bool)> = Vec::new();
     for (at, ((key, sealed), counted)) in plan.inputs.iter().zip(&marked.segments).enumerate() {
         let (all, kept) = (
@@ -117,8 +148,10 @@ pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, bytes_max: u64) -> Ve
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         match groups.last_mut() {
             Some((range, sum, is_changed))
-                if sum.saturating_add(bytes) <= bytes_max
-                    && range.len() < CHANGES_PER_COMMAND_MAX
+                if joining.allows(
+                    [plan.inputs[at - 1].1.max_timestamp, sealed.max_timestamp],
+                    sum.saturating_add(bytes),
+                ) && range.len() < CHANGES_PER_COMMAND_MAX
                     && !chain.is_lost_between(plan.inputs[at - 1].0, *key) =>
             {
                 (range.end, *sum, *is_changed) = (at + 1, *sum + bytes, true);
@@ -129,4 +162,34 @@ pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, bytes_max: u64) -> Ve
         }
     }
     groups.into_iter().filter(|(_, _, is_changed)| *is_changed).map(|(range, ..)| range).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_joined_segment_covers_a_tenth_of_what_retention_keeps() {
+        let all = Joining {
+            bytes_max: 500,
+            retention_ms: None,
+            retention_bytes: None,
+            is_counted: false,
+        };
+        let by_time = Joining { retention_ms: Some(1_000), ..all };
+        let by_size = Joining { retention_bytes: Some(1_000), ..all };
+        for (joining, newest, bytes, expected) in [
+            (all, [0, 9_000], 500, true),
+            (all, [0, 0], 501, false),
+            (by_time, [100, 199], 500, true),
+            (by_time, [199, 200], 1, false),
+            (Joining { retention_ms: Some(0), ..all }, [1, 2], 1, false),
+            (by_size, [0, 9_000], 100, true),
+            (by_size, [0, 0], 101, false),
+            (Joining { is_counted: true, ..all }, [0, 0], 1, false),
+        ] {
+            let found = joining.allows(newest.map(TimestampMs), bytes);
+            assert_eq!(found, expected, "{joining:?} {newest:?} {bytes}");
+        }
+    }
 }

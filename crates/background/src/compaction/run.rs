@@ -12,7 +12,7 @@ use walrus_broker::{
     replica::Pace,
 };
 use walrus_compaction::{
-    CompactionError, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
+    CompactionError, Joining, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
 };
 use walrus_metadata::{
     Command, Compact, CompactRefusal, CompactStep, Partition as Chain, ReplicaId, Reply, Sealed,
@@ -26,6 +26,7 @@ use super::{
     output::{Output, PIECE_BYTES},
     rate::bytes_per_second,
 };
+use crate::controller::monitor;
 
 /// Why a run has stopped. What it has replaced so far stays.
 #[derive(Debug, thiserror::Error)]
@@ -94,9 +95,8 @@ impl<'a> Run<'a> {
         let before_bytes = self.bytes(0..self.plan.inputs.len());
         self.broker.compactions.begin(self.partition.id(), 2 * before_bytes);
         let marked = Arc::new(self.mark().await?);
-        let bytes_max = u64::try_from(self.topic.config.segment_bytes).unwrap_or(u64::MAX);
         let mut after_bytes = before_bytes;
-        for group in groups(&self.plan, self.chain, &marked, bytes_max) {
+        for group in groups(&self.plan, self.chain, &marked, self.joining()) {
             after_bytes -= self.bytes(group.clone());
             after_bytes += self.replace(group, &marked).await?;
         }
@@ -104,6 +104,22 @@ impl<'a> Run<'a> {
         self.propose(CompactStep::Finish(self.plan.after(&marked, self.broker.clock.now())))
             .await?;
         Ok(Done { before_bytes, after_bytes, took_ms: began.elapsed().as_millis() })
+    }
+
+    fn joining(&self) -> Joining {
+        let (config, broker) = (&self.topic.config, self.broker);
+        // The result needs room before its inputs are deleted. On a full disk a run that fails for
+        // a large result could free space with small ones.
+        let full = broker.controller.node_reports().full_disks;
+        let is_full = self.chain.open().replicas.iter().any(|one| full.contains(&one.node));
+        let room = if is_full { 0 } else { broker.store.stats().room_bytes };
+        let keep = monitor::keep(config);
+        Joining {
+            bytes_max: u64::try_from(config.segment_bytes).unwrap_or(u64::MAX).min(room),
+            retention_ms: keep.ms,
+            retention_bytes: keep.bytes,
+            is_counted: keep.generations.is_some(),
+        }
     }
 
     fn bytes(&self, inputs: Range<usize>) -> u64 {

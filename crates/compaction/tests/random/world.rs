@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use walrus_compaction::{Marked, Marking, Plan, Policy, Rewriting, Scratch, groups};
+use walrus_compaction::{Joining, Marked, Marking, Plan, Policy, Rewriting, Scratch, groups};
 use walrus_metadata::{
     Command, Compact, CompactStep, Coverage, Digest, Metadata, Partition as Chain, Placement,
     Reason, Replace, Reply, Roll, SealedAt, SegmentKey,
@@ -145,7 +145,9 @@ impl World {
         assert!(self.propose(run - 1, begin.clone()));
         let marked = self.mark(&plan);
         let bytes_max = [1, 600, 1 << 20][self.chance.index(3)];
-        for (step, group) in groups(&plan, &chain, &marked, bytes_max).into_iter().enumerate() {
+        let joining =
+            Joining { bytes_max, retention_ms: None, retention_bytes: None, is_counted: false };
+        for (step, group) in groups(&plan, &chain, &marked, joining).into_iter().enumerate() {
             let (inputs, first) = (&plan.inputs[group.clone()], plan.inputs[group.start].0);
             let mut rewriting =
                 Rewriting::new(first.base, first.epoch, marked.segments[group.start].records.start);
