@@ -9,15 +9,17 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 use walrus_admin::{
-    ApiError,
+    ApiError, Code,
     group::Missing,
     transaction::{HangingTransaction, TransactionList, TransactionStatus},
 };
 use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
 use walrus_metadata::NodeState;
-use walrus_types::{NodeId, Offset, SortedMap, TimestampMs, TopicPartition};
+use walrus_transactions::State;
+use walrus_types::{NodeId, Offset, SortedMap, TimestampMs, TopicPartition, marker::Ending};
 
 pub use self::requests::answer_other_node;
 use self::requests::{Request, answer};
@@ -27,12 +29,15 @@ use crate::ask::{self, ANSWER_MAX};
 
 /// How often a node looks at the open transactions of the partitions that it leads.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How long an operator's abort waits for its markers, and how often it looks.
+const MARKERS_MAX: Duration = Duration::from_secs(3);
+const MARKERS_EVERY: Duration = Duration::from_millis(50);
 
 /// Measures the age of last stable offsets and looks for hanging transactions, until the node stops.
 pub async fn run(operator: Arc<Operator>) {
     loop {
         tokio::select! {
-            () = async { tokio::time::sleep(LOOK_EVERY).await; look(&operator).await } => {}
+            () = async { sleep(LOOK_EVERY).await; look(&operator).await } => {}
             () = operator.draining() => return,
         }
     }
@@ -114,11 +119,40 @@ pub async fn list(
     list
 }
 
-/// A transactional id. With `abort`, first aborts its open transaction if that began at this time.
+/// A transactional id. With `abort`, first aborts its open transaction if that began at this time,
+/// and waits for its markers.
 ///
 /// # Errors
-/// There is no such id, its coordinator is not available, or the transaction has ended.
+/// There is no such id, its coordinator is not available, the transaction has ended, or a marker is
+/// not committed in time.
 pub async fn one(
+    operator: &Arc<Operator>,
+    id: &str,
+    abort: Option<TimestampMs>,
+) -> Result<TransactionStatus, ApiError> {
+    let mut status = ask_coordinator(operator, id, abort).await?;
+    let deadline = Instant::now() + MARKERS_MAX;
+    let is_unfinished = |status: &TransactionStatus| {
+        abort.is_some()
+            && status.started_ms == abort
+            && status.state == State::Prepare(Ending::Abort).name()
+    };
+    while is_unfinished(&status) {
+        if Instant::now() >= deadline {
+            let why = format!(
+                "the abort of {id:?} is decided, but not all its markers are known to be written: \
+                 read_committed consumers still wait, and the coordinator keeps trying"
+            );
+            return Err(ApiError::new(Code::Unavailable, why).hint("walrusctl cluster health"));
+        }
+        sleep(MARKERS_EVERY).await;
+        // The decision stays when the coordinator moves; the deadline reports a lasting failure.
+        status = ask_coordinator(operator, id, None).await.unwrap_or(status);
+    }
+    Ok(status)
+}
+
+async fn ask_coordinator(
     operator: &Arc<Operator>,
     id: &str,
     abort: Option<TimestampMs>,
