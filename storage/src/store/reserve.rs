@@ -1,11 +1,11 @@
 //! The reserve: the part of the disk that appends leave free.
 //!
 //! ```text
-//!   | used | room for producers | internal topics only | floor: pruning, sealing, metadata |
-//!                               |<------------------ the reserve ------------------------->|
+//!   | used | producers | compaction | internal topics, markers | floor: pruning, seals, metadata |
+//!                      |<----------------------------- the reserve ----------------------------->|
 //! ```
 //!
-//! The free space is read from time to time. In between, appended bytes are subtracted from it.
+//! Each use may also take the parts to its left. The free space is read from time to time. In between, appended bytes are subtracted from it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -23,8 +23,11 @@ const _: () = assert!(FULL_BYTES < ROOM_BYTES);
 pub(crate) enum Use {
     /// A producer, who must leave the reserve free.
     Records,
-    /// The broker itself, to an internal topic. Consumer groups need these small batches, so they
-    /// may use the reserve down to the floor.
+    /// The result of a compaction, which frees more than it takes. It leaves half a floor to
+    /// [`Use::Internal`].
+    Compaction,
+    /// The broker itself: to an internal topic, or a transaction's marker. Consumers need these
+    /// small batches, so they may use the reserve down to the floor.
     Internal,
 }
 
@@ -38,7 +41,8 @@ pub(crate) struct Reserve {
     taken: AtomicU64,
     /// The value of `taken` at which producers are refused.
     limit: AtomicU64,
-    /// The value of `taken` at which internal topics are refused too.
+    /// The same for compaction, and for internal topics and markers.
+    limit_compaction: AtomicU64,
     limit_internal: AtomicU64,
     /// The last report was [`RoomChange::Full`].
     reported_full: AtomicBool,
@@ -69,6 +73,7 @@ impl Reserve {
         Self {
             taken: AtomicU64::new(0),
             limit: AtomicU64::new(0),
+            limit_compaction: AtomicU64::new(0),
             limit_internal: AtomicU64::new(0),
             reported_full: AtomicBool::new(false),
         }
@@ -78,6 +83,7 @@ impl Reserve {
     pub(crate) fn take(&self, bytes: u64, by: Use) -> bool {
         let limit = match by {
             Use::Records => &self.limit,
+            Use::Compaction => &self.limit_compaction,
             Use::Internal => &self.limit_internal,
         };
         let limit = limit.load(Ordering::Relaxed);
@@ -96,7 +102,11 @@ impl Reserve {
         let DiskSpace { free, reserve, pending } = space;
         let taken = self.taken.load(Ordering::Relaxed);
         let floor = (reserve / 4).min(FLOOR_BYTES_MAX);
-        for (limit, kept) in [(&self.limit, reserve), (&self.limit_internal, floor)] {
+        for (limit, kept) in [
+            (&self.limit, reserve),
+            (&self.limit_compaction, floor + floor / 2),
+            (&self.limit_internal, floor),
+        ] {
             let room = free.saturating_sub(kept).saturating_sub(pending);
             limit.store(taken.saturating_add(room), Ordering::Relaxed);
         }
@@ -169,20 +179,22 @@ mod tests {
     }
 
     #[test]
-    fn internal_topics_may_use_the_reserve_down_to_its_floor() {
+    fn compaction_may_use_a_part_of_the_reserve_and_internal_topics_all_above_its_floor() {
         const MIB: u64 = 1 << 20;
-        // Free, reserve, pending; what producers may append, and what internal topics may.
-        for (free, reserve, pending, records, internal) in [
-            (1000, 400, 0, 600, 900),
-            (400, 400, 0, 0, 300),
-            (150, 400, 0, 0, 50),
-            (150, 400, 50, 0, 0),
-            (100, 400, 0, 0, 0),
+        // Free, reserve, pending; what producers, compaction and internal topics may append.
+        for (free, reserve, pending, records, compaction, internal) in [
+            (1000, 400, 0, 600, 850, 900),
+            (400, 400, 0, 0, 250, 300),
+            (150, 400, 0, 0, 0, 50),
+            (150, 400, 50, 0, 0, 0),
+            (100, 400, 0, 0, 0, 0),
             // A reserve above the whole disk leaves the internal topics their room.
-            (1000 * MIB, 1 << 40, 0, 0, 936 * MIB),
+            (1000 * MIB, 1 << 40, 0, 0, 904 * MIB, 936 * MIB),
         ] {
             let case = space(free, reserve, pending);
-            for (by, room) in [(Use::Records, records), (Use::Internal, internal)] {
+            for (by, room) in
+                [(Use::Records, records), (Use::Compaction, compaction), (Use::Internal, internal)]
+            {
                 let reserve = Reserve::new();
                 reserve.refresh(case);
                 assert!(reserve.take(room, by), "{case:?} {by:?}");

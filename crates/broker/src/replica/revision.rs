@@ -46,6 +46,7 @@ impl Replicas {
         if id.revision == 0 || run.is_none_or(|run| run > id.revision) {
             return Err(PeerError::failed("this run of the compaction is over"));
         }
+        segment.mark_as_compaction();
         let loaded = Arc::clone(&segment);
         blocking(move || loaded.load()).await?.map_err(PeerError::failed)?;
         let Some((length, digest)) = whole else {

@@ -1,6 +1,6 @@
 //! Appends one batch to the end of a segment: to the WAL and to the hot tail.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use bytes::Bytes;
 use walrus_types::{
@@ -38,7 +38,7 @@ impl Segment {
         if !self.shared.budget.may_hold(bytes) {
             return Err(AppendError::Busy);
         }
-        if !self.take_room(bytes) {
+        if !self.take_room(bytes, &header) {
             return Err(AppendError::Full);
         }
         let mut state = self.state.lock();
@@ -50,11 +50,19 @@ impl Segment {
         appended
     }
 
-    /// Takes `bytes` of the free disk space. An internal topic may use a part of the reserve.
-    fn take_room(&self, bytes: u64) -> bool {
+    /// Declares this segment the result of a running compaction: while this handle lives, appends
+    /// may use a part of the disk's reserve.
+    pub fn mark_as_compaction(&self) {
+        self.is_compaction.store(true, Relaxed);
+    }
+
+    /// Takes `bytes` of the free disk space. What frees space or unblocks readers may use a part of
+    /// the reserve.
+    fn take_room(&self, bytes: u64, header: &BatchHeader) -> bool {
         let Shared { reserve, internal, .. } = &*self.shared;
         reserve.take(bytes, Use::Records)
-            || (internal.read().contains(&self.id.partition.topic)
+            || (self.is_compaction.load(Relaxed) && reserve.take(bytes, Use::Compaction))
+            || ((header.is_control() || internal.read().contains(&self.id.partition.topic))
                 && reserve.take(bytes, Use::Internal))
     }
 

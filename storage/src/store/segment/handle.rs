@@ -4,7 +4,10 @@
 //! reads in `read.rs`, seals and truncations in `cut.rs`. `load.rs` reads the disk at first use,
 //! and the background writer calls `flush.rs`.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -32,6 +35,8 @@ pub struct Segment {
     /// Held while the log file is written: by the background writer, or for a direct write.
     pub(super) file: Mutex<()>,
     pub(super) holders: Mutex<Holders>,
+    /// See [`Segment::mark_as_compaction`].
+    pub(super) is_compaction: AtomicBool,
 }
 
 /// The extent of a segment.
@@ -86,7 +91,15 @@ impl From<ReadError> for StateError {
 impl Segment {
     pub(crate) fn new(id: SegmentId, shared: Arc<Shared>, state: State) -> Self {
         let (state, loading, holders) = (Mutex::new(state), Mutex::new(()), Mutex::default());
-        Self { id, shared, state, loading, file: Mutex::new(()), holders }
+        Self {
+            id,
+            shared,
+            state,
+            loading,
+            file: Mutex::new(()),
+            holders,
+            is_compaction: false.into(),
+        }
     }
 
     /// The segment's partition, base offset and epoch.
