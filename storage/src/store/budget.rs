@@ -1,4 +1,4 @@
-//! Limits the memory of the hot tail. Appends wait for room with `budget/room.rs`.
+//! Limits the memory of the hot tail, and the batches that wait for the WAL. Appends wait for room with `budget/room.rs`.
 
 mod room;
 
@@ -22,15 +22,21 @@ pub(crate) struct Budget {
     held: AtomicU64,
     /// The bytes of those that are not in a segment file yet.
     unwritten: AtomicU64,
+    /// The bytes of those that are not durable yet, and from how many on there is no room.
+    queued: AtomicU64,
+    queued_max: u64,
     waiting: Mutex<Vec<Waker>>,
 }
 
 impl Budget {
-    pub(crate) const fn new(bytes_max: u64) -> Self {
+    /// Appends wait from half of the WAL's `queue_bytes` on: the rest is for those that cannot wait.
+    pub(crate) const fn new(bytes_max: u64, queue_bytes: u64) -> Self {
         Self {
             bytes_max,
             held: AtomicU64::new(0),
             unwritten: AtomicU64::new(0),
+            queued: AtomicU64::new(0),
+            queued_max: queue_bytes / 2 + 1,
             waiting: Mutex::new(Vec::new()),
         }
     }
@@ -49,11 +55,24 @@ impl Budget {
         self.held().saturating_sub(self.unwritten()) > self.bytes_max / 2
     }
 
-    /// Whether a batch of `bytes` fits below the hard limit, twice the budget. When no batch waits
-    /// to be written, any batch fits.
-    pub(crate) fn may_hold(&self, bytes: u64) -> bool {
+    /// Whether a batch of `bytes` fits below the hard limit, twice the budget and
+    /// `over_bytes`. When no batch waits to be written, any batch fits.
+    pub(crate) fn may_hold(&self, bytes: u64, over_bytes: u64) -> bool {
         let unwritten = self.unwritten();
-        unwritten == 0 || unwritten + bytes <= self.bytes_max.saturating_mul(2)
+        unwritten == 0
+            || unwritten + bytes <= self.bytes_max.saturating_mul(2).saturating_add(over_bytes)
+    }
+
+    pub(crate) fn queued(&self, bytes: u64) {
+        self.queued.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Reports that `bytes` no longer wait for the WAL.
+    pub(crate) fn dequeued(&self, bytes: u64) {
+        let before = self.queued.fetch_sub(bytes, Ordering::Relaxed);
+        if before >= self.queued_max && before - bytes < self.queued_max {
+            self.wake_all();
+        }
     }
 
     pub(crate) fn add(&self, bytes: u64) {
@@ -87,7 +106,7 @@ impl Budget {
     }
 
     fn has_room(&self) -> bool {
-        self.unwritten() < self.bytes_max
+        self.unwritten() < self.bytes_max && self.queued.load(Ordering::Relaxed) < self.queued_max
     }
 }
 
@@ -97,7 +116,7 @@ mod tests {
 
     #[test]
     fn written_batches_are_kept_in_half_the_budget() {
-        let budget = Budget::new(100);
+        let budget = Budget::new(100, 100);
         budget.add(130);
         assert!(!budget.keeps_too_much(), "nothing of it can be dropped");
         budget.written(50);
@@ -110,11 +129,12 @@ mod tests {
 
     #[test]
     fn a_batch_is_refused_past_twice_the_budget_and_always_taken_when_nothing_waits() {
-        let budget = Budget::new(100);
-        assert!(budget.may_hold(1000));
+        let budget = Budget::new(100, 100);
+        assert!(budget.may_hold(1000, 0));
         budget.add(150);
-        assert!(budget.may_hold(50) && !budget.may_hold(51));
+        assert!(budget.may_hold(50, 0) && !budget.may_hold(51, 0));
+        assert!(budget.may_hold(60, 10) && !budget.may_hold(61, 10));
         budget.written(150);
-        assert!(budget.may_hold(1000) && budget.held() == 150);
+        assert!(budget.may_hold(1000, 0) && budget.held() == 150);
     }
 }

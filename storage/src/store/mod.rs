@@ -146,8 +146,8 @@ impl Store {
         self.segment(id).held_for(purpose, whose)
     }
 
-    /// Resolves when fewer bytes than [`StoreConfig::tail_bytes_max`] wait to be written. Appends
-    /// should wait for this first.
+    /// Resolves when fewer bytes than [`StoreConfig::tail_bytes_max`] wait to be written, and
+    /// batches fill at most half of the WAL's queue. Appends should wait for this first.
     pub const fn room(&self) -> Room<'_> {
         Room { store: self }
     }

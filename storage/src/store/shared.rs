@@ -100,7 +100,7 @@ impl Shared {
             buffers: ReadBuffers::default(),
             being_read: BeingRead::new(config.tail_bytes_max),
             read_ahead: ReadAhead::new(config.tail_bytes_max),
-            budget: Budget::new(config.tail_bytes_max),
+            budget: Budget::new(config.tail_bytes_max, config.wal.queue_bytes_max as u64),
             reserve: Reserve::new(),
             internal: RwLock::default(),
             progress,

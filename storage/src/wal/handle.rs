@@ -104,12 +104,27 @@ impl Wal {
     /// # Panics
     /// When the entry's kind is below [`KIND_FIRST`](super::KIND_FIRST).
     pub fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
-        self.inner.shared.append(entry, done)
+        self.append_over(entry, done, 0)
     }
 
-    /// Checks that [`Wal::append`] would take the entry if `elsewhere` more bytes were queued.
-    pub(crate) fn admit(&self, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
-        self.inner.shared.admit(entry, elsewhere)
+    /// As [`Wal::append`], with `over_bytes` more room in the queue.
+    pub(crate) fn append_over(
+        &self,
+        entry: Entry,
+        done: Done,
+        over_bytes: usize,
+    ) -> Result<(), AppendRefused> {
+        self.inner.shared.append(entry, done, over_bytes)
+    }
+
+    /// Checks that [`Wal::append_over`] would take the entry if `elsewhere` more bytes were queued.
+    pub(crate) fn admit(
+        &self,
+        entry: &Entry,
+        elsewhere: usize,
+        over_bytes: usize,
+    ) -> Result<(), AppendRefused> {
+        self.inner.shared.admit(entry, (elsewhere, over_bytes))
     }
 
     /// Queues entries whose size [`Wal::admit`] has checked. Returns them if the log has stopped.

@@ -102,9 +102,15 @@ impl Shared {
         }
     }
 
-    pub(crate) fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
+    /// The entry may take the queue `over_bytes` past its limit.
+    pub(crate) fn append(
+        &self,
+        entry: Entry,
+        done: Done,
+        over_bytes: usize,
+    ) -> Result<(), AppendRefused> {
         let mut queue = self.queue.lock();
-        self.check(&queue, &entry, 0).inspect_err(|refused| {
+        self.check(&queue, &entry, (0, over_bytes)).inspect_err(|refused| {
             let is_full = matches!(refused, AppendRefused::Full);
             self.refused_full.fetch_add(u64::from(is_full), Ordering::Relaxed);
         })?;
@@ -114,8 +120,8 @@ impl Shared {
         Ok(())
     }
 
-    pub(crate) fn admit(&self, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
-        self.check(&self.queue.lock(), entry, elsewhere)
+    pub(crate) fn admit(&self, entry: &Entry, bytes: (usize, usize)) -> Result<(), AppendRefused> {
+        self.check(&self.queue.lock(), entry, bytes)
     }
 
     pub(crate) fn append_admitted(&self, entries: Entries) -> Result<(), (WalFailed, Entries)> {
@@ -130,7 +136,12 @@ impl Shared {
         Ok(())
     }
 
-    fn check(&self, queue: &Queue, entry: &Entry, elsewhere: usize) -> Result<(), AppendRefused> {
+    fn check(
+        &self,
+        queue: &Queue,
+        entry: &Entry,
+        (elsewhere, over_bytes): (usize, usize),
+    ) -> Result<(), AppendRefused> {
         assert!(entry.kind >= KIND_FIRST, "kind {} is the log's own", entry.kind);
         let bytes = entry_bytes(entry);
         if bytes > self.entry_bytes_max {
@@ -140,7 +151,7 @@ impl Shared {
             return Err(AppendRefused::Failed(failed.clone()));
         }
         let queued = self.queued_bytes.load(Ordering::Relaxed) + elsewhere;
-        if queued > 0 && queued + bytes > self.queue_bytes_max {
+        if queued > 0 && queued + bytes > self.queue_bytes_max.saturating_add(over_bytes) {
             return Err(AppendRefused::Full);
         }
         Ok(())

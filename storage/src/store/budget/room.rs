@@ -7,7 +7,7 @@ use std::{
 
 use crate::store::Store;
 
-/// Resolves when the hot tail is below its budget, or the store has failed. Needs no async runtime.
+/// Resolves when the hot tail and the WAL's queue have room, or the store has failed. Needs no async runtime.
 #[must_use = "a future does nothing unless it is awaited"]
 #[derive(Debug)]
 pub struct Room<'a> {

@@ -34,6 +34,8 @@ pub(crate) struct QueuedBatch {
     pub(crate) end: Spot,
     /// The bytes of the segment that are not durable, with this batch.
     pub(crate) waiting_bytes: u64,
+    /// How far the batch may take the queue past its limit.
+    pub(crate) over_bytes: usize,
 }
 
 /// An entry that waits.
@@ -205,11 +207,12 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         let is_wanted = batch.zip(least).is_some_and(|((_, batch), least)| {
             batch.waiting_bytes >= least && !queued.removals.cover(batch.segment)
         });
+        let over_bytes = batch.map_or(0, |(_, batch)| batch.over_bytes);
         if queued.waiting.is_empty() && !is_wanted {
             drop(queued);
-            return self.wal.append(entry, done);
+            return self.wal.append_over(entry, done, over_bytes);
         }
-        self.wal.admit(&entry, queued.bytes).inspect_err(|refused| {
+        self.wal.admit(&entry, queued.bytes, over_bytes).inspect_err(|refused| {
             let is_full = matches!(refused, AppendRefused::Full);
             self.refused_full.fetch_add(u64::from(is_full), Ordering::Relaxed);
         })?;

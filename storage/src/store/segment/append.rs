@@ -19,6 +19,9 @@ use crate::{
     wal::{AppendRefused, Done},
 };
 
+/// How far admitted batches may exceed the limits of the hot tail and of the WAL's queue.
+const ADMITTED_BYTES_MAX: usize = 1 << 30;
+
 impl Segment {
     /// Appends one batch, whose base offset and epoch are set, and returns the segment's new end.
     ///
@@ -31,18 +34,42 @@ impl Segment {
     /// # Errors
     /// [`AppendError`]; nothing was appended and `done` is not called.
     pub fn append(self: &Arc<Self>, batch: Bytes, done: Done) -> Result<Offset, AppendError> {
+        self.append_over(batch, done, 0)
+    }
+
+    /// As [`Segment::append`], for a caller that has waited for
+    /// [`Store::room`](crate::store::Store::room) or limits its batches otherwise. Others may have
+    /// taken the room since. The batch is in memory already and would lose its place in the order,
+    /// so it may exceed the limits, by 1 GiB at most.
+    ///
+    /// # Errors
+    /// As [`Segment::append`].
+    pub fn append_admitted(
+        self: &Arc<Self>,
+        batch: Bytes,
+        done: Done,
+    ) -> Result<Offset, AppendError> {
+        self.append_over(batch, done, ADMITTED_BYTES_MAX)
+    }
+
+    fn append_over(
+        self: &Arc<Self>,
+        batch: Bytes,
+        done: Done,
+        over_bytes: usize,
+    ) -> Result<Offset, AppendError> {
         let header = self.check_batch(&batch)?;
         self.shared.check()?;
         self.known()?;
         let bytes = in_file(batch.len());
-        if !self.shared.budget.may_hold(bytes) {
+        if !self.shared.budget.may_hold(bytes, in_file(over_bytes)) {
             return Err(AppendError::Busy);
         }
         if !self.take_room(bytes, &header) {
             return Err(AppendError::Full);
         }
         let mut state = self.state.lock();
-        let appended = self.append_locked(&mut state, &header, batch, done);
+        let appended = self.append_locked(&mut state, &header, (batch, over_bytes), done);
         drop(state);
         if appended.is_err() {
             self.shared.reserve.give_back(bytes);
@@ -88,7 +115,7 @@ impl Segment {
         self: &Arc<Self>,
         state: &mut parking_lot::MutexGuard<'_, State>,
         header: &BatchHeader,
-        batch: Bytes,
+        (batch, over_bytes): (Bytes, usize),
         done: Done,
     ) -> Result<Offset, AppendError> {
         let segment = self.id;
@@ -116,14 +143,19 @@ impl Segment {
         debug_assert!(end.offset > spot.offset, "a batch has at least one offset");
         let entry = entry::append(segment, spot, end.offset, batch.clone());
         let durable = state.work.as_ref().map_or(spot.position, |work| work.durable);
-        let queued = QueuedBatch { segment, spot, end, waiting_bytes: end.position - durable };
-        let done = self.on_durable(end.position, done);
+        let queued =
+            QueuedBatch { segment, spot, end, waiting_bytes: end.position - durable, over_bytes };
+        let done = self.on_durable(end.position, bytes, done);
+        // Before the WAL's thread can subtract it.
+        self.shared.budget.queued(bytes);
         let appended = self.shared.direct.log_batch(entry, done, (self, queued));
-        appended.map_err(|refused| match refused {
-            AppendRefused::Full => AppendError::Busy,
-            AppendRefused::Failed(failed) => AppendError::Failed(failed.into()),
-            AppendRefused::TooLarge { bytes, bytes_max } => {
-                AppendError::TooLarge { segment, bytes, bytes_max }
+        appended.inspect_err(|_| self.shared.budget.dequeued(bytes)).map_err(|refused| {
+            match refused {
+                AppendRefused::Full => AppendError::Busy,
+                AppendRefused::Failed(failed) => AppendError::Failed(failed.into()),
+                AppendRefused::TooLarge { bytes, bytes_max } => {
+                    AppendError::TooLarge { segment, bytes, bytes_max }
+                }
             }
         })?;
         let work = self.work(state);
@@ -138,9 +170,10 @@ impl Segment {
         Ok(end.offset)
     }
 
-    fn on_durable(self: &Arc<Self>, position: u64, done: Done) -> Done {
+    fn on_durable(self: &Arc<Self>, position: u64, bytes: u64, done: Done) -> Done {
         let segment = Arc::clone(self);
         Box::new(move |result| {
+            segment.shared.budget.dequeued(bytes);
             if let Ok(lsn) = &result {
                 segment.shared.progress.durable_up_to(*lsn);
                 segment.made_durable(position);
