@@ -21,7 +21,7 @@ use walrus_types::{
 use crate::{AppendFailure, Stored};
 
 /// Batches that the producer sent before it received the refusal arrive within this time.
-const FOLLOWS_MS: u64 = 1_000;
+pub(crate) const FOLLOWS_MS: u64 = 1_000;
 /// Producers with a remembered refusal. Batches of further ones are judged by their sequence
 /// number.
 const REFUSED_MAX: usize = 10_000;

@@ -372,6 +372,13 @@ impl PartitionLeader {
         &self.producers
     }
 
+    /// Whether producers should wait before they append. That is from half of each limit on, so
+    /// that those who have just passed this check are not refused.
+    #[must_use]
+    pub fn is_crowded(&self) -> bool {
+        self.parked >= PARKED_MAX / 2 || self.tally.uncommitted() >= UNCOMMITTED_BATCHES_MAX / 2
+    }
+
     /// Number of parked requests.
     #[must_use]
     pub const fn parked(&self) -> usize {

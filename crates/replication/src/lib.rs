@@ -19,6 +19,7 @@ mod failure;
 mod gaps;
 pub mod isr;
 mod leader;
+mod pipeline;
 mod producers;
 mod replica;
 mod roll;
@@ -34,6 +35,7 @@ pub use leader::{
     Accepted, Acks, Advance, AppendRefusal, Limits, OffsetOutOfRange, PARKED_MAX, PartitionLeader,
     Permit, Phase, RollRefusal, Rolled, SegmentFacts, UNCOMMITTED_BATCHES_MAX,
 };
+pub use pipeline::{Pipeline, Sent};
 pub use producers::{
     Aborted, DecodeError, LastMarker, OpenTransaction, ProducerTable, Remembered, SequenceError,
     Transactions, Verdict,
