@@ -1,6 +1,10 @@
 //! A client connection: detects its protocol and reads its requests.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -225,11 +229,18 @@ async fn read_kafka(
         let limits =
             FrameLimits { produce: produce.min(bytes_max), control: control.min(bytes_max) };
         let is_raw = client.session.expects_raw();
-        let measure =
-            |bytes: &[u8]| if is_raw { measure_raw(bytes) } else { measure(bytes, limits) };
+        let first_byte_at = OnceLock::new();
+        let measure = |bytes: &[u8]| {
+            if !bytes.is_empty() {
+                first_byte_at.get_or_init(|| frontend.clock.uptime());
+            }
+            if is_raw { measure_raw(bytes) } else { measure(bytes, limits) }
+        };
         wait_for_quota(frontend, client).await;
+        let since = frontend.clock.uptime();
         let next = login.in_time(reader.next(measure)).await?;
         let Some(Frame { bytes, charge }) = next else { break };
+        client.connection.pipeline.lock().listened(since, *first_byte_at.get().unwrap_or(&since));
         // The response to a Fetch is counted while the next request is awaited.
         wait_for_quota(frontend, client).await;
         client.connection.count_received(bytes.len(), frontend.clock.uptime());

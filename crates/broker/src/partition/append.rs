@@ -36,6 +36,7 @@ use super::{
     followers::{self, Followers, Tail},
     leader_context::LeaderContext,
     outcome::{Appended, Outcome, Prepared, Receipt},
+    refused::Origin,
     unavailable::Unavailable,
     waiters::{Ack, AckQueue},
 };
@@ -73,6 +74,8 @@ pub(super) struct Core {
     pub(super) committed: AckQueue,
     /// Appends that wait for the end of a roll, in order.
     pub(super) parked: VecDeque<Parked>,
+    /// The bytes that were parked since `parked` was empty.
+    pub(super) parked_bytes: usize,
     /// When the first of them began to wait.
     pub(super) parks_since: Option<Instant>,
     pub(super) watchers: Watchers,
@@ -83,6 +86,8 @@ pub(super) struct Core {
     pub(super) probed_at: Option<UptimeMs>,
     /// The replicas that the controller chose for the next segment.
     pub(super) wanted: Option<Placement>,
+    /// When a producer without idempotence last sent a batch.
+    unsequenced_at: Option<UptimeMs>,
     /// Set once; every later append fails with it.
     pub(super) closed: Option<AppendFailure>,
 }
@@ -91,7 +96,24 @@ pub(super) struct Core {
 pub(super) struct Parked {
     pub(super) batch: Prepared,
     pub(super) acks: Acks,
-    pub(super) answer: oneshot::Sender<Outcome>,
+    pub(super) reply: ReplyTo,
+}
+
+/// Who learns of the outcome of an append.
+#[derive(Debug)]
+pub(super) struct ReplyTo {
+    answer: oneshot::Sender<Outcome>,
+    origin: Option<Origin>,
+}
+
+impl ReplyTo {
+    /// The batch is not stored.
+    pub(super) fn refuse(self, why: AppendFailure, now: UptimeMs) {
+        if let Some(origin) = self.origin {
+            origin.note(&why, now);
+        }
+        tell(self.answer, Err(why));
+    }
 }
 
 /// The offsets that readers need, read together.
@@ -136,12 +158,14 @@ impl Partition {
             flushed: AckQueue::default(),
             committed: AckQueue::default(),
             parked: VecDeque::new(),
+            parked_bytes: 0,
             parks_since: None,
             watchers: Watchers::default(),
             until_closed: Watchers::default(),
             until_answered: Watchers::default(),
             probed_at: None,
             wanted: None,
+            unsequenced_at: None,
             closed: None,
         };
         let partition = Arc::new(Self {
@@ -164,19 +188,40 @@ impl Partition {
     /// Assigns offsets to the batch and passes it to the store. Batches of one caller keep their
     /// order.
     pub fn append(self: &Arc<Self>, batch: Prepared, acks: Acks, now: UptimeMs) -> Receipt {
-        self.append_locked(&mut self.core.lock(), batch, acks, now)
+        self.append_from(None, batch, acks, now)
+    }
+
+    /// As [`Partition::append`] for a client's batch, which has an `origin` if it has no sequence
+    /// number.
+    pub fn append_from(
+        self: &Arc<Self>,
+        origin: Option<Origin>,
+        batch: Prepared,
+        acks: Acks,
+        now: UptimeMs,
+    ) -> Receipt {
+        self.append_locked(&mut self.core.lock(), (batch, origin), acks, now)
+    }
+
+    /// When a producer without idempotence last sent a batch.
+    pub fn unsequenced_at(&self) -> Option<UptimeMs> {
+        self.core.lock().unsequenced_at
     }
 
     pub(super) fn append_locked(
         self: &Arc<Self>,
         core: &mut Core,
-        batch: Prepared,
+        (batch, origin): (Prepared, Option<Origin>),
         acks: Acks,
         now: UptimeMs,
     ) -> Receipt {
         let (answer, receiver) = oneshot::channel();
-        if let Some(before) = self.context.refused.before(self.id, &batch.header, now) {
-            tell(answer, Err(before));
+        if origin.is_some() {
+            core.unsequenced_at = Some(now);
+        }
+        let reply = ReplyTo { answer, origin };
+        if let Some(before) = self.refused_before(&batch.header, &reply, now) {
+            reply.refuse(before, now);
             return Receipt::new(receiver);
         }
         let why_not = match &core.closed {
@@ -185,22 +230,38 @@ impl Partition {
             None => (!self.may_append(core, now)).then_some(AppendFailure::NoLease),
         };
         if let Some(why) = why_not {
-            self.refuse(&batch.header, why, answer);
+            self.refuse(&batch.header, why, reply);
             return Receipt::new(receiver);
         }
         let judged = core.leader.append(&batch.header, acks, now);
         if judged == Ok(Accepted::Parked) {
-            core.parked.push_back(Parked { batch, acks, answer });
+            let before = if core.parked.is_empty() { 0 } else { core.parked_bytes };
+            core.parked_bytes = before + batch.bytes.len();
+            core.parked.push_back(Parked { batch, acks, reply });
         } else {
-            self.carry_out(core, judged, Parked { batch, acks, answer });
+            self.carry_out(core, judged, Parked { batch, acks, reply });
             self.roll_if_due(core, now);
         }
         Receipt::new(receiver)
     }
 
-    fn refuse(&self, batch: &BatchHeader, why: AppendFailure, answer: oneshot::Sender<Outcome>) {
-        self.context.refused.note(self.id, batch, &why, self.context.clock.uptime());
-        tell(answer, Err(why));
+    /// The error of a batch that follows a refused one of its producer.
+    pub(super) fn refused_before(
+        &self,
+        batch: &BatchHeader,
+        reply: &ReplyTo,
+        now: UptimeMs,
+    ) -> Option<AppendFailure> {
+        match &reply.origin {
+            Some(origin) => origin.before(now),
+            None => self.context.refused.before(self.id, batch, now),
+        }
+    }
+
+    fn refuse(&self, batch: &BatchHeader, why: AppendFailure, reply: ReplyTo) {
+        let now = self.context.clock.uptime();
+        self.context.refused.note(self.id, batch, &why, now);
+        reply.refuse(why, now);
     }
 
     /// Whether this broker may accept appends now.
@@ -231,7 +292,7 @@ impl Partition {
         self: &Arc<Self>,
         core: &mut Core,
         judged: Result<Accepted, AppendRefusal>,
-        Parked { batch, acks, answer }: Parked,
+        Parked { batch, acks, reply }: Parked,
     ) {
         let log_start = core.leader.cursors().log_start();
         let stamped = batch.stamped;
@@ -245,20 +306,20 @@ impl Partition {
                 let appended = place(base, batch.header.max_timestamp);
                 let header = batch.header;
                 match self.store(core, batch, base) {
-                    Ok(()) => core.wait_for(end, appended, acks, answer),
-                    Err(failure) => self.refuse(&header, failure, answer),
+                    Ok(()) => core.wait_for(end, appended, acks, reply.answer),
+                    Err(failure) => self.refuse(&header, failure, reply),
                 }
             }
             Ok(Accepted::Duplicate { base, end, timestamp, committed }) => {
                 let appended = place(base, timestamp);
                 if committed {
-                    tell(answer, Ok(appended));
+                    tell(reply.answer, Ok(appended));
                 } else {
-                    core.wait_for(end, appended, acks, answer);
+                    core.wait_for(end, appended, acks, reply.answer);
                 }
             }
             Ok(Accepted::Parked) => unreachable!("a parked batch is kept by the caller"),
-            Err(refusal) => self.refuse(&batch.header, refusal.into(), answer),
+            Err(refusal) => self.refuse(&batch.header, refusal.into(), reply),
         }
     }
 
@@ -277,7 +338,7 @@ impl Partition {
         let bytes = bytes.freeze();
         let tail =
             core.followers.is_some().then(|| Tail { prev_end: base, end, batch: bytes.clone() });
-        match core.open.append(bytes, done) {
+        match core.open.append_admitted(bytes, done) {
             Ok(stored) => {
                 assert_eq!(stored, end, "the store and the leader disagree on the log end offset");
                 if let Some(tail) = tail {

@@ -181,7 +181,7 @@ impl Partition {
         batch::set_place(&mut bytes, header.base_offset, epoch);
         let done = self.done(epoch, header.end());
         core.open
-            .append(bytes.freeze(), done)
+            .append_admitted(bytes.freeze(), done)
             .map(|_end| ())
             .map_err(|refused| AppendFailure::Storage(refused.to_string()))
     }
@@ -196,11 +196,9 @@ impl Partition {
     fn append_parked(self: &Arc<Self>, core: &mut Core, now: UptimeMs) {
         while core.leader.parked() > 0 {
             let parked = core.parked.pop_front().expect("the leader counts those that are there");
-            let before = self.context.refused.before(self.id(), &parked.batch.header, now);
-            if let Some(before) = before {
+            if let Some(before) = self.refused_before(&parked.batch.header, &parked.reply, now) {
                 core.leader.parked_gone();
-                // The client may have disconnected.
-                drop(parked.answer.send(Err(before)));
+                parked.reply.refuse(before, now);
                 continue;
             }
             let judged = core.leader.append_parked(&parked.batch.header, parked.acks, now);
@@ -254,7 +252,7 @@ impl Partition {
         };
         core.flushed.fail(stored);
         core.committed.fail(stored);
-        refuse_parked(core, failure);
+        refuse_parked(core, failure, self.context.clock.uptime());
         core.watchers.wake();
         core.until_closed.wake();
         core.until_answered.wake();
@@ -282,15 +280,14 @@ impl Partition {
             return;
         }
         core.committed.fail(&AppendFailure::Overtaken);
-        refuse_parked(&mut core, &AppendFailure::NotLeader);
+        refuse_parked(&mut core, &AppendFailure::NotLeader, now);
     }
 }
 
 /// Fails delayed appends. None of them was stored; the decider forgets them too.
-fn refuse_parked(core: &mut Core, failure: &AppendFailure) {
+fn refuse_parked(core: &mut Core, failure: &AppendFailure, now: UptimeMs) {
     while let Some(parked) = core.parked.pop_front() {
         core.leader.parked_gone();
-        // The client may have disconnected.
-        drop(parked.answer.send(Err(failure.clone())));
+        parked.reply.refuse(failure.clone(), now);
     }
 }

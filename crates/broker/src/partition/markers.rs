@@ -40,7 +40,7 @@ impl Partition {
         let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
         let mut core = self.core.lock();
         let is_due = self.is_due(&core, producer.id, origin)?;
-        Ok(is_due.then(|| self.append_locked(&mut core, batch, Acks::All, clock.uptime())))
+        Ok(is_due.then(|| self.append_locked(&mut core, (batch, None), Acks::All, clock.uptime())))
     }
 
     /// Whether [`Partition::append_marker`] would append, for a caller that is the only writer of

@@ -15,6 +15,7 @@ use std::{
 
 use parking_lot::Mutex;
 use walrus_admin::connection::{Activity, Client, Protocol, Throttled};
+use walrus_broker::partition::SharedPipeline;
 use walrus_quotas::Applied;
 use walrus_types::{NodeId, SortedMap, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
@@ -56,6 +57,8 @@ pub struct Connection {
     paused_until: AtomicU64,
     paused_ms: AtomicU64,
     paused_by: Mutex<Option<(Applied, Arc<str>)>>,
+    /// Refused batches of a producer without idempotence.
+    pub pipeline: SharedPipeline,
     /// Number of requests of each kind, in the order of [`ACTIVITIES`].
     did: [AtomicU64; ACTIVITIES.len()],
 }
@@ -122,6 +125,7 @@ impl Connection {
             paused_until: AtomicU64::new(0),
             paused_ms: AtomicU64::new(0),
             paused_by: Mutex::new(None),
+            pipeline: SharedPipeline::default(),
             did: Default::default(),
         }
     }
@@ -174,6 +178,11 @@ impl Connection {
         self.requests.fetch_add(1, Relaxed);
         self.bytes_in.fetch_add(u64::try_from(bytes).unwrap_or(u64::MAX), Relaxed);
         self.last_at.store(now.0, Relaxed);
+    }
+
+    /// The number of the request that is being read, from 1 on.
+    pub fn request_number(&self) -> u64 {
+        self.requests.load(Relaxed)
     }
 
     /// Counts a decoded request of the Kafka protocol.

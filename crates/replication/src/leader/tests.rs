@@ -473,6 +473,7 @@ fn every_queue_has_an_end() {
     for _ in 0..UNCOMMITTED_BATCHES_MAX {
         leader.append(&plain_header(1), Acks::All, now).unwrap();
     }
+    assert!(leader.is_crowded(), "producers wait before they are refused");
     let refused = leader.append(&plain_header(1), Acks::All, now);
     assert_eq!(refused, Err(AppendRefusal::TooFarAhead));
     leader.begin_roll(RollReason::Operator, now).unwrap();

@@ -15,8 +15,9 @@ mod transactional;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
+use tokio::time::Instant;
 use walrus_types::{
-    PartitionIndex, SortedMap, TopicId, TopicPartition, batch::BatchHeader, planted,
+    PartitionIndex, SortedMap, TopicId, TopicPartition, batch::BatchHeader, hash::hash_64, planted,
 };
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -34,7 +35,7 @@ use walrus_wire::kafka_protocol::{
 pub use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
 use walrus_broker::{
     TopicView,
-    partition::{Acks, AppendFailure, Appended, Prepared, Receipt, registry::Unavailable},
+    partition::{Acks, AppendFailure, Appended, Origin, Prepared, Receipt, registry::Unavailable},
 };
 
 use super::{Head, topics};
@@ -49,6 +50,17 @@ const BATCH_KEPT_BYTES_MIN: usize = 16 << 10;
 
 /// The longest that a request with acks=0 waits for a roll.
 const UNANSWERED_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// The longest that a request waits for room in its partitions. Their limits decide then.
+const CROWDED_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// What the batches of a request share.
+struct Sender<'a> {
+    client: &'a Client,
+    version: i16,
+    /// The end of its wait for room in partitions.
+    patient_until: Instant,
+}
 
 /// One partition of the request.
 struct PartitionAppend {
@@ -80,8 +92,12 @@ pub async fn begin(
         },
         Err(refusal) => (Err(refusal), SortedMap::new()),
     };
-    // While the disk is too slow, producers wait here, before their batch gets an offset.
-    frontend.store.room().await;
+    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let sender = Sender {
+        client,
+        version: head.version,
+        patient_until: Instant::now() + timeout.min(CROWDED_WAIT_MAX),
+    };
     while planted::is("produce-waits-for-bucket") && frontend.archive.problem().is_some() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
@@ -92,6 +108,7 @@ pub async fn begin(
         let TopicProduceData { name, topic_id, partition_data, .. } = topic;
         // Copy the name. A slice of the request's buffer would force a copy of the batch.
         let named = TopicName(StrBytes::from_string(name.to_string()));
+        let named_as = hash_64(name.as_bytes()) ^ hash_64(topic_id.as_bytes());
         drop(name);
         let answer = TopicProduceResponse::default();
         answers.push(answer.with_name(named).with_topic_id(topic_id));
@@ -105,8 +122,7 @@ pub async fn begin(
             let receipt = match (&acks, unconfirmed.remove(&partition)) {
                 (Ok(_), Some(refusal)) => Err(refusal),
                 (Ok(acks), None) => {
-                    let from = (client, head.version);
-                    append(frontend, from, view.as_ref(), data, *acks).await
+                    append(frontend, &sender, (view.as_ref(), named_as), data, *acks).await
                 }
                 (Err(refusal), _) => Err(refusal.clone()),
             };
@@ -116,10 +132,12 @@ pub async fn begin(
     if request.acks == 0 {
         return without_response(frontend, client.peer, &answers, parts).await;
     }
-    let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let (frontend, local) = (Arc::clone(frontend), client.local);
+    let (pipeline, number) =
+        (Arc::clone(&client.connection.pipeline), client.connection.request_number());
     Reply::later(async move {
         let answer = collect(&frontend, (head.version, local), answers, parts, timeout).await;
+        pipeline.lock().answered(number, frontend.clock.uptime());
         head.frames(&answer.with_throttle_time_ms(head.throttle.time_ms()))
     })
 }
@@ -132,7 +150,7 @@ async fn without_response(
     topics: &[TopicProduceResponse],
     parts: Vec<PartitionAppend>,
 ) -> Reply {
-    let deadline = tokio::time::Instant::now() + UNANSWERED_WAIT_MAX;
+    let deadline = Instant::now() + UNANSWERED_WAIT_MAX;
     let mut reply = Reply::Silent;
     for PartitionAppend { topic, partition, receipt } in parts {
         let refusal = match receipt {
@@ -158,17 +176,27 @@ async fn without_response(
 
 async fn append(
     frontend: &Arc<Frontend>,
-    (client, version): (&Client, i16),
-    topic: Result<&TopicView, &Refusal>,
+    &Sender { client, version, patient_until }: &Sender<'_>,
+    (topic, named_as): (Result<&TopicView, &Refusal>, u64),
     data: PartitionProduceData,
     acks: Acks,
 ) -> Result<Receipt, Refusal> {
-    let topic = topic.map_err(Refusal::clone)?;
+    let bytes = data.records.unwrap_or_default();
+    let request = (&client.connection.pipeline, client.connection.request_number());
+    let origin = Origin::of(request, (named_as, data.index), (&bytes, acks));
+    // This node may learn of the topic, or become the leader, before the next batch.
+    let not_here = |refusal: Refusal| {
+        if let Some(origin) = origin.as_ref().filter(|_| refusal.code.is_retriable()) {
+            let now = frontend.clock.uptime();
+            origin.note(&origin.before(now).unwrap_or(AppendFailure::NotLeader), now);
+        }
+        refusal
+    };
+    let topic = topic.map_err(|refusal| not_here(refusal.clone()))?;
     if topics::is_internal(&topic.topic.name) {
         let why = "the topic is internal: only brokers write to it";
         return Err(Refusal::new(ResponseError::InvalidTopicException, why));
     }
-    let bytes = data.records.unwrap_or_default();
     let of = TopicPartition { topic: topic.id(), partition: PartitionIndex(data.index) };
     let partition = match frontend.partition(topic, data.index).await {
         Ok(partition) => partition,
@@ -177,7 +205,7 @@ async fn append(
                 let now = frontend.clock.uptime();
                 frontend.leader_context().refused.note(of, &batch, &failure, now);
             }
-            return Err(Refusal::from(&why));
+            return Err(not_here(Refusal::from(&why)));
         }
     };
     let now = frontend.clock.now();
@@ -188,7 +216,11 @@ async fn append(
         frontend.seconds_warnings.check(frontend, topic, client, header.max_timestamp);
     }
     frontend.metrics.produced(header.record_count, bytes.len());
-    Ok(partition.append(Prepared { header, bytes, stamped }, acks, frontend.clock.uptime()))
+    // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
+    partition.room(patient_until).await;
+    frontend.store.room().await;
+    let batch = Prepared { header, bytes, stamped };
+    Ok(partition.append_from(origin, batch, acks, frontend.clock.uptime()))
 }
 
 /// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.
@@ -224,7 +256,7 @@ async fn collect(
     parts: Vec<PartitionAppend>,
     timeout: Duration,
 ) -> ProduceResponse {
-    let deadline = tokio::time::Instant::now() + timeout;
+    let deadline = Instant::now() + timeout;
     let mut endpoints = false;
     for PartitionAppend { topic, partition, receipt } in parts {
         let outcome = match receipt {
