@@ -123,6 +123,8 @@ pub enum Feature {
     /// Snapshots have the first epoch of each partition's leadership, which is the leader epoch
     /// that clients see. Older nodes show them that of the open segment.
     Leaderships,
+    /// Heartbeats name the partitions that have producers without idempotence.
+    BeatUnsequenced,
 }
 
 impl Feature {
@@ -141,7 +143,7 @@ impl Feature {
             | Self::ConsumerGroups
             | Self::DirectWrites
             | Self::Bucket => FeatureLevel(2),
-            Self::Leaderships => FeatureLevel(3),
+            Self::Leaderships | Self::BeatUnsequenced => FeatureLevel(3),
         }
     }
 }

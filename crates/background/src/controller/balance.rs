@@ -12,7 +12,7 @@ use walrus_broker::{
 use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
 use walrus_metadata::{Metadata, Partition, Reason, Topic};
 use walrus_replication::{ReplicaId, RollReason, UptimeMs};
-use walrus_types::{Epoch, NodeId, SortedMap, TopicPartition};
+use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicPartition};
 
 use crate::controller::rolls::hotness;
 
@@ -45,11 +45,12 @@ impl Balance {
         !self.looked.is_some_and(idle)
     }
 
-    /// The rolls to request now, by leader. Reads every partition.
+    /// The rolls to request now, by leader. Reads every partition. `unsequenced` are those with
+    /// producers without idempotence.
     pub fn look(
         &mut self,
         metadata: &Metadata,
-        nodes: &Nodes,
+        (nodes, unsequenced): (&Nodes, &SortedSet<TopicPartition>),
         terms: impl Fn(&Arc<Topic>) -> TopicTerms,
         now: UptimeMs,
     ) -> SortedMap<NodeId, Orders> {
@@ -75,14 +76,15 @@ impl Balance {
             of_topic = topic;
             let Some((topic, terms)) = topic else { continue };
             let Some(chain) = topic.partition(id.partition) else { continue };
-            segments.push(self.led(*id, (members, assigned), (topic, terms), chain));
+            let id = (*id, unsequenced.contains(id));
+            segments.push(self.led(id, (members, assigned), (topic, terms), chain));
         }
         self.order(rebalance(nodes, &segments, MOVES_MAX), metadata, now)
     }
 
     fn led<'a>(
         &self,
-        partition: TopicPartition,
+        (partition, is_unsequenced): (TopicPartition, bool),
         (members, assigned): (&'a [ReplicaId], &'a [NodeId]),
         (topic, terms): (&Topic, TopicTerms),
         chain: &Partition,
@@ -100,6 +102,7 @@ impl Balance {
             hotness: hotness(topic, chain),
             moving_to: self.ordered.get(&partition).map(|ordered| ordered.to),
             assigned,
+            is_unsequenced,
         }
     }
 
@@ -182,7 +185,12 @@ mod tests {
             policy: LeaderPolicy::LeastLoaded,
             lax: false,
         };
-        balance.look(metadata, &nodes, terms, UptimeMs(now))
+        balance.look(
+            metadata,
+            (&nodes, &SortedSet::from([fake::partition(0)])),
+            terms,
+            UptimeMs(now),
+        )
     }
 
     /// Rolls as a leader does on request.
@@ -210,6 +218,8 @@ mod tests {
         assert_eq!(orders.keys().collect::<Vec<_>>(), [&NodeId(1)]);
         let orders = &orders[&NodeId(1)];
         assert_eq!(orders.0.len(), 6);
+        let stays = orders.0.iter().all(|order| order.partition != fake::partition(0));
+        assert!(stays, "a partition with producers without idempotence moves last");
         obey(&mut metadata, orders);
         let leases: Vec<u32> = (1..=3).map(|node| metadata.leases_of(NodeId(node))).collect();
         assert_eq!(leases, [3, 3, 3]);

@@ -224,7 +224,8 @@ impl Cluster for BrokerCluster {
         let lag = broker.controller.tell_lag(now, || {
             broker.partitions().all().iter().filter_map(|partition| partition.laggards()).collect()
         });
-        let request = BeatRequest { node: broker.identity.node, beat, lag };
+        let unsequenced = broker.controller.report_unsequenced(now, || broker.partitions().all());
+        let request = BeatRequest { node: broker.identity.node, beat, lag, unsequenced };
         if StorageId::from(leader) == broker.identity.storage {
             let me = self.identity();
             let answer = broker.controller.heartbeat(me, &request.encode(me.level));

@@ -434,7 +434,8 @@ impl<C: Cluster> ControllerTerm<C> {
         let held = nodes::held(&metadata);
         let nodes = self.state.nodes(&metadata, &held, (now, self.cluster.now()));
         let terms = |topic: &_| self.cluster.terms_of(topic);
-        for (node, orders) in self.balance.look(&metadata, &nodes, terms, now) {
+        let unsequenced = self.state.unsequenced();
+        for (node, orders) in self.balance.look(&metadata, (&nodes, &unsequenced), terms, now) {
             info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
             let cluster = Arc::clone(&self.cluster);
             spawn_in(&mut self.under_way, async move {

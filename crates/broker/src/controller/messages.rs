@@ -19,6 +19,10 @@ pub struct BeatRequest {
     pub beat: Heartbeat,
     /// Lagging followers of the partitions that the broker leads.
     pub lag: LagReport,
+    /// From time to time, the partitions that it leads and that have producers without idempotence.
+    /// Follows [`BeatFacts`] with [`Feature::BeatUnsequenced`].
+    #[serde(skip)]
+    pub unsequenced: Option<Vec<TopicPartition>>,
 }
 
 /// The reply to a heartbeat.
@@ -62,12 +66,21 @@ impl BeatRequest {
     /// Encodes for a controller with that feature level.
     pub fn encode(&self, to: FeatureLevel) -> Bytes {
         let Heartbeat { disk_full, wall_clock, .. } = self.beat;
-        encode_with(self, &BeatFacts { disk_full, wall_clock }, to)
+        let facts = BeatFacts { disk_full, wall_clock };
+        if to.knows(Feature::BeatUnsequenced) {
+            return encode(&(self, facts, &self.unsequenced));
+        }
+        encode_with(self, &facts, to)
     }
 
     /// Decodes a heartbeat of a broker with that feature level.
     pub fn decode(bytes: &[u8], from: FeatureLevel) -> Result<Self, PeerError> {
-        let (mut request, facts) = decode_with::<Self, BeatFacts>(bytes, from)?;
+        let (mut request, facts) = if from.knows(Feature::BeatUnsequenced) {
+            let (request, facts, unsequenced) = decode(bytes)?;
+            (Self { unsequenced, ..request }, facts)
+        } else {
+            decode_with::<Self, BeatFacts>(bytes, from)?
+        };
         (request.beat.disk_full, request.beat.wall_clock) = (facts.disk_full, facts.wall_clock);
         Ok(request)
     }
@@ -164,7 +177,12 @@ mod tests {
             wall_clock: Some(TimestampMs(64)),
         };
         let lag = LagReport { version: 4, list: Some(laggards()), edition: edition() };
-        BeatRequest { node: NodeId(2), beat, lag }
+        BeatRequest {
+            node: NodeId(2),
+            beat,
+            lag,
+            unsequenced: Some(vec![TopicPartition::default()]),
+        }
     }
 
     fn reply() -> BeatReply {
@@ -200,6 +218,10 @@ mod tests {
         let first = FeatureLevel::FIRST;
         assert_eq!(request().encode(first), released::REQUEST);
         let mut plain = request();
+        plain.unsequenced = None;
+        let second = [released::REQUEST, &[1, 1, 128, 1]].concat();
+        assert_eq!(request().encode(FeatureLevel(2)), second);
+        assert_eq!(BeatRequest::decode(&second, FeatureLevel(2)), Ok(plain.clone()));
         (plain.beat.disk_full, plain.beat.wall_clock) = (false, None);
         assert_eq!(BeatRequest::decode(released::REQUEST, first), Ok(plain));
         assert_eq!(reply().encode(first), released::REPLY);
@@ -209,10 +231,10 @@ mod tests {
 
     #[test]
     fn a_message_comes_back_as_it_went_and_no_part_of_it_does() {
-        let newest = FeatureLevel::NEWEST;
+        let newest = Feature::BeatUnsequenced.since();
         assert_eq!(BeatRequest::decode(&request().encode(newest), newest), Ok(request()));
         assert_eq!(BeatReply::decode(&reply().encode(newest), newest), Ok(reply()));
-        for level in [FeatureLevel::FIRST, newest] {
+        for level in [FeatureLevel::FIRST, FeatureLevel(2), newest] {
             no_part_is_read(&request().encode(level), |bytes| BeatRequest::decode(bytes, level));
             no_part_is_read(&reply().encode(level), |bytes| BeatReply::decode(bytes, level));
         }

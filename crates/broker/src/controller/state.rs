@@ -4,6 +4,7 @@
 //! Owns the [`Watch`] while this broker is the controller; `walrus-background` acts on its results.
 
 mod disks;
+mod unsequenced;
 
 use std::{
     sync::{
@@ -29,7 +30,9 @@ use walrus_replication::{
     UptimeMs,
     isr::{Board, LagReport, OutOfSync, OwnOutOfSync, Published, Shown},
 };
-use walrus_types::{BrokerEpoch, NodeId, SegmentId, SortedMap, SortedSet, TimestampMs};
+use walrus_types::{
+    BrokerEpoch, NodeId, SegmentId, SortedMap, SortedSet, TimestampMs, TopicPartition,
+};
 
 use super::messages::{BeatReply, BeatRequest};
 use crate::{
@@ -64,6 +67,9 @@ pub struct ControllerState {
     agreed: Mutex<SortedMap<SegmentId, Agreed>>,
     /// Whether this broker is about to stop.
     leaves: AtomicBool,
+    /// The controller's term, and when it next gets the partitions with producers without
+    /// idempotence.
+    unsequenced_due: Mutex<(u64, UptimeMs)>,
 }
 
 /// A confirmed plan; `answer` reports whether it is carried out.
@@ -86,6 +92,8 @@ struct ActiveTerm {
     term: u64,
     watch: Watch,
     board: Board,
+    /// The partitions with producers without idempotence, as each leader last reported them.
+    unsequenced: SortedMap<NodeId, Vec<TopicPartition>>,
     /// Leases may be extended until then: a majority of voters has answered, so no other controller
     /// exists before. An absolute time, so that a process that was suspended does not rely on an
     /// old answer.
@@ -106,6 +114,7 @@ impl ControllerState {
             blocked: Mutex::default(),
             agreed: Mutex::default(),
             leaves: AtomicBool::new(false),
+            unsequenced_due: Mutex::default(),
         })
     }
 
@@ -130,9 +139,10 @@ impl ControllerState {
 
     /// Like [`ControllerState::heartbeat`], for a decoded message at a given time.
     pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
-        let BeatRequest { node, beat, lag } = request;
+        let BeatRequest { node, beat, lag, unsequenced: reported } = request;
         let mut active = self.active.lock();
-        let Some(ActiveTerm { term, watch, board, quorum_until }) = active.as_mut() else {
+        let Some(ActiveTerm { term, watch, board, unsequenced, quorum_until }) = active.as_mut()
+        else {
             return self.no_controller();
         };
         let broker_epoch = beat.broker_epoch;
@@ -144,6 +154,7 @@ impl ControllerState {
         if answer == Answer::Extended {
             board.receive(node, broker_epoch, &lag);
         }
+        unsequenced.extend(reported.map(|partitions| (node, partitions)));
         let NodeReports { silent, unreachable, full_disks, slow_disks } = heard(watch, now);
         BeatReply {
             answer,
@@ -235,6 +246,7 @@ impl ControllerState {
         let full_disks = reply.full_disks.iter().copied().collect();
         let slow_disks = SortedSet::new();
         *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks };
+        self.report_to(reply.term);
         let Lag { own, shown } = &mut *self.lag.lock();
         own.acknowledged(reply.lag.version);
         shown.apply(&reply.lag);
@@ -265,7 +277,8 @@ impl ControllerState {
             None => watch,
         };
         let board = Board::begin(term, now);
-        *self.active.lock() = Some(ActiveTerm { term, watch, board, quorum_until: UptimeMs(0) });
+        let (unsequenced, quorum_until) = (SortedMap::new(), UptimeMs(0));
+        *self.active.lock() = Some(ActiveTerm { term, watch, board, unsequenced, quorum_until });
     }
 
     /// A majority of voters has answered: until then there is no other controller.
@@ -303,7 +316,8 @@ impl ControllerState {
     /// Updates the watch with the brokers of the metadata.
     pub fn review(&self, metadata: &Metadata, now: UptimeMs) {
         let mut active = self.active.lock();
-        let Some(ActiveTerm { watch, board, .. }) = active.as_mut() else { return };
+        let Some(ActiveTerm { watch, board, unsequenced, .. }) = active.as_mut() else { return };
+        unsequenced.retain(|id, _| metadata.node(*id).is_some_and(|node| node.state.serves()));
         board.retain(|id, broker_epoch| {
             let node = metadata.node(id);
             node.is_some_and(|node| node.broker_epoch == broker_epoch && node.state.serves())

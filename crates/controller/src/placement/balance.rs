@@ -35,6 +35,8 @@ pub struct LedSegment<'a> {
     pub moving_to: Option<NodeId>,
     /// The nodes of a reassignment; empty without one.
     pub assigned: &'a [NodeId],
+    /// Whether it has producers without idempotence, which may reorder batches when it moves.
+    pub is_unsequenced: bool,
 }
 
 /// The purpose of a roll.
@@ -286,9 +288,9 @@ impl Plan<'_> {
 
     /// The best leadership to move, and whether that distributes its topic more evenly. Such moves
     /// come first, then those that change no replica set. Leaderships with the policy `Keep` come
-    /// last.
+    /// last, and before them those with producers without idempotence.
     fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
-        let mut best: Option<((bool, bool, bool), Step)> = None;
+        let mut best: Option<([bool; 4], Step)> = None;
         for (at, segment) in self.segments.iter().enumerate() {
             if segment.leader != from || !self.may_move(at) {
                 continue;
@@ -299,7 +301,8 @@ impl Plan<'_> {
                 continue; // the policy moves it anyway
             }
             let spreads = self.spreads_topic(segment.partition.topic, from, to);
-            let rank = (!spreads, segment.policy == LeaderPolicy::Keep, !is_member);
+            let is_kept = segment.policy == LeaderPolicy::Keep;
+            let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member];
             if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
                 continue;
             }
@@ -310,7 +313,7 @@ impl Plan<'_> {
             };
             best = step.map(|step| (rank, step)).or(best);
         }
-        best.map(|((no_spread, ..), step)| (!no_spread, step))
+        best.map(|([no_spread, ..], step)| (!no_spread, step))
     }
 
     /// Whether a segment needs no other change and may be moved for the balance.

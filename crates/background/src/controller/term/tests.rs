@@ -33,7 +33,8 @@ async fn settle(controller: &mut ControllerTerm<Fake>) {
 fn beat(controller: &ControllerTerm<Fake>, node: i32, broker_epoch: u64) -> Answer {
     let beat =
         Heartbeat { broker_epoch: BrokerEpoch(broker_epoch), applied: 1, ..Heartbeat::default() };
-    let request = BeatRequest { node: NodeId(node), beat, lag: LagReport::default() };
+    let request =
+        BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), unsequenced: None };
     controller.state.heard(request, controller.cluster.uptime()).answer
 }
 
@@ -297,7 +298,7 @@ async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
     let beat = || {
         let beat = Heartbeat { broker_epoch: BrokerEpoch(1), applied: 1, ..Heartbeat::default() };
         state.heard(
-            BeatRequest { node: NodeId(2), beat, lag: LagReport::default() },
+            BeatRequest { node: NodeId(2), beat, lag: LagReport::default(), unsequenced: None },
             cluster.uptime(),
         )
     };

@@ -56,9 +56,9 @@ mod tests {
         state.quorum_until(UptimeMs(u64::MAX));
         for now in (0..=until).step_by(100) {
             for node in 1..=3 {
-                let BeatRequest { beat, lag, node: id } = beat(node, 1);
+                let BeatRequest { beat, lag, node: id, unsequenced } = beat(node, 1);
                 let beat = Heartbeat { flush_age_ms: age(node, now), ..beat };
-                state.heard(BeatRequest { node: id, beat, lag }, UptimeMs(now));
+                state.heard(BeatRequest { node: id, beat, lag, unsequenced }, UptimeMs(now));
             }
         }
         state.stuck_disk(metadata, UptimeMs(until))
@@ -81,9 +81,9 @@ mod tests {
         let state = active_controller(&fake::cluster(3, 1));
         state.quorum_until(UptimeMs(u64::MAX));
         let says = |node, disk_full, flush_age_ms| {
-            let BeatRequest { beat, lag, node } = beat(node, 1);
+            let BeatRequest { beat, lag, node, unsequenced } = beat(node, 1);
             let beat = Heartbeat { disk_full, flush_age_ms, ..beat };
-            state.heard(BeatRequest { node, beat, lag }, UptimeMs(10)).full_disks
+            state.heard(BeatRequest { node, beat, lag, unsequenced }, UptimeMs(10)).full_disks
         };
         says(1, false, 0);
         says(2, true, 0);

@@ -104,6 +104,7 @@ impl Cluster {
 
     fn moves(&self, limit: usize) -> Vec<Move> {
         let segment = |(at, placed): (usize, &'_ Placed)| LedSegment {
+            is_unsequenced: false,
             partition: TopicPartition {
                 topic: TopicId::default(),
                 partition: PartitionIndex(i32::try_from(at).unwrap()),
@@ -247,6 +248,7 @@ fn racks_stay_spread_while_leases_move() {
 fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
     let (all, (replicas, leader)) = (nodes("1 2"), set("1* 2"));
     let segment = |at: i32, policy, moving_to| LedSegment {
+        is_unsequenced: false,
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -345,6 +347,7 @@ fn no_placement_breaks_what_metadata_checks() {
 fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balance() {
     let (all, (replicas, leader)) = (nodes("1 2 3"), set("1* 2"));
     let one = |at: i32, assigned| LedSegment {
+        is_unsequenced: false,
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -395,6 +398,7 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
         let (replicas, _) = set("1* 2 3");
         for round in 0.. {
             let segment = |(at, (topic, leader, policy)): (usize, &(TopicId, _, _))| LedSegment {
+                is_unsequenced: false,
                 partition: TopicPartition {
                     topic: *topic,
                     partition: PartitionIndex(i32::try_from(at).unwrap()),
