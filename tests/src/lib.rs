@@ -10,6 +10,7 @@
 //! its own, as far as the network goes. Nothing here talks to anything but loopback and the
 //! namespaces that it made.
 
+pub mod batches;
 pub mod clocks;
 mod cluster;
 pub mod fault;

@@ -1,0 +1,155 @@
+//! What has to go does go: by retention from compacted topics, from every file, and from a full
+//! disk, where transactions end too.
+
+use std::{
+    path::{Path, PathBuf},
+    process::{Command, Output},
+};
+
+use anyhow::{Result, ensure};
+use walrus_load::topic::{self, Topics};
+use walrus_tests::{
+    Node,
+    batches::{request, store},
+    configured, folder,
+    load::until,
+    program,
+    raw::RawClient,
+    reading,
+    transactions::RawProducer,
+};
+
+const TOPIC: &str = "customers";
+const SETTINGS: &str = "segments: { check-ms: 100 }\ntransactions: { partitions: 1 }\n\
+                        node: { test-hooks: true }";
+
+fn start(folder: &Path, configs: &[(&str, &str)]) -> Result<(Node, RawClient)> {
+    let node = Node::start(&folder.join("n"), configured(folder, SETTINGS)?)?;
+    let configs: Vec<_> =
+        configs.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
+    topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &configs)?;
+    let client = RawClient::connect(node.client_address())?;
+    Ok((node, client))
+}
+
+fn walrusctl(node: &Node, arguments: &[&str]) -> Result<Output> {
+    let mut command = Command::new(program("walrusctl")?);
+    Ok(command.args(["--endpoint", &node.admin_address().to_string()]).args(arguments).output()?)
+}
+
+fn alter(node: &Node, config: &str) -> Result<()> {
+    let output = walrusctl(node, &["topic", "alter", TOPIC, "--set", config, "--yes"])?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(())
+}
+
+/// Waits until a `read_committed` consumer gets exactly these keys.
+fn until_keys(node: &Node, expected: &[&str]) -> Result<()> {
+    let mut keys = Vec::new();
+    let waited = until("the keys", || {
+        let Ok(read) = reading::committed(&node.cluster(), TOPIC, 1) else { return false };
+        keys = read.into_iter().map(|one| one.key).collect();
+        keys == expected
+    });
+    ensure!(waited.is_ok(), "read {keys:?}, expected {expected:?}");
+    Ok(())
+}
+
+fn fill_disk(node: &Node) -> Result<()> {
+    // The files of the write-ahead log count as used until they exist.
+    until("the whole write-ahead log", || {
+        node.data_dir()
+            .join("node_1/user_data/wal/0003.wal")
+            .try_exists()
+            .is_ok_and(|is_there| is_there)
+    })?;
+    ensure!(node.admin_post("/test/fault", r#"{"disk": {"full": true}}"#)?.0 == 200);
+    until("a full disk", || node.metric("walrus_disk_full").is_ok_and(|full| full == 1)).map(drop)
+}
+
+fn files_with(dir: &Path, value: &str) -> Result<Vec<PathBuf>> {
+    let mut grep = Command::new("grep");
+    let found = grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C").output()?;
+    // A file may be deleted while it is searched, which is an error too.
+    ensure!(found.stderr.is_empty(), "{found:?}");
+    Ok(String::from_utf8(found.stdout)?.lines().map(PathBuf::from).collect())
+}
+
+#[test]
+fn retention_deletes_old_records_after_compaction_has_joined_segments() -> Result<()> {
+    const MINUTE: i64 = 60_000;
+    let folder = folder()?;
+    let configs = [
+        ("cleanup.policy", "compact,delete"),
+        ("retention.ms", "3600000"),
+        ("min.cleanable.dirty.ratio", "0"),
+        ("walrus.segment.entries", "1"),
+        ("segment.ms", "1000"),
+    ];
+    let (node, mut client) = start(folder.path(), &configs)?;
+    for (key, age_ms) in [("old", 50 * MINUTE), ("new", 0), ("twice", 0), ("twice", 0)] {
+        store(&mut client, &request(TOPIC, key, Some(b"v"), age_ms))?;
+    }
+    until_keys(&node, &["old", "new", "twice"])?;
+    alter(&node, "retention.ms=1800000")?;
+    until_keys(&node, &["new", "twice"])
+}
+
+#[test]
+fn a_value_that_compaction_has_removed_leaves_every_file() -> Result<()> {
+    let folder = folder()?;
+    let configs = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")];
+    let (mut node, mut client) = start(folder.path(), &configs)?;
+    for (secret, is_killed) in [("born-in-Springfield", false), ("born-in-Shelbyville", true)] {
+        store(&mut client, &request(TOPIC, "k", Some(secret.as_bytes()), 0))?;
+        ensure!(!files_with(node.data_dir(), secret)?.is_empty());
+        store(&mut client, &request(TOPIC, "k", Some(b"erased"), 0))?;
+        until_keys(&node, &["k"])?;
+        if is_killed {
+            node.kill()?;
+            node.restart()?;
+        }
+        let is_gone = || files_with(node.data_dir(), secret).is_ok_and(|files| files.is_empty());
+        ensure!(until("the erasure", is_gone).is_ok(), "{:?}", files_with(node.data_dir(), secret));
+    }
+    node.kill()?;
+    node.restart()?;
+    until_keys(&node, &["k"])
+}
+
+#[test]
+fn compaction_goes_on_when_the_disk_is_full() -> Result<()> {
+    let folder = folder()?;
+    let (node, mut client) = start(folder.path(), &[("segment.ms", "1000")])?;
+    for key in ["a", "b", "a", "b"] {
+        store(&mut client, &request(TOPIC, key, Some(b"v"), 0))?;
+    }
+    fill_disk(&node)?;
+    alter(&node, "cleanup.policy=compact")?;
+    until_keys(&node, &["a", "b"])?;
+    ensure!(node.metric("walrus_disk_full")? == 1, "the fault has ended before");
+    Ok(())
+}
+
+#[test]
+fn a_transaction_ends_on_a_full_disk_and_an_abort_succeeds_only_with_its_markers() -> Result<()> {
+    let folder = folder()?;
+    let (node, mut client) = start(folder.path(), &[])?;
+    let mut job = RawProducer::init(node.client_address(), ("job", TOPIC), (true, 600_000))?;
+    ensure!(job.send("open", "v")? == 0);
+    store(&mut client, &request(TOPIC, "backlog", Some(b"v"), 0))?;
+    fill_disk(&node)?;
+
+    // The marker needs a replica that does not exist.
+    alter(&node, "min.insync.replicas=2")?;
+    let output = walrusctl(&node, &["txn", "abort", "job", "--yes"])?;
+    let says_why = String::from_utf8_lossy(&output.stderr).contains("markers");
+    ensure!(!output.status.success() && says_why, "{output:?}");
+    until_keys(&node, &[])?;
+
+    alter(&node, "min.insync.replicas=1")?;
+    until_keys(&node, &["backlog"])?;
+    ensure!(node.metric("walrus_disk_full")? == 1, "the fault has ended before");
+    ensure!(walrusctl(&node, &["txn", "abort", "job", "--yes"])?.status.success());
+    Ok(())
+}
