@@ -228,7 +228,9 @@ impl From<&TransactionError> for Refusal {
             TransactionError::Concurrent => ResponseError::ConcurrentTransactions,
             TransactionError::InvalidState => ResponseError::InvalidTxnState,
             TransactionError::NotInTransaction => ResponseError::TransactionAbortable,
-            TransactionError::Overtaken => ResponseError::NotCoordinator,
+            TransactionError::Overtaken | TransactionError::OldConnection => {
+                ResponseError::NotCoordinator
+            }
             TransactionError::NeedsProducerId | TransactionError::Busy => {
                 ResponseError::CoordinatorLoadInProgress
             }

@@ -125,6 +125,8 @@ pub enum Feature {
     Leaderships,
     /// Heartbeats name the partitions that have producers without idempotence.
     BeatUnsequenced,
+    /// The records of `__transaction_state` name the connections of producers.
+    ProducerConnections,
 }
 
 impl Feature {
@@ -143,7 +145,9 @@ impl Feature {
             | Self::ConsumerGroups
             | Self::DirectWrites
             | Self::Bucket => FeatureLevel(2),
-            Self::Leaderships | Self::BeatUnsequenced => FeatureLevel(3),
+            Self::Leaderships | Self::BeatUnsequenced | Self::ProducerConnections => {
+                FeatureLevel(3)
+            }
         }
     }
 }

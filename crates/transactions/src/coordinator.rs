@@ -14,6 +14,7 @@ use walrus_types::{
 };
 
 use crate::{
+    connections::{Connection, Host},
     errors::TransactionError,
     limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
     record::Record,
@@ -57,9 +58,8 @@ pub struct Markers {
 pub struct Sender<'a> {
     pub transactional_id: &'a str,
     pub producer: Producer,
-    /// The number of the producer's connection, which is greater for later ones. `None` if a broker
-    /// sends the request.
-    pub connection: Option<u64>,
+    /// `None` if a broker sends the request, or if the producer has an epoch for each transaction.
+    pub connection: Option<Connection>,
 }
 
 #[derive(Debug)]
@@ -69,14 +69,16 @@ struct Entry {
     written: Option<AppendId>,
     /// When its open transaction is aborted.
     deadline: Option<UptimeMs>,
-    /// The newest connection on which its producer has sent a request.
-    connection: u64,
+    /// The newest connection on which its producer has sent a request; `None` if that was to an
+    /// earlier coordinator.
+    connection: Option<u64>,
 }
 
 /// Invariant: `deadlines` has those of the entries, which have one exactly while they are `Ongoing`.
 #[derive(Debug)]
 pub struct Coordinator {
     timeout_ms_max: u32,
+    host: Host,
     ids: SortedMap<String, Entry>,
     deadlines: SortedSet<(UptimeMs, String)>,
     next_append: u64,
@@ -98,11 +100,17 @@ impl Loader {
     }
 
     /// Creates the coordinator after all records were read. It writes the markers of all decided
-    /// transactions again.
+    /// transactions again. `process` names this run of the node, if records may name connections.
     #[must_use]
-    pub fn finish(self, timeout_ms_max: u32, at: At, out: &mut Vec<Effect>) -> Coordinator {
+    pub fn finish(
+        self,
+        (timeout_ms_max, process): (u32, Option<u64>),
+        at: At,
+        out: &mut Vec<Effect>,
+    ) -> Coordinator {
         let mut coordinator = Coordinator {
             timeout_ms_max,
+            host: Host { process, loaded_at: at.now },
             ids: SortedMap::new(),
             deadlines: SortedSet::new(),
             next_append: 0,
@@ -162,7 +170,7 @@ impl Coordinator {
     ) -> Result<i64, TransactionError> {
         let next = self.of_sender(sender)?.add(sender.producer, partitions, at.wall)?;
         let serial = next.started_at.0;
-        self.change(sender.transactional_id, next, at, out);
+        self.change_for(sender, next, at, out);
         Ok(serial)
     }
 
@@ -198,7 +206,7 @@ impl Coordinator {
             Protocol::V2 => transaction.end_v2(sender.producer, ending, unused)?,
         };
         let producer = next.next_producer();
-        self.change(sender.transactional_id, next, at, out);
+        self.change_for(sender, next, at, out);
         Ok(producer)
     }
 
@@ -228,12 +236,24 @@ impl Coordinator {
         if let Some(connection) = sender.connection
             && sender.producer == entry.transaction.producer
         {
-            if connection < entry.connection && !planted::is("delayed-request-served") {
-                return Err(TransactionError::Overtaken);
-            }
-            entry.connection = connection;
+            self.host.check(connection, entry.connection, entry.transaction.connection)?;
+            entry.connection = Some(connection.number);
         }
         Ok(&entry.transaction)
+    }
+
+    /// As [`Self::change`], and the record names the connection of the request.
+    fn change_for(
+        &mut self,
+        sender: Sender<'_>,
+        mut next: Transaction,
+        at: At,
+        out: &mut Vec<Effect>,
+    ) {
+        if let Some(connection) = sender.connection {
+            next.connection = self.host.record(connection);
+        }
+        self.change(sender.transactional_id, next, at, out);
     }
 
     /// Makes `next` the state of the id and writes it, unless it is the same.
@@ -261,7 +281,8 @@ impl Coordinator {
     fn keep(&mut self, id: &str, transaction: Transaction, written: Option<AppendId>, at: At) {
         let old = self.ids.remove(id);
         let same = old.as_ref().filter(|old| old.transaction.producer == transaction.producer);
-        let connection = same.map_or(0, |old| old.connection);
+        // No request with an epoch that begins here can have been sent earlier.
+        let connection = same.map_or(written.map(|_| 0), |old| old.connection);
         let before = old.and_then(|old| old.deadline);
         let deadline = (transaction.state == State::Ongoing).then(|| {
             let age_ms = u64::try_from(at.wall.0.saturating_sub(transaction.started_at.0));

@@ -45,4 +45,8 @@ pub enum TransactionError {
     TooManyIds,
     #[error("a transaction may have {PARTITIONS_MAX} partitions at most")]
     TooManyPartitions,
+    /// The request may be a delayed one. Close the connection: a producer that still waits for the
+    /// response repeats the request on a new one.
+    #[error("the connection is older than the coordinator: connect again")]
+    OldConnection,
 }

@@ -6,6 +6,7 @@
 //!        [string topic · [i32 partition]] · i64 updated at · i64 started at
 //!        tags of version 1: 0 previous producer id · 1 next producer id · 2 transaction version
 //!                           100 previous epoch, which Kafka keeps only in memory
+//!                           101 i64 process · i64 connection, which Kafka does not have
 //! ```
 //!
 //! Versions 0 and 1 are read, 1 is written. A record without a value deletes the id. Source:
@@ -17,7 +18,10 @@ use walrus_types::{
     marker::Producer,
 };
 
-use crate::transaction::{NamedPartition, Protocol, State, Transaction};
+use crate::{
+    connections::RecordedConnection,
+    transaction::{NamedPartition, Protocol, State, Transaction},
+};
 
 const KEY_VERSION: i16 = 0;
 const FLEXIBLE: i16 = 1;
@@ -25,6 +29,7 @@ const PREVIOUS_ID: u8 = 0;
 const NEXT_ID: u8 = 1;
 const PROTOCOL: u8 = 2;
 const PREVIOUS_EPOCH: u8 = 100;
+const CONNECTION: u8 = 101;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
@@ -78,6 +83,9 @@ fn encode_value(value: &Transaction) -> Vec<u8> {
         value.next_id.map(|id| (NEXT_ID, id.0.to_be_bytes().to_vec())),
         (value.protocol == Protocol::V2).then(|| (PROTOCOL, 2_i16.to_be_bytes().to_vec())),
         value.previous.map(|one| (PREVIOUS_EPOCH, one.epoch.0.to_be_bytes().to_vec())),
+        value
+            .connection
+            .map(|one| (CONNECTION, [one.process, one.number].map(u64::to_be_bytes).concat())),
     ];
     out.tags(&tags.into_iter().flatten().collect::<Vec<_>>());
     out.0
@@ -102,13 +110,17 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
     })?;
     let (updated_at, started_at) = (TimestampMs(rest.i64()?), TimestampMs(rest.i64()?));
     let (mut previous_id, mut previous_epoch, mut next_id) = (producer.id, None, None);
-    let mut protocol = Protocol::V1;
+    let (mut protocol, mut connection) = (Protocol::V1, None);
     rest.each_tag(|tag, mut field| {
         match u8::try_from(tag) {
             Ok(PREVIOUS_ID) => previous_id = ProducerId(field.i64()?),
             Ok(NEXT_ID) => next_id = Some(ProducerId(field.i64()?)).filter(|id| id.is_some()),
             Ok(PROTOCOL) if field.i16()? >= 2 => protocol = Protocol::V2,
             Ok(PREVIOUS_EPOCH) => previous_epoch = Some(ProducerEpoch(field.i16()?)),
+            Ok(CONNECTION) => {
+                let [process, number] = [field.fixed()?, field.fixed()?].map(u64::from_be_bytes);
+                connection = Some(RecordedConnection { process, number });
+            }
             Ok(_) | Err(_) => {}
         }
         Ok(())
@@ -124,5 +136,6 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
         updated_at,
         started_at,
         protocol,
+        connection,
     })
 }

@@ -8,7 +8,7 @@ use walrus_types::{
     planted,
 };
 
-use crate::{errors::TransactionError, limits::PARTITIONS_MAX};
+use crate::{connections::RecordedConnection, errors::TransactionError, limits::PARTITIONS_MAX};
 
 /// Only markers have this epoch. A producer gets a new id instead.
 const EPOCH_SPENT: ProducerEpoch = ProducerEpoch(i16::MAX);
@@ -92,6 +92,8 @@ pub struct Transaction {
     pub started_at: TimestampMs,
     /// How the last transaction was ended.
     pub protocol: Protocol,
+    /// The connection on which `producer` asked for the last change.
+    pub connection: Option<RecordedConnection>,
 }
 
 type Next = Result<Transaction, TransactionError>;
@@ -109,6 +111,7 @@ impl Transaction {
             updated_at: TimestampMs::NONE,
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
+            connection: None,
         }
     }
 
@@ -150,7 +153,8 @@ impl Transaction {
 
     fn raised(&self, previous: Option<Producer>) -> Self {
         let epoch = ProducerEpoch(self.producer.epoch.0.saturating_add(1));
-        Self { producer: Producer { epoch, ..self.producer }, previous, ..self.clone() }
+        let producer = Producer { epoch, ..self.producer };
+        Self { producer, previous, connection: None, ..self.clone() }
     }
 
     /// Replaces a producer id whose epochs are spent.

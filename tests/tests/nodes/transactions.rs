@@ -1,14 +1,18 @@
-//! The rules of transactions on one node, request by request.
+//! The rules of transactions on real nodes, request by request.
+
+use std::process::Command;
 
 use anyhow::{Result, ensure};
 use walrus_load::topic;
 use walrus_tests::{
-    Node, configured, folder,
+    Cluster, Node, configured, folder,
     load::{Topics, until},
+    program,
     raw::RawClient,
     reading,
     transactions::{RawProducer, fetch},
 };
+use walrus_wire::kafka_protocol::messages::{DescribeTransactionsRequest, FindCoordinatorRequest};
 
 const TOPIC: &str = "paid";
 const MINUTE: i32 = 60_000;
@@ -121,5 +125,59 @@ fn an_end_from_a_connection_that_was_given_up_does_not_end_the_next_transaction(
     ensure!(given_up.ask(3, &delayed)?.error_code != 0, "the delayed commit was accepted");
     ensure!(one.end(false)? == 0);
     assert_eq!(committed_at(&node, 4)?, "");
+    Ok(())
+}
+
+#[test]
+fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinator() -> Result<()> {
+    let folder = folder()?;
+    let settings = configured(folder.path(), "transactions: { partitions: 1 }")?;
+    let cluster = Cluster::start(folder.path(), 3, &settings)?;
+    topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 3, &[])?;
+    let connect = |node| RawClient::connect(cluster.node(node).client_address());
+    let find = FindCoordinatorRequest::default().with_key("one".into()).with_key_type(1);
+    let coordinator = || Ok::<_, anyhow::Error>(connect(1)?.ask(3, &find)?.node_id.0);
+    until("a coordinator", || coordinator().is_ok_and(|node| node > 0))?;
+    let home = coordinator()?;
+    let away = home % 3 + 1;
+    let move_to = |node| {
+        let others = || cluster.ids().into_iter().filter(|other| *other != node);
+        others().try_for_each(|other| operate(cluster.node(node), "drain", other))?;
+        until("the move", || coordinator().is_ok_and(|now| now == node))?;
+        others().try_for_each(|other| operate(cluster.node(node), "undrain", other))
+    };
+    let mut one = producer(cluster.node(home), "one", false)?;
+    ensure!(one.add()? == 0);
+    let delayed = one.ending(true);
+    let mut at_home = std::mem::replace(&mut one.client, connect(home)?);
+    let mut at_away = connect(away)?;
+    ensure!(at_away.ask(3, &find)?.error_code == 0);
+    ensure!([one.end(true)?, one.add()?] == [0; 2]);
+
+    move_to(away)?;
+    // COORDINATOR_LOAD_IN_PROGRESS and NOT_COORDINATOR, until the coordinator closes the connection.
+    let mut code = None;
+    until("a final answer", || {
+        code = at_away.ask(3, &delayed).ok().map(|answer| answer.error_code);
+        !matches!(code, Some(14 | 16))
+    })?;
+    assert_eq!(code, None, "a connection that is older than the coordinator was served");
+
+    move_to(home)?;
+    let describe = DescribeTransactionsRequest::default()
+        .with_transactional_ids(vec![delayed.transactional_id.clone()]);
+    until("the loaded coordinator", || {
+        at_home.ask(0, &describe).is_ok_and(|answer| answer.transaction_states[0].error_code == 0)
+    })?;
+    ensure!(at_home.ask(3, &delayed)?.error_code != 0, "the delayed commit was accepted");
+    assert_eq!(one.end(false)?, 0);
+    Ok(())
+}
+
+fn operate(at: &Node, verb: &str, node: i32) -> Result<()> {
+    let (admin, node) = (at.admin_address().to_string(), node.to_string());
+    let arguments = ["--endpoint", &admin, "node", verb, &node, "--yes", "--wait"];
+    let output = Command::new(program("walrusctl")?).args(arguments).output()?;
+    ensure!(output.status.success(), "{verb} {node}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(())
 }

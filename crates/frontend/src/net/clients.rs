@@ -141,6 +141,10 @@ impl Connection {
         self.number
     }
 
+    pub const fn opened_at(&self) -> UptimeMs {
+        self.since
+    }
+
     /// The client has exceeded a quota: no request is read for this long.
     pub fn pause(&self, (quota, client_id): (&Applied, &Arc<str>), wait: Duration, now: UptimeMs) {
         let until = now.0.saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));

@@ -14,11 +14,12 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 use walrus_broker::{
-    Broker, TRANSACTIONS_TOPIC,
+    Broker, Identity, TRANSACTIONS_TOPIC,
     clock::Clock,
     partition::{AppendFailure, Partition, Receipt, registry::Unavailable},
 };
 use walrus_config::Config;
+use walrus_metadata::Feature;
 use walrus_replication::{Acks, RollReason, Stored};
 use walrus_transactions::{
     AppendId, At, Coordinator, Effect, Loader, Markers, Record, TransactionError,
@@ -108,8 +109,11 @@ impl Coordinates for Shard {
 impl Shard {
     fn begin(broker: &Broker, partition: &Arc<Partition>, loader: Loader) -> Arc<Self> {
         let (clock, mut out) = (broker.clock, Vec::new());
-        let coordinator =
-            loader.finish(broker.config.transactions.timeout_ms_max, at(clock), &mut out);
+        let Identity { storage, broker_epoch, .. } = broker.identity;
+        let process = storage.0.as_u64_pair().1.wrapping_add(broker_epoch.0);
+        let may = broker.metadata().features().allows(Feature::ProducerConnections);
+        let settings = (broker.config.transactions.timeout_ms_max, may.then_some(process));
+        let coordinator = loader.finish(settings, at(clock), &mut out);
         let shard = Arc::new(Self {
             partition: Arc::clone(partition),
             clock,

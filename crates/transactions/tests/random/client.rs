@@ -51,7 +51,7 @@ impl Client {
     pub(crate) fn act(
         &mut self,
         chance: &mut Chance,
-        (connection, coordinator): (u64, i32),
+        connection: u64,
         attempts: &mut [Attempt],
     ) -> Option<Message> {
         if self.is_waiting && !chance.one_in(12) {
@@ -82,7 +82,7 @@ impl Client {
                 }));
             }
         };
-        Some(Message::Request(from, coordinator, request))
+        Some(Message::Request(from, request))
     }
 
     /// Takes a response, unless its connection was given up.

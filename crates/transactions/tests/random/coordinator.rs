@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use walrus_transactions::{
-    AppendId, At, Coordinator, Effect, Loader, Markers, Protocol, Record, Sender, TransactionError,
+    AppendId, At, Connection, Coordinator, Effect, Loader, Markers, Protocol, Record, Sender,
+    TransactionError,
 };
 use walrus_types::{
-    ProducerId,
+    ProducerId, UptimeMs,
     marker::{Marker, Producer},
 };
 
@@ -31,7 +32,7 @@ fn named(partition: usize) -> [(String, i32); 1] {
 
 impl Shard {
     pub(crate) fn new(log: Vec<Record>, at: At) -> Self {
-        let decider = Loader::default().finish(u32::MAX, at, &mut Vec::new());
+        let decider = Loader::default().finish((u32::MAX, None), at, &mut Vec::new());
         let (uncommitted, held, marking) = Default::default();
         let mut shard =
             Self { decider, epoch: 0, log, uncommitted, held, marking, next_producer: 100 };
@@ -46,7 +47,9 @@ impl Shard {
         for (key, value) in self.log.iter().map(Record::encode) {
             loader.replay(Record::decode(&key, value.as_deref()).unwrap());
         }
-        self.decider = loader.finish(u32::MAX, at, &mut out);
+        // A process has the coordinator twice in a row. Some are not allowed to record connections.
+        let process = Some(u64::from(self.epoch.unsigned_abs() / 2)).filter(|one| one % 4 != 3);
+        self.decider = loader.finish((u32::MAX, process), at, &mut out);
         (self.epoch, self.held, self.marking) = (self.epoch + 1, Vec::new(), BTreeMap::new());
         self.log = self.decider.snapshot().collect();
         self.carry_out(out);
@@ -84,10 +87,12 @@ impl Shard {
     pub(crate) fn request(&mut self, from: From, request: Request, at: At) -> Vec<Message> {
         self.next_producer += 1;
         let (unused, mut out) = (Some(ProducerId(self.next_producer)), Vec::new());
+        let connection =
+            Connection { number: from.connection, opened_at: UptimeMs(from.connection) };
         let sender = |producer: Producer| Sender {
             transactional_id: from.id,
             producer,
-            connection: Some(from.connection),
+            connection: (from.protocol == Protocol::V1).then_some(connection),
         };
         let decider = &mut self.decider;
         let result = match request {
@@ -101,6 +106,9 @@ impl Shard {
                 .end(sender(producer), (ending, from.protocol, unused), at, &mut out)
                 .map(Some),
         };
+        if result == Err(TransactionError::OldConnection) {
+            return Vec::new();
+        }
         self.respond(from.id, out, Message::Response(from, result))
     }
 

@@ -45,6 +45,7 @@ fn every_planted_bug_is_caught() {
         ("markers-not-resumed", 200),
         ("markers-before-decision", 2_000),
         ("delayed-request-served", 2_000),
+        ("move-forgets-connections", 5_000),
     ];
     walrus_types::planted::assert_each_is_caught(&planted, "one_planted_bug_is_caught");
 }

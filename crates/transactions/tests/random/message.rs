@@ -58,8 +58,8 @@ pub(crate) struct Order {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Message {
-    /// To the coordinator of this epoch.
-    Request(From, i32, Request),
+    /// To the coordinator, also if that has moved away and back when the request arrives.
+    Request(From, Request),
     Produce(Batch),
     /// A refused batch has the error `NotInTransaction`.
     Response(From, Result<Option<Producer>, TransactionError>),

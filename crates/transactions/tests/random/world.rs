@@ -54,6 +54,7 @@ impl World {
             updated_at: TimestampMs(0),
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
+            connection: None,
         };
         let log = vec![Record { transactional_id: IDS[0].to_owned(), value: Some(nearly_spent) }];
         let (network, clients, attempts, told, reached) = Default::default();
@@ -139,11 +140,7 @@ impl World {
         for (number, client) in (0..).zip(&mut self.clients).filter(|(_, one)| !one.is_stopped()) {
             // Each one pauses now and then, for longer than its timeout.
             if !(self.now / 700 + number).is_multiple_of(5) && self.chance.one_in(3) {
-                sent.extend(client.act(
-                    &mut self.chance,
-                    (self.now, self.shard.epoch),
-                    &mut self.attempts,
-                ));
+                sent.extend(client.act(&mut self.chance, self.now, &mut self.attempts));
             }
         }
         self.send(sent);
@@ -152,10 +149,7 @@ impl World {
     fn deliver(&mut self, message: Message) -> Vec<Message> {
         let at = at(self.now);
         match message {
-            Message::Request(from, epoch, request) if epoch == self.shard.epoch => {
-                self.shard.request(from, request, at)
-            }
-            Message::Request(..) => Vec::new(),
+            Message::Request(from, request) => self.shard.request(from, request, at),
             Message::Confirm(parked) => self.shard.confirm(parked, at),
             Message::Produce(batch) => self.partitions[batch.partition].produce(batch),
             Message::Confirmed(parked, serial) => {

@@ -5,13 +5,15 @@
 //! commit e      EndTxn without KIP-890; also abort                commit2 e  with it; also abort2
 //! done          all markers are written                           wait ms    time passes
 //! move          another node loads the log                        expire     unused ids expire
+//! connect       the producer opens a connection                   on n       it uses the n-th one
+//! reload        the same process loads the log again
 //! ```
 //!
 //! An epoch of the second producer id is written `+0`.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
-use walrus_transactions::{At, Coordinator, Effect, Loader, Protocol, Record, Sender};
+use walrus_transactions::{At, Connection, Coordinator, Effect, Loader, Protocol, Record, Sender};
 use walrus_types::{
     ProducerId, TimestampMs, UptimeMs,
     marker::{Ending, Producer},
@@ -21,9 +23,19 @@ struct Play {
     coordinator: Coordinator,
     log: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     now: i64,
+    process: u64,
+    connections: Vec<Connection>,
+    connection: Option<Connection>,
 }
 
 impl Play {
+    fn new() -> Self {
+        let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
+        let coordinator = Loader::default().finish((1_000, Some(0)), at, &mut Vec::new());
+        let (log, connections) = Default::default();
+        Self { coordinator, log, now: 0, process: 0, connections, connection: None }
+    }
+
     fn at(&self) -> At {
         At { now: UptimeMs(self.now.unsigned_abs()), wall: TimestampMs(self.now) }
     }
@@ -35,8 +47,8 @@ impl Play {
             .parse()
             .ok()
             .map(|epoch| Producer::new(1 + i64::from(word.starts_with('+')), epoch));
-        let sender =
-            || Sender { transactional_id: "x", producer: given.unwrap(), connection: None };
+        let connection = self.connection;
+        let sender = || Sender { transactional_id: "x", producer: given.unwrap(), connection };
         let unused = Some(ProducerId(1 + i64::from(self.coordinator.describe("x").is_some())));
         let (at, mut out, coordinator) = (self.at(), Vec::new(), &mut self.coordinator);
         let answer = match verb {
@@ -83,12 +95,20 @@ impl Play {
                 self.now += word.parse::<i64>().unwrap();
                 self.coordinator.tick(self.at(), out);
             }
-            "move" => {
+            "connect" => {
+                self.now += 1;
+                let number = self.connections.len().try_into().unwrap();
+                self.connection = Some(Connection { number, opened_at: self.at().now });
+                self.connections.extend(self.connection);
+            }
+            "on" => self.connection = Some(self.connections[word.parse::<usize>().unwrap() - 1]),
+            "move" | "reload" => {
+                self.process += u64::from(verb == "move");
                 let mut loader = Loader::default();
                 for (key, value) in &self.log {
                     loader.replay(Record::decode(key, value.as_deref()).unwrap());
                 }
-                let next = loader.finish(1_000, self.at(), out);
+                let next = loader.finish((1_000, Some(self.process)), self.at(), out);
                 assert!(next.list().eq(self.coordinator.list()), "the log lacks something");
                 self.coordinator = next;
             }
@@ -102,9 +122,7 @@ impl Play {
 #[track_caller]
 fn rule(start: &str, cases: &[(&str, &str)]) {
     for ((script, expected), moves) in cases.iter().flat_map(|case| [(case, false), (case, true)]) {
-        let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
-        let coordinator = Loader::default().finish(1_000, at, &mut Vec::new());
-        let (mut play, mut last) = (Play { coordinator, log: Vec::new(), now: 0 }, String::new());
+        let (mut play, mut last) = (Play::new(), String::new());
         start.split(", ").for_each(|step| drop(play.step(step)));
         for step in script.split(", ") {
             if moves {
@@ -153,6 +171,30 @@ fn an_end_without_kip_890_keeps_the_epoch_and_may_be_repeated() {
             ("add 0, commit 1", "Fenced"),
         ],
     );
+}
+
+#[test]
+fn a_connection_that_the_producer_may_have_given_up_ends_no_transaction() {
+    let second = "connect, init, add 0, connect, commit 0, done, add 0";
+    for (script, expected) in [
+        ("on 1, commit 0", "Overtaken"),
+        ("reload, on 1, commit 0", "Overtaken"),
+        ("reload, on 1, add 0", "Overtaken"),
+        ("reload, on 2, commit 0", "0"),
+        ("move, on 1, commit 0", "OldConnection"),
+        ("move, on 2, commit 0", "OldConnection"),
+        ("move, on 2, add 0", "OldConnection"),
+        ("move, connect, commit 0", "0"),
+        ("move, connect, add 0, on 2, commit 0", "Overtaken"),
+        // The successor has connected before its predecessor.
+        ("move, on 1, init, done, init, add 2", "2"),
+        ("on 1, init, done, init, reload, add 2", "OldConnection"),
+    ] {
+        let mut play = Play::new();
+        let results: Vec<_> =
+            second.split(", ").chain(script.split(", ")).map(|step| play.step(step)).collect();
+        assert_eq!(results.last().unwrap(), expected, "{script}");
+    }
 }
 
 #[test]

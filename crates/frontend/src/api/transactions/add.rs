@@ -17,7 +17,7 @@ use walrus_wire::kafka_protocol::{
     },
 };
 
-use super::request::decide;
+use super::request::{Undecided, connection, decide};
 use crate::{
     api::{Head, topics},
     codes::Refusal,
@@ -43,7 +43,7 @@ pub async fn add_partitions(
             request.v3_and_below_producer_id.0,
             request.v3_and_below_producer_epoch,
         ),
-        connection: Some(client.connection.number()),
+        connection: Some(connection(client)),
     };
     let topics = &request.v3_and_below_topics;
     let partitions: Vec<NamedPartition> = topics
@@ -58,7 +58,10 @@ pub async fn add_partitions(
     let for_others = if may.is_err() || refused.iter().any(Option::is_some) {
         ResponseError::OperationNotAttempted.code()
     } else {
-        add(frontend, &head, sender, &partitions).await.map_or_else(|why| why.code.code(), |()| 0)
+        let Some(code) = code_of(add(frontend, &head, sender, &partitions).await) else {
+            return Reply::Close;
+        };
+        code
     };
     let mut codes = refused.into_iter().map(|own| own.map_or(for_others, |code| code.code()));
     let results = topics.iter().map(|topic| {
@@ -102,7 +105,7 @@ pub async fn add_offsets(
     let sender = Sender {
         transactional_id: &request.transactional_id,
         producer: Producer::new(request.producer_id.0, request.producer_epoch),
-        connection: Some(client.connection.number()),
+        connection: Some(connection(client)),
     };
     let added = async {
         head.access.transactional_id(sender.transactional_id)?;
@@ -117,8 +120,17 @@ pub async fn add_offsets(
         let partition = (groups::TOPIC.to_owned(), index_of(&topic, &request.group_id));
         add(frontend, &head, sender, &[partition]).await
     };
-    let code = added.await.map_or_else(|why| why.code.code(), |()| 0);
+    let Some(code) = code_of(added.await) else { return Reply::Close };
     head.ready(&AddOffsetsToTxnResponse::default().with_error_code(code))
+}
+
+/// The error code of the response; `None` if there is no response.
+fn code_of(added: Result<(), Undecided>) -> Option<i16> {
+    match added {
+        Ok(()) => Some(0),
+        Err(Undecided::Refused(refusal)) => Some(refusal.code.code()),
+        Err(Undecided::OldConnection) => None,
+    }
 }
 
 async fn add(
@@ -126,7 +138,7 @@ async fn add(
     head: &Head,
     sender: Sender<'_>,
     partitions: &[NamedPartition],
-) -> Result<(), Refusal> {
+) -> Result<(), Undecided> {
     let decided = decide(
         (frontend, head, FENCED_SINCE),
         sender.transactional_id,

@@ -7,7 +7,7 @@ use walrus_transactions::{Protocol, Sender};
 use walrus_types::marker::{Ending, Producer};
 use walrus_wire::kafka_protocol::messages::{EndTxnRequest, EndTxnResponse, ProducerId};
 
-use super::request::decide;
+use super::request::{Undecided, connection, decide};
 use crate::{
     api::Head,
     frontend::Frontend,
@@ -26,12 +26,12 @@ pub async fn end(
     head: Head,
     request: EndTxnRequest,
 ) -> Reply {
+    let protocol = if head.version >= NEW_EPOCH_SINCE { Protocol::V2 } else { Protocol::V1 };
     let sender = Sender {
         transactional_id: &request.transactional_id,
         producer: Producer::new(request.producer_id.0, request.producer_epoch),
-        connection: Some(client.connection.number()),
+        connection: (protocol == Protocol::V1).then(|| connection(client)),
     };
-    let protocol = if head.version >= NEW_EPOCH_SINCE { Protocol::V2 } else { Protocol::V1 };
     let ended = async {
         head.access.transactional_id(sender.transactional_id)?;
         let decided = decide(
@@ -49,6 +49,7 @@ pub async fn end(
             response.with_producer_id(ProducerId(id.0)).with_producer_epoch(epoch.0)
         }
         Ok(_) => response,
-        Err(refusal) => response.with_error_code(refusal.code.code()),
+        Err(Undecided::Refused(refusal)) => response.with_error_code(refusal.code.code()),
+        Err(Undecided::OldConnection) => return Reply::Close,
     })
 }

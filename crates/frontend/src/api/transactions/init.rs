@@ -10,7 +10,7 @@ use walrus_wire::kafka_protocol::messages::{
     InitProducerIdRequest, InitProducerIdResponse, ProducerId,
 };
 
-use super::request::{check_available, decide, producer_id};
+use super::request::{Undecided, check_available, decide, producer_id};
 use crate::{
     api::Head,
     codes::Refusal,
@@ -33,7 +33,10 @@ pub async fn init(
         Ok(Producer { id, epoch }) => {
             response.with_producer_id(ProducerId(id.0)).with_producer_epoch(epoch.0)
         }
-        Err(refusal) => response.with_error_code(refusal.code.code()).with_producer_epoch(-1),
+        Err(Undecided::Refused(refusal)) => {
+            response.with_error_code(refusal.code.code()).with_producer_epoch(-1)
+        }
+        Err(Undecided::OldConnection) => return Reply::Close,
     })
 }
 
@@ -42,7 +45,7 @@ async fn producer(
     client: &Client,
     head: &Head,
     request: &InitProducerIdRequest,
-) -> Result<Producer, Refusal> {
+) -> Result<Producer, Undecided> {
     let given = given(request)?;
     let Some(id) = &request.transactional_id else {
         head.access.producer_id()?;

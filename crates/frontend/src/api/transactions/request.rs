@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use walrus_metadata::{Command, Feature, ProducerIdBlock, Reply as Answer};
-use walrus_transactions::{At, Coordinator, Effect, TransactionError};
+use walrus_transactions::{At, Connection, Coordinator, Effect, TransactionError};
 use walrus_types::ProducerId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
-use crate::{api::Head, codes::Refusal, frontend::Frontend};
+use crate::{api::Head, codes::Refusal, frontend::Frontend, net::client::Client};
 
 /// Checks that every node knows transactions. The error makes the client stop and show it.
 ///
@@ -30,6 +30,24 @@ pub fn check_available(frontend: &Frontend, software: Option<&str>) -> Result<()
     Err(Refusal::new(code, why))
 }
 
+/// Why a request to a coordinator has failed.
+pub(super) enum Undecided {
+    Refused(Refusal),
+    /// It may be a delayed one. The connection is closed without a response.
+    OldConnection,
+}
+
+impl From<Refusal> for Undecided {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+/// The connection by which the coordinator recognises delayed requests.
+pub(super) fn connection(client: &Client) -> Connection {
+    Connection { number: client.connection.number(), opened_at: client.connection.opened_at() }
+}
+
 /// Runs a request on the coordinator of `id`. It gets an unused producer id if it asks for one.
 /// Versions before `fenced_since` have no code of their own for a fenced producer.
 pub(super) async fn decide<T>(
@@ -41,7 +59,7 @@ pub(super) async fn decide<T>(
         At,
         &mut Vec<Effect>,
     ) -> Result<T, TransactionError>,
-) -> Result<T, Refusal> {
+) -> Result<T, Undecided> {
     let shard =
         frontend.transactions.shard(frontend, id).await.map_err(|why| Refusal::from(&why))?;
     let mut unused = None;
@@ -54,14 +72,15 @@ pub(super) async fn decide<T>(
                 let id = producer_id(frontend).await;
                 unused = Some(id.map_err(|_no_quorum| Refusal::from(&error))?);
             }
+            Err(TransactionError::OldConnection) => return Err(Undecided::OldConnection),
             Err(error) => break error,
         }
     };
     let refusal = Refusal::from(&error);
     if error == TransactionError::Fenced && head.version < fenced_since {
-        return Err(Refusal { code: ResponseError::InvalidProducerEpoch, ..refusal });
+        return Err(Refusal { code: ResponseError::InvalidProducerEpoch, ..refusal }.into());
     }
-    Err(refusal)
+    Err(refusal.into())
 }
 
 /// Replaces `TRANSACTION_ABORTABLE` in versions that do not know it.
