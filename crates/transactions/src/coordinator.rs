@@ -5,7 +5,7 @@
 //! appends and markers when they are committed. And it calls [`Coordinator::tick`] at
 //! [`Coordinator::deadline`].
 
-use std::collections::VecDeque;
+use std::collections::{BinaryHeap, VecDeque};
 
 use walrus_types::{
     ProducerId, SortedMap, SortedSet, TimestampMs, UptimeMs,
@@ -16,7 +16,7 @@ use walrus_types::{
 use crate::{
     connections::{Connection, Host},
     errors::TransactionError,
-    limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
+    limits::{EVICTED_MAX, ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
     record::Record,
     transaction::{NamedPartition, Protocol, State, Transaction},
 };
@@ -40,6 +40,8 @@ pub enum Effect {
     Append { id: AppendId, record: Record },
     /// Write markers until each partition has one, then call [`Coordinator::markers_written`].
     WriteMarkers(Markers),
+    /// Report that ids were deleted before their time, to make room for a new one.
+    Evicted { count: usize, last_used_at: TimestampMs },
 }
 
 /// The markers that end a transaction.
@@ -145,8 +147,11 @@ impl Coordinator {
         let timeout_ms = timeout_ms.ok_or(TransactionError::InvalidTimeout { max_ms })?;
         let next = match self.ids.get(id) {
             Some(entry) => entry.transaction.init(given, timeout_ms, unused)?,
-            None if self.ids.len() >= IDS_MAX => return Err(TransactionError::TooManyIds),
-            None => Transaction::new(unused.ok_or(TransactionError::NeedsProducerId)?, timeout_ms),
+            None => {
+                let producer = unused.ok_or(TransactionError::NeedsProducerId)?;
+                self.make_room(out)?;
+                Transaction::new(producer, timeout_ms)
+            }
         };
         let answer = if next.state.is_open() {
             Err(TransactionError::Concurrent)
@@ -340,12 +345,40 @@ impl Coordinator {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Deletes ids without an open transaction that have not changed since `quiet_since`.
-    pub fn expire(&mut self, quiet_since: TimestampMs, out: &mut Vec<Effect>) {
+    /// Deletes ids without an open transaction that have not changed since `quiet_since`. Returns
+    /// whether that were all; if not, call it again when the appends are committed.
+    pub fn expire(&mut self, quiet_since: TimestampMs, out: &mut Vec<Effect>) -> bool {
         let is_over = |one: &Transaction| !one.state.is_open() && one.updated_at <= quiet_since;
         let room = (IN_FLIGHT_MAX / 2).saturating_sub(self.in_flight.len());
         let over = self.list().filter(|(_, one)| is_over(one)).take(room);
-        for id in over.map(|(id, _)| id.to_owned()).collect::<Vec<_>>() {
+        let over: Vec<String> = over.map(|(id, _)| id.to_owned()).collect();
+        let is_done = over.len() < room;
+        self.delete(over, out);
+        is_done
+    }
+
+    /// If there is no room for another id, lets those expire that were unused longest.
+    fn make_room(&mut self, out: &mut Vec<Effect>) -> Result<(), TransactionError> {
+        if self.ids.len() < IDS_MAX {
+            return Ok(());
+        }
+        let mut oldest = BinaryHeap::with_capacity(EVICTED_MAX);
+        for (id, one) in self.list().filter(|(_, one)| !one.state.is_open()) {
+            if oldest.len() < EVICTED_MAX {
+                oldest.push((one.updated_at, id));
+            } else if let Some(mut newest) = oldest.peek_mut().filter(|it| one.updated_at < it.0) {
+                *newest = (one.updated_at, id);
+            }
+        }
+        let &(last_used_at, _) = oldest.peek().ok_or(TransactionError::TooManyIds)?;
+        out.push(Effect::Evicted { count: oldest.len(), last_used_at });
+        let ids = oldest.into_iter().map(|(_, id)| id.to_owned()).collect();
+        self.delete(ids, out);
+        Ok(())
+    }
+
+    fn delete(&mut self, ids: Vec<String>, out: &mut Vec<Effect>) {
+        for id in ids {
             self.ids.remove(&id);
             let written = self.append(&id, None, out);
             self.in_flight.push_back((written, None));

@@ -39,8 +39,8 @@ pub enum TransactionError {
     #[error("the coordinator is waiting for too many writes: try again")]
     Busy,
     #[error(
-        "the coordinator already has {IDS_MAX} transactional ids, the maximum: reuse ids, or lower \
-         transactions.id-expiration-ms"
+        "the coordinator has {IDS_MAX} open transactions, the maximum: end some of them, or wait \
+         until they time out"
     )]
     TooManyIds,
     #[error("a transaction may have {PARTITIONS_MAX} partitions at most")]

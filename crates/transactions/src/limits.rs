@@ -1,7 +1,10 @@
 //! Limits of a coordinator, which has one partition of `__transaction_state`.
 
-/// Transactional ids of one coordinator.
+/// Transactional ids of one coordinator. A new one then replaces those that were unused longest.
 pub const IDS_MAX: usize = 100_000;
+
+/// Ids that are deleted together to make room, so that few requests have to search for them.
+pub(crate) const EVICTED_MAX: usize = 256;
 
 /// The greatest length of a transactional id.
 pub const ID_BYTES_MAX: usize = 4_096;

@@ -64,10 +64,10 @@ impl Transactions {
             if let Some(now) =
                 broker.time.retention().filter(|_| expired_at.elapsed() >= expire_every)
             {
-                expired_at = Instant::now();
                 let quiet_since = TimestampMs(now.0.saturating_sub(expiration_ms.into()));
-                for shard in shards {
-                    shard.expire(quiet_since);
+                let unfinished = shards.iter().filter(|shard| !shard.expire(quiet_since)).count();
+                if unfinished == 0 {
+                    expired_at = Instant::now();
                 }
             }
         }

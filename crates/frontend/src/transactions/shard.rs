@@ -22,7 +22,7 @@ use walrus_config::Config;
 use walrus_metadata::Feature;
 use walrus_replication::{Acks, RollReason, Stored};
 use walrus_transactions::{
-    AppendId, At, Coordinator, Effect, Loader, Markers, Record, TransactionError,
+    AppendId, At, Coordinator, Effect, IDS_MAX, Loader, Markers, Record, TransactionError,
 };
 use walrus_types::{Offset, TimestampMs};
 
@@ -179,9 +179,9 @@ impl Shard {
         self.partition.id().partition.0
     }
 
-    /// Deletes the ids that were last used at `quiet_since` or before.
-    pub(super) fn expire(&self, quiet_since: TimestampMs) {
-        self.now(|coordinator, _, out| coordinator.expire(quiet_since, out));
+    /// Deletes the ids that were last used at `quiet_since` or before. Returns whether that were all.
+    pub(super) fn expire(&self, quiet_since: TimestampMs) -> bool {
+        self.now(|coordinator, _, out| coordinator.expire(quiet_since, out)).unwrap_or(true)
     }
 
     /// Processes one event; `None` if the shard has resigned.
@@ -203,6 +203,11 @@ impl Shard {
                     core.receipts.extend(receipts.into_iter().map(|receipt| (id, receipt)));
                 }
                 Effect::WriteMarkers(markers) => core.markers.push(markers),
+                Effect::Evicted { count, last_used_at } => info!(
+                    partition = %self.partition.id(), count,
+                    unused_ms = self.clock.now().0.saturating_sub(last_used_at.0),
+                    "transactional ids expire early, because their coordinator has {IDS_MAX}"
+                ),
             }
         }
     }

@@ -59,6 +59,7 @@ impl Shard {
         for effect in out {
             match effect {
                 Effect::Append { id, record } => self.uncommitted.push_back((id, record)),
+                Effect::Evicted { .. } => panic!("two ids have filled the coordinator"),
                 Effect::WriteMarkers(markers) => {
                     let id = IDS.into_iter().find(|id| *id == markers.transactional_id).unwrap();
                     self.marking.insert(id, markers);

@@ -13,7 +13,9 @@
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
-use walrus_transactions::{At, Connection, Coordinator, Effect, Loader, Protocol, Record, Sender};
+use walrus_transactions::{
+    At, Connection, Coordinator, Effect, IDS_MAX, Loader, Protocol, Record, Sender,
+};
 use walrus_types::{
     ProducerId, TimestampMs, UptimeMs,
     marker::{Ending, Producer},
@@ -70,12 +72,7 @@ impl Play {
                 None
             }
         };
-        for effect in out {
-            if let Effect::Append { id, record } = effect {
-                self.log.push(record.encode());
-                self.coordinator.committed(id, &mut Vec::new());
-            }
-        }
+        self.commit(out);
         match answer {
             Some(Ok(Producer { id, epoch })) => {
                 format!("{}{epoch}", if id.0 > 1 { "+" } else { "" })
@@ -87,10 +84,19 @@ impl Play {
         }
     }
 
+    fn commit(&mut self, out: Vec<Effect>) {
+        for effect in out {
+            if let Effect::Append { id, record } = effect {
+                self.log.push(record.encode());
+                self.coordinator.committed(id, &mut Vec::new());
+            }
+        }
+    }
+
     fn event(&mut self, verb: &str, word: &str, out: &mut Vec<Effect>) {
         match verb {
             "done" => self.coordinator.markers_written("x", self.at(), out),
-            "expire" => self.coordinator.expire(TimestampMs(self.now), out),
+            "expire" => assert!(self.coordinator.expire(TimestampMs(self.now), out)),
             "wait" => {
                 self.now += word.parse::<i64>().unwrap();
                 self.coordinator.tick(self.at(), out);
@@ -256,4 +262,42 @@ fn no_producer_gets_the_last_epoch_but_a_new_id() {
             ("add 32766, wait 1000, done, init 32766, add +0", "+0"),
         ],
     );
+}
+
+/// A coordinator after a job has used a new id in each of `count` milliseconds. The names fall, and
+/// the first id has an open transaction.
+fn after_checkpoints(count: usize) -> Play {
+    let mut play = Play::new();
+    play.step("init");
+    play.step("add 0");
+    for number in (0..count).rev() {
+        play.now += 1;
+        let (at, mut out, unused) = (play.at(), Vec::new(), Some(ProducerId(play.now + 1)));
+        let given =
+            play.coordinator.init((&format!("{number:06}"), None), (1_000, unused), at, &mut out);
+        assert_eq!(given.unwrap().epoch.0, 0);
+        play.commit(out);
+    }
+    play
+}
+
+#[test]
+fn a_new_id_replaces_those_that_were_unused_longest_and_never_an_open_one() {
+    let mut play = after_checkpoints(IDS_MAX + 1_000);
+    let kept = play.coordinator.list().len();
+    assert!((IDS_MAX - 1_000..=IDS_MAX).contains(&kept), "{kept}");
+    let newest = (0..kept - 1).map(|number| format!("{number:06}")).chain(["x".to_owned()]);
+    assert!(play.coordinator.list().map(|(id, _)| id.to_owned()).eq(newest));
+    assert_eq!(play.step("move"), "Ongoing");
+}
+
+#[test]
+fn expiry_says_when_it_has_left_ids_for_the_next_call() {
+    let mut play = after_checkpoints(5_000);
+    for is_last in [false, false, true] {
+        let mut out = Vec::new();
+        assert_eq!(play.coordinator.expire(TimestampMs(play.now), &mut out), is_last);
+        play.commit(out);
+    }
+    assert_eq!(play.coordinator.list().len(), 1);
 }
