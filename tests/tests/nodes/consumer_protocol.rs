@@ -86,3 +86,17 @@ fn a_running_group_changes_its_protocol_in_both_directions() -> Result<()> {
     let other = member(&client, "classic", "t")?;
     settle(&[&old, &other], &[3, 3])
 }
+
+#[test]
+fn an_expression_gets_what_it_quotes_and_the_internal_topics_that_it_names() -> Result<()> {
+    let folder = folder()?;
+    let node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
+    let client = node.cluster();
+    for (name, partitions) in [("shop.orders", 3), ("shop-orders", 4)] {
+        topic::create(&client, &Topics::one(name, partitions), 1, &[])?;
+    }
+    for (pattern, partitions) in [(r"^\Qshop.\E.*", 3), ("^__consumer_off.*", 2)] {
+        settle(&[&member(&client, "consumer", pattern)?], &[partitions])?;
+    }
+    Ok(())
+}

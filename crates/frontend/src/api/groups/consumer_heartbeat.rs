@@ -16,7 +16,7 @@ use walrus_wire::kafka_protocol::{
 
 use super::convert::{by_topic, kept, kept_if, text, unexpected};
 use crate::{
-    api::{Head, topics},
+    api::Head,
     codes::Refusal,
     frontend::Frontend,
     groups::PendingAnswer,
@@ -111,15 +111,12 @@ async fn ask(
         .shard(frontend, &heartbeat.group)
         .await
         .map_err(|why| Refusal::from(&why))?;
-    // The topics that this member may see, as in Kafka.
+    // The topics that this member may see, internal ones too, as in Kafka.
     let matching = |pattern: &str| -> SortedSet<String> {
         let (metadata, pattern) = (frontend.metadata(), Pattern::new(pattern).ok());
         let is_wanted = |name: &&str| pattern.as_ref().is_some_and(|pattern| pattern.matches(name));
         let names = metadata.topics().map(|topic| &*topic.name).filter(is_wanted);
-        names
-            .filter(|name| !topics::is_internal(name) && head.access.sees_topic(name))
-            .map(str::to_owned)
-            .collect()
+        names.filter(|name| head.access.sees_topic(name)).map(str::to_owned).collect()
     };
     let asked = shard.ask(|coordinator, waiter, at, out| {
         coordinator.consumer_heartbeat((heartbeat, &matching), waiter, at, out);
