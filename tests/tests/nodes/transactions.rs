@@ -7,9 +7,10 @@ use walrus_load::topic;
 use walrus_tests::{
     Cluster, Node, configured, folder,
     load::{Topics, until},
-    program,
+    offsets, program,
     raw::RawClient,
     reading,
+    text::TextClient,
     transactions::{RawProducer, fetch},
 };
 use walrus_wire::kafka_protocol::messages::{DescribeTransactionsRequest, FindCoordinatorRequest};
@@ -179,5 +180,28 @@ fn operate(at: &Node, verb: &str, node: i32) -> Result<()> {
     let arguments = ["--endpoint", &admin, "node", verb, &node, "--yes", "--wait"];
     let output = Command::new(program("walrusctl")?).args(arguments).output()?;
     ensure!(output.status.success(), "{verb} {node}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
+}
+
+#[test]
+fn get_hands_out_committed_records_only_and_its_cursor_passes_the_others() -> Result<()> {
+    let (_folder, node) = start()?;
+    let mut text = TextClient::connect(node.client_address())?;
+    let mut all = || {
+        let answers = std::iter::repeat_with(|| text.ask(b"GET paid").map(String::from_utf8));
+        let answers = answers.take_while(|one| !matches!(one, Ok(Ok(text)) if text == "EMPTY"));
+        answers.take(9).map(|one| Ok(one??.replace("OK ", ""))).collect::<Result<String>>()
+    };
+    let (mut slow, mut quick) = (producer(&node, "slow", true)?, producer(&node, "quick", true)?);
+    ensure!([quick.send("k", "X")?, quick.end(false)?, quick.send("k", "a")?] == [0; 3]);
+    ensure!([slow.send("k", "Y")?, quick.send("k", "b")?, quick.end(true)?] == [0; 3]);
+    assert_eq!((committed_at(&node, 3)?, all()?), ("a".into(), "a".into()));
+    ensure!([slow.send("k", "Z")?, slow.end(false)?] == [0; 2]);
+    assert_eq!((committed_at(&node, 8)?, all()?), ("ab".into(), "b".into()));
+    let mut client = RawClient::connect(node.client_address())?;
+    until("a cursor at the end", || {
+        offsets::committed(&mut client, "walrus.get.paid", TOPIC, false)
+            .is_ok_and(|it| it == (0, 8))
+    })?;
     Ok(())
 }

@@ -1,20 +1,25 @@
 //! Reads records for GET from the leader of a partition, on this node or another.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt::Display, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use walrus_broker::{
     Broker,
-    partition::remote_read,
+    partition::{Attempt, Partition, aborted::aborted_in, remote_read, served::Served},
     rpc::{Answer, NodeRequest, RequestError, ask},
 };
+use walrus_replication::Aborted;
 use walrus_storage::segment::HeldFor;
-use walrus_types::{Offset, PartitionIndex, TopicId, TopicPartition, limits};
+use walrus_types::{
+    Offset, PartitionIndex, TopicId, TopicPartition,
+    batch::{self, BatchHeader},
+    limits,
+};
 
 /// Timeout of forwarded requests, except for PUT.
 pub(super) const ASK_MAX: Duration = Duration::from_secs(10);
 
-/// Reads committed batches of a partition that this node leads.
+/// Reads batches of a partition that this node leads, as a consumer with `read_committed` gets them.
 pub(super) async fn read(
     broker: &Arc<Broker>,
     topic: TopicId,
@@ -28,11 +33,55 @@ pub(super) async fn read(
     let led = led.map_err(|why| RequestError::NotHere(why.to_string()))?;
     let bytes_max = usize::try_from(bytes_max).unwrap_or(limits::BATCH_BYTES_MAX);
     let whose: HeldFor = Arc::new("a GET of the text protocol");
-    match remote_read::read_committed(broker, &led, (from, bytes_max), &whose).await {
-        Ok(Some((from, chunk))) => Ok((Answer::Read { from }, chunk.bytes.concat().into())),
-        Ok(None) => Ok((Answer::Nothing, Bytes::new())),
-        Err(why) => Err(RequestError::Failed(why.to_string())),
+    let stable = led.marks().last_stable;
+    if from == stable {
+        return Ok((Answer::Nothing, Bytes::new()));
     }
+    let read = remote_read::read_committed(broker, &led, (from, bytes_max), &whose).await;
+    let Some((from, chunk)) = read.map_err(|why| failed(&why))? else {
+        return Ok((Answer::Nothing, Bytes::new()));
+    };
+    let bytes = without_aborted(broker, led, &chunk.bytes, from..stable).await?;
+    Ok((if bytes.is_empty() { Answer::Nothing } else { Answer::Read { from } }, bytes))
+}
+
+/// The batches of `offsets`. Those of aborted transactions keep their offsets and lose their records.
+async fn without_aborted(
+    broker: &Arc<Broker>,
+    led: Arc<Partition>,
+    pieces: &[Bytes],
+    offsets: Range<Offset>,
+) -> Result<Bytes, RequestError> {
+    let batches = pieces.iter().flat_map(|piece| batch::batches(piece));
+    let mut batches = batches.collect::<Result<Vec<_>, _>>().map_err(|why| failed(&why))?;
+    batches.retain(|(header, _)| header.base_offset < offsets.end);
+    let mut aborted = Vec::new();
+    if let Some((last, _)) = batches.iter().rfind(|(header, _)| header.is_transactional()) {
+        let id = led.id();
+        let found = aborted_in(broker, &Served::Leader(led), offsets.start..last.end()).await;
+        broker.note_outcome(id, Attempt::ReadCommitted(offsets.start), &found);
+        // For example, the segment was compacted meanwhile. GET tries again, and then reports it.
+        aborted = found.map_err(|why| RequestError::NotHere(why.to_string()))?;
+    }
+    let mut kept = Vec::new();
+    for (header, bytes) in batches {
+        let includes = |one: &Aborted| {
+            one.producer == header.producer_id
+                && (one.first..one.marker).contains(&header.base_offset)
+        };
+        if header.is_transactional() && aborted.iter().any(includes) {
+            let BatchHeader { base_offset, last_offset_delta, .. } = header;
+            let empty = BatchHeader { base_offset, last_offset_delta, ..batch::plain_header(0) };
+            kept.extend(batch::build(&empty, &[]));
+        } else {
+            kept.extend_from_slice(bytes);
+        }
+    }
+    Ok(kept.into())
+}
+
+fn failed(why: &dyn Display) -> RequestError {
+    RequestError::Failed(why.to_string())
 }
 
 /// Reads committed batches from the leader of a partition, on this node or another. Returns the

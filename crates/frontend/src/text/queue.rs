@@ -390,7 +390,7 @@ impl Queue {
     ) -> Result<bool, QueueError> {
         let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(index) };
         let mut cursor = self.next.get(&index).copied().unwrap_or_default();
-        // Transaction markers and the ends of compacted segments have no entries.
+        // Markers, aborted transactions and the ends of compacted segments have no entries.
         while self.ready.is_empty() {
             let read = leader_read::read_anywhere(frontend, id, cursor, READ_BYTES).await?;
             // `from` is greater than the cursor if retention deleted entries.
@@ -401,6 +401,11 @@ impl Queue {
             let last = pieces.last().and_then(|bytes| batch::batches(bytes).flatten().last());
             let Some((last, _)) = last.filter(|(last, _)| last.end() > cursor) else { break };
             cursor = last.end();
+            if self.ready.is_empty() {
+                // Otherwise each GET would read them again, and they would count as lag.
+                self.next.insert(index, cursor);
+                self.pass(index);
+            }
         }
         Ok(!self.ready.is_empty())
     }
