@@ -33,7 +33,7 @@ pub use self::{
     client::Client,
     cluster::{Cluster, Upgrade},
     completions::{Complete, Shells},
-    consume::{Consume, Format, Start},
+    consume::{Consume, Format, Isolation, Start},
     event::{Event, EventFilter, EventWatch, Events},
     gc::Gc,
     group::{Group, Position},

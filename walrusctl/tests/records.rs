@@ -13,7 +13,11 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use tool::{Ran, World, begin, run};
-use walrus_tests::{Cluster, NodeSettings};
+use walrus_tests::{
+    Cluster, NodeSettings,
+    load::until,
+    transactions::{RawProducer, fetch},
+};
 
 fn lines(text: &str) -> Vec<&str> {
     text.lines().collect()
@@ -246,6 +250,53 @@ fn every_record_is_written_once_and_in_order_while_the_leader_changes() -> Resul
         let first: u32 = key.parse()?;
         let expected: Vec<u32> = (0..6_000).map(|nth| first + 10 * nth).collect();
         assert!(numbers == expected, "the records of key {key} are not what was written");
+    }
+    Ok(())
+}
+
+#[test]
+fn records_of_aborted_and_open_transactions_are_marked_or_left_out() -> Result<()> {
+    let world = World::new()?;
+    let address = world.node.client_address();
+    // A response has one segment, so markers are in later responses than their records.
+    for (topic, entries) in [("short", 2), ("long", 1_000)] {
+        let entries = format!("walrus.segment.entries={entries}");
+        world.ctl(&["topic", "create", topic, "--partitions", "1", "--set", &entries])?.text()?;
+        let producer = |id| RawProducer::init(address, (id, topic), (true, 600_000));
+        let (mut slow, mut quick) = (producer("slow")?, producer("quick")?);
+        let mut round = |aborted, committed| {
+            ensure!([quick.send("k", aborted)?, quick.send("k", aborted)?] == [0; 2]);
+            ensure!([quick.end(false)?, quick.send("k", committed)?, quick.end(true)?] == [0; 3]);
+            Ok(())
+        };
+        let wait_for = |end| {
+            until("the markers", || {
+                fetch(address, topic, 0, true).is_ok_and(|it| it.high_watermark == end)
+            })
+        };
+        round("X", "a")?;
+        wait_for(5)?;
+        ensure!(slow.send("k", "O")? == 0);
+        round("Y", "b")?;
+        wait_for(11)?;
+
+        let all = world.ctl(&["consume", topic, "--format", "json"])?.text()?;
+        let marked = |one: &Value| {
+            format!("{}{}", one["value"], one.get("transaction").unwrap_or(&json!("")))
+        };
+        let marked = documents(&all)?.iter().map(marked).collect::<Vec<_>>().join(" ");
+        assert_eq!(marked.replace('"', ""), "Xaborted Xaborted a Oopen Yaborted Yaborted b");
+        let text = world.ctl(&["consume", topic, "--from", "1"])?;
+        assert!(text.err.contains("offset 1 belongs to an aborted transaction"), "{}", text.err);
+        assert_eq!(text.text()?, "X\na\nO\nY\nY\nb\n");
+
+        let committed = ["consume", topic, "--isolation", "read_committed", "--group", topic];
+        let first = world.ctl(&committed)?;
+        assert!(first.err.contains("holds back the records from offset 5 on"), "{}", first.err);
+        assert_eq!(first.text()?, "a\n");
+        ensure!(slow.end(true)? == 0);
+        wait_for(12)?;
+        assert_eq!(world.ctl(&committed)?.text()?, "O\nb\n");
     }
     Ok(())
 }

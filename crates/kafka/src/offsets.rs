@@ -19,6 +19,8 @@ pub enum At {
     Beginning,
     /// The high watermark.
     End,
+    /// The last stable offset: the first record of the oldest open transaction, or else the end.
+    Stable,
     /// The first record with at least this timestamp, in milliseconds since 1970; the high
     /// watermark if there is none.
     Time(i64),
@@ -50,7 +52,7 @@ impl Client {
         // These partitions have no record with such a timestamp: return the end.
         let none: Vec<i32> =
             found.iter().filter(|(_, offset)| **offset < 0).map(|(index, _)| *index).collect();
-        if !none.is_empty() && at != At::End {
+        if !none.is_empty() && matches!(at, At::Beginning | At::Time(_)) {
             found.extend(Box::pin(self.offsets(topic, &none, At::End)).await?);
         }
         Ok(found)
@@ -65,7 +67,7 @@ impl Client {
     ) -> Result<(), Error> {
         let timestamp = match at {
             At::Beginning => -2,
-            At::End => -1,
+            At::End | At::Stable => -1,
             At::Time(ms) => ms.max(0),
         };
         let mut by_leader = BTreeMap::<i32, Vec<ListOffsetsPartition>>::new();
@@ -82,6 +84,7 @@ impl Client {
                 .with_partitions(partitions);
             let request = ListOffsetsRequest::default()
                 .with_replica_id(BrokerId(-1))
+                .with_isolation_level((at == At::Stable).into())
                 .with_topics(vec![topics]);
             let response = self.ask_node(leader, &request, self.limits().answer).await?;
             for one in response.topics.iter().flat_map(|topic| &topic.partitions) {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     time::Duration,
 };
 
@@ -24,6 +25,7 @@ use crate::{
     client::{Client, Retry},
     error::Error,
     offsets::At,
+    outcomes::{self, Isolation, Markers, Outcomes, Uncommitted},
     records::{Page, next_offset},
 };
 
@@ -55,21 +57,24 @@ impl Reader {
     /// Reads each partition from its offset in `from`. `until` has the offsets at which to stop;
     /// [`Reader::next`] returns `None` after them, and a partition that is missing in `until` is
     /// not read. Without `until`, the reader continues with records that are written later.
+    /// Without `isolation`, it returns all records and does not look at their transactions.
     #[must_use]
     pub fn new(
         client: &Client,
         topic: &str,
         from: &BTreeMap<i32, i64>,
         until: Option<&BTreeMap<i32, i64>>,
+        isolation: Option<Isolation>,
     ) -> Self {
         let end = |index| until.map_or(i64::MAX, |until| until.get(index).copied().unwrap_or(0));
         let places = from.iter().map(|(index, next)| {
-            (*index, Place { next: *next, until: end(index), deleted: 0, is_fetched: false })
+            (*index, Place { next: *next, until: end(index), ..Place::default() })
         });
         let (pages, taken) = mpsc::channel(PAGES_AHEAD);
         let fetcher = Fetcher {
             client: client.apart(),
             topic: topic.to_owned(),
+            isolation,
             places: places.filter(|(_, place)| place.next < place.until).collect(),
             leaders: BTreeMap::new(),
             retry: client.retry(),
@@ -88,7 +93,7 @@ impl Reader {
 }
 
 /// The position in a partition.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Place {
     next: i64,
     until: i64,
@@ -96,6 +101,7 @@ struct Place {
     deleted: i64,
     /// Whether a Fetch includes the partition now.
     is_fetched: bool,
+    markers: Markers,
 }
 
 type Fetched = (i32, Vec<i32>, Result<FetchResponse, Error>);
@@ -103,6 +109,7 @@ type Fetched = (i32, Vec<i32>, Result<FetchResponse, Error>);
 struct Fetcher {
     client: Client,
     topic: String,
+    isolation: Option<Isolation>,
     places: BTreeMap<i32, Place>,
     leaders: BTreeMap<i32, i32>,
     retry: Retry,
@@ -126,7 +133,8 @@ impl Fetcher {
                 self.leaders = self.client.leaders(&self.topic, &partitions).await?;
             }
             for (node, partitions) in self.fetchable(&busy) {
-                let request = self.request(&partitions);
+                let next = |index: &i32| (*index, self.places.get(index).map_or(0, |it| it.next));
+                let request = self.request(partitions.iter().map(next), self.is_committed_only());
                 let client = self.client.clone();
                 busy.insert(node);
                 under_way.spawn(async move {
@@ -147,7 +155,7 @@ impl Fetcher {
                 }
             }
             let taken = match response {
-                Ok(response) => self.take(response).await,
+                Ok(response) => self.take(node, response).await,
                 Err(why) => Err(why),
             };
             match taken {
@@ -175,31 +183,41 @@ impl Fetcher {
         by_node
     }
 
-    fn request(&self, partitions: &[i32]) -> FetchRequest {
-        let partition = |index: &i32| {
+    fn is_committed_only(&self) -> bool {
+        self.isolation == Some(Isolation::Committed)
+    }
+
+    fn request(&self, from: impl Iterator<Item = (i32, i64)>, is_committed: bool) -> FetchRequest {
+        let partition = |(index, offset)| {
             FetchPartition::default()
-                .with_partition(*index)
-                .with_fetch_offset(self.places.get(index).map_or(0, |place| place.next))
+                .with_partition(index)
+                .with_fetch_offset(offset)
                 .with_partition_max_bytes(PARTITION_BYTES_MAX)
         };
         let topic = FetchTopic::default()
             .with_topic(TopicName(StrBytes::from_string(self.topic.clone())))
-            .with_partitions(partitions.iter().map(partition).collect());
+            .with_partitions(from.map(partition).collect());
         FetchRequest::default()
             .with_replica_id(BrokerId(-1))
             .with_max_wait_ms(i32::try_from(WAIT.as_millis()).unwrap_or(i32::MAX))
             .with_min_bytes(1)
+            .with_isolation_level(is_committed.into())
             .with_max_bytes(FETCH_BYTES_MAX)
             .with_topics(vec![topic])
     }
 
     /// Passes the records of a response to the caller. Returns whether there were any.
-    async fn take(&mut self, response: FetchResponse) -> Result<bool, Error> {
+    async fn take(&mut self, node: i32, response: FetchResponse) -> Result<bool, Error> {
         Error::check(response.error_code, None, || format!("topic {}", self.topic))?;
         let mut any = false;
         let mut failed = Ok(());
         for data in response.responses.into_iter().flat_map(|topic| topic.partitions) {
-            match self.take_partition(data).await {
+            let (index, mut taken) = (data.partition_index, self.take_partition(node, data).await);
+            if taken.as_ref().is_err_and(|why| why.code() == Some(ResponseError::OffsetOutOfRange))
+            {
+                taken = self.after_deletion(index, taken).await;
+            }
+            match taken {
                 Ok(some) => any |= some,
                 // The other partitions of this response are still valid.
                 Err(why) if why.is_passing() => failed = Err(why),
@@ -209,15 +227,13 @@ impl Fetcher {
         failed.map(|()| any)
     }
 
-    async fn take_partition(&mut self, data: PartitionData) -> Result<bool, Error> {
-        let index = data.partition_index;
+    async fn take_partition(&mut self, node: i32, mut data: PartitionData) -> Result<bool, Error> {
+        let (index, is_committed_only) = (data.partition_index, self.is_committed_only());
+        let Some(from) = self.places.get(&index).map(|place| place.next) else { return Ok(false) };
+        Error::check(data.error_code, None, || format!("{}/{index}", self.topic))?;
+        let outcomes = self.outcomes((node, from), &mut data).await?;
         let about = || format!("{}/{index}", self.topic);
         let Some(place) = self.places.get_mut(&index) else { return Ok(false) };
-        let checked = Error::check(data.error_code, None, about);
-        if checked.as_ref().is_err_and(|why| why.code() == Some(ResponseError::OffsetOutOfRange)) {
-            return self.after_deletion(index, checked).await;
-        }
-        checked?;
         let batches = data.records.unwrap_or_default();
         let Some(next) = next_offset(&batches).filter(|next| *next > place.next) else {
             return if batches.is_empty() { Ok(false) } else { Err(unreadable(about(), &batches)) };
@@ -230,6 +246,8 @@ impl Fetcher {
             deleted: std::mem::take(&mut place.deleted),
             wanted: (place.next, place.until),
             batches,
+            outcomes,
+            is_committed_only,
         };
         place.next = next;
         if place.next >= place.until {
@@ -240,17 +258,82 @@ impl Fetcher {
         Ok(true)
     }
 
+    /// The uncommitted batches of `data`, which `node` has sent from the offset `from` on. It may
+    /// replace `data` by another response from that offset.
+    async fn outcomes(
+        &mut self,
+        (node, from): (i32, i64),
+        data: &mut PartitionData,
+    ) -> Result<Outcomes, Error> {
+        let (index, batches) = (data.partition_index, data.records.clone().unwrap_or_default());
+        if self.isolation.is_none() || !outcomes::has_transactions(&batches) {
+            return Ok(Outcomes::new());
+        }
+        if !self.is_committed_only() {
+            if from >= data.last_stable_offset {
+                return self.read_ahead((node, index), from..data.high_watermark, &batches).await;
+            }
+            *data = self.fetch_one(node, (index, from), true).await?;
+        }
+        let list = data.aborted_transactions.take().unwrap_or_default();
+        Ok(outcomes::listed(data.records.as_deref().unwrap_or_default(), list))
+    }
+
+    /// Searches `offsets`, at whose start `batches` are, for the markers of their transactions.
+    async fn read_ahead(
+        &mut self,
+        (node, index): (i32, i32),
+        offsets: Range<i64>,
+        batches: &[u8],
+    ) -> Result<Outcomes, Error> {
+        // After an error the search begins again.
+        let kept = self.places.get_mut(&index).map(|place| std::mem::take(&mut place.markers));
+        let mut markers = kept.unwrap_or_default();
+        markers.forget_before(offsets.start);
+        markers.add(batches);
+        let mut outcomes = markers.outcomes(batches);
+        while outcomes.values().any(|one| *one == Uncommitted::Open)
+            && let Some(next) = markers.next().filter(|next| offsets.contains(next))
+        {
+            let later =
+                self.fetch_one(node, (index, next), false).await?.records.unwrap_or_default();
+            if !later.is_empty() && next_offset(&later).is_none_or(|end| end <= next) {
+                return Err(unreadable(format!("{}/{index}", self.topic), &later));
+            }
+            markers.add(&later);
+            outcomes = markers.outcomes(batches);
+        }
+        self.places.entry(index).and_modify(|place| place.markers = markers);
+        Ok(outcomes)
+    }
+
+    async fn fetch_one(
+        &self,
+        node: i32,
+        from: (i32, i64),
+        is_committed: bool,
+    ) -> Result<PartitionData, Error> {
+        let about = || format!("{}/{}", self.topic, from.0);
+        let request = self.request([from].into_iter(), is_committed);
+        let response =
+            self.client.ask_node(node, &request, self.client.limits().answer + WAIT).await?;
+        Error::check(response.error_code, None, about)?;
+        let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+        let data = data.ok_or_else(|| Error::missing(about()))?;
+        Error::check(data.error_code, None, about).map(|()| data)
+    }
+
     /// Continues at the log start offset if retention has deleted the next records.
     async fn after_deletion(
         &mut self,
         index: i32,
-        out_of_range: Result<(), Error>,
+        out_of_range: Result<bool, Error>,
     ) -> Result<bool, Error> {
         let begin = self.client.offsets(&self.topic, &[index], At::Beginning).await?;
         let Some(place) = self.places.get_mut(&index) else { return Ok(false) };
         let begin = begin.get(&index).copied().unwrap_or(0);
         if begin <= place.next {
-            return out_of_range.map(|()| false);
+            return out_of_range;
         }
         place.deleted += begin.min(place.until) - place.next;
         place.next = begin;

@@ -7,7 +7,10 @@ use walrus_types::{
 };
 use walrus_wire::records::{Record, Records};
 
-use crate::error::Error;
+use crate::{
+    error::Error,
+    outcomes::{Outcomes, Uncommitted},
+};
 
 /// Records of one partition.
 #[derive(Debug, Clone)]
@@ -23,6 +26,9 @@ pub struct Page {
     /// The range of offsets to return: the first, and the one after the last.
     pub(crate) wanted: (i64, i64),
     pub(crate) batches: Bytes,
+    pub(crate) outcomes: Outcomes,
+    /// Whether the batches of `outcomes` are left out.
+    pub(crate) is_committed_only: bool,
 }
 
 impl Page {
@@ -30,7 +36,10 @@ impl Page {
     ///
     /// # Errors
     /// [`Error::Records`] if a batch is damaged, after the records before it.
-    pub fn visit(&self, mut take: impl FnMut(&Record<'_>) -> bool) -> Result<(), Error> {
+    pub fn visit(
+        &self,
+        mut take: impl FnMut(&Record<'_>, Option<Uncommitted>) -> bool,
+    ) -> Result<(), Error> {
         let damaged = |why: String| {
             let about = format!("{}/{}", self.topic, self.partition);
             Error::Records { about, why }
@@ -42,7 +51,9 @@ impl Page {
                 Err(BatchError::Truncated { .. }) => break,
                 Err(why) => return Err(damaged(why.to_string())),
             };
-            if header.is_control() || header.end().0 <= self.wanted.0 {
+            let outcome = self.outcomes.get(&header.base_offset.0).copied();
+            let is_hidden = header.is_control() || self.is_committed_only && outcome.is_some();
+            if is_hidden || header.end().0 <= self.wanted.0 {
                 continue;
             }
             let at =
@@ -54,7 +65,7 @@ impl Page {
                 if record.offset.0 < self.wanted.0 {
                     continue;
                 }
-                if record.offset.0 >= self.wanted.1 || !take(&record) {
+                if record.offset.0 >= self.wanted.1 || !take(&record, outcome) {
                     return Ok(());
                 }
             }
@@ -96,12 +107,22 @@ mod tests {
         }
         let topic = "orders".to_owned();
         let next = next_offset(&bytes).unwrap_or(0);
-        Page { topic, partition: 0, end: 100, next, deleted: 0, wanted, batches: bytes.into() }
+        Page {
+            topic,
+            partition: 0,
+            end: 100,
+            next,
+            deleted: 0,
+            wanted,
+            batches: bytes.into(),
+            outcomes: Outcomes::new(),
+            is_committed_only: false,
+        }
     }
 
     fn offsets(page: &Page) -> Vec<i64> {
         let mut offsets = Vec::new();
-        page.visit(|record| {
+        page.visit(|record, _| {
             assert_eq!(record.value, Some(record.offset.to_string().as_bytes()));
             offsets.push(record.offset.0);
             true
@@ -138,7 +159,7 @@ mod tests {
         let mut bytes = damaged.batches.to_vec();
         bytes[HEADER_BYTES] = 0x7e;
         damaged.batches = bytes.into();
-        let why = damaged.visit(|_| true).unwrap_err().to_string();
+        let why = damaged.visit(|_, _| true).unwrap_err().to_string();
         assert!(why.starts_with("orders/0: batch at offset 3: record 0"), "{why}");
     }
 }

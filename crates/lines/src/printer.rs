@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 
 use tokio::sync::mpsc;
-use walrus_kafka::Page;
+use walrus_kafka::{Page, Uncommitted};
 
 use crate::shape::Shape;
 
@@ -32,6 +32,8 @@ pub struct Printed {
     pub bytes: u64,
     /// Number of offsets before these records that retention deleted.
     pub deleted: i64,
+    /// The offset of the first uncommitted record that was written.
+    pub uncommitted: Option<(i64, Uncommitted)>,
 }
 
 /// Writes records until `count` are written or `pages` is closed.
@@ -59,10 +61,12 @@ fn print_page(
     out: &mut Vec<u8>,
 ) -> Result<Printed, PrintError> {
     let (partition, deleted) = (page.partition, page.deleted);
-    let mut printed = Printed { partition, next: page.next, records: 0, bytes: 0, deleted };
+    let mut printed =
+        Printed { partition, next: page.next, records: 0, bytes: 0, deleted, uncommitted: None };
     let mut written = Ok(());
-    let visited = page.visit(|record| {
-        shape.write((&page.topic, partition), record, out);
+    let visited = page.visit(|record, outcome| {
+        shape.write((&page.topic, partition), (record, outcome), out);
+        printed.uncommitted = printed.uncommitted.or(outcome.map(|it| (record.offset.0, it)));
         printed.records += 1;
         *left -= 1;
         if *left == 0 {

@@ -3,7 +3,7 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeMap as _};
 use walrus_admin::printable_bytes;
-use walrus_kafka::Record;
+use walrus_kafka::{Record, Uncommitted};
 
 /// The format of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,8 @@ pub struct Shape {
     pub format: Format,
     /// Text between key and value. Without it, keys are not shown.
     pub separator: Option<String>,
-    /// Whether control characters are escaped.
+    /// Whether a person reads the text: control characters are escaped, and uncommitted records
+    /// have a mark.
     pub escapes: bool,
 }
 
@@ -32,14 +33,17 @@ impl Shape {
     pub(crate) fn write(
         &self,
         (topic, partition): (&str, i32),
-        record: &Record<'_>,
+        (record, outcome): (&Record<'_>, Option<Uncommitted>),
         out: &mut Vec<u8>,
     ) {
         if self.format == Format::Json {
-            let shown = Shown { topic, partition, record };
+            let shown = Shown { topic, partition, record, outcome };
             serde_json::to_writer(&mut *out, &shown).expect("writing to a vector cannot fail");
             out.push(b'\n');
             return;
+        }
+        if let Some(outcome) = outcome.filter(|_| self.escapes && self.format == Format::Text) {
+            out.extend_from_slice(["[", outcome.name(), "] "].concat().as_bytes());
         }
         if let Some(separator) = &self.separator {
             self.bytes(record.key.unwrap_or_default(), out);
@@ -65,16 +69,20 @@ struct Shown<'a> {
     topic: &'a str,
     partition: i32,
     record: &'a Record<'a>,
+    outcome: Option<Uncommitted>,
 }
 
 impl Serialize for Shown<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { topic, partition, record } = self;
+        let Self { topic, partition, record, outcome } = self;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("topic", topic)?;
         map.serialize_entry("partition", partition)?;
         map.serialize_entry("offset", &record.offset.0)?;
         map.serialize_entry("timestamp", &record.timestamp.0)?;
+        if let Some(outcome) = outcome {
+            map.serialize_entry("transaction", outcome.name())?;
+        }
         part(&mut map, ["key", "key_base64"], record.key)?;
         part(&mut map, ["value", "value_base64"], record.value)?;
         let headers: Vec<Header<'_>> =
@@ -121,12 +129,20 @@ mod tests {
     use super::*;
 
     fn shown(shape: &Shape, key: Option<&[u8]>, value: Option<&[u8]>) -> String {
+        marked(shape, (key, value), None)
+    }
+
+    fn marked(
+        shape: &Shape,
+        (key, value): (Option<&[u8]>, Option<&[u8]>),
+        outcome: Option<Uncommitted>,
+    ) -> String {
         let headers = [("a", Some(&b"1"[..])), ("a", None), ("b", Some(b"\xff"))];
         let record = NewRecord { timestamp: TimestampMs(7), key, value, headers: &headers };
         let batch = build_batch(&[record]);
         let records = Records::decode(&batch, 0).unwrap();
         let mut out = Vec::new();
-        shape.write(("t", 3), &records.iter().next().unwrap().unwrap(), &mut out);
+        shape.write(("t", 3), (&records.iter().next().unwrap().unwrap(), outcome), &mut out);
         String::from_utf8_lossy(&out).into_owned()
     }
 
@@ -152,6 +168,18 @@ mod tests {
             (b"\xff\x00", "\\xff\\u{0}\n"),
         ] {
             assert_eq!(shown(&terminal, None, Some(value)), expected);
+        }
+    }
+
+    #[test]
+    fn only_text_for_a_terminal_has_a_mark_before_an_uncommitted_record() {
+        for (format, escapes, expected) in [
+            (Format::Text, true, "[open] v\n"),
+            (Format::Text, false, "v\n"),
+            (Format::Raw, true, "v"),
+        ] {
+            let shape = Shape { format, escapes, separator: None };
+            assert_eq!(marked(&shape, (None, Some(b"v")), Some(Uncommitted::Open)), expected);
         }
     }
 

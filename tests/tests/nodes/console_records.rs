@@ -5,6 +5,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
     Addresses, Node, NodeSettings, folder, program, terminal::Terminal, text::TextClient,
+    transactions::RawProducer,
 };
 
 /// Every column has room here.
@@ -106,5 +107,22 @@ fn a_client_port_that_cannot_be_reached_is_named_with_what_to_do() -> Result<()>
             && shows.contains("--client-advertise")
             && shows.contains("r reloads")
     })?;
+    Ok(())
+}
+
+#[test]
+fn records_of_aborted_and_open_transactions_are_marked() -> Result<()> {
+    let folder = folder()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    walrusctl(&node, &["topic", "create", "paid", "--partitions", "1"])?;
+    let mut one = RawProducer::init(node.client_address(), ("one", "paid"), (true, 600_000))?;
+    ensure!([one.send("k", "pay-1")?, one.end(false)?, one.send("k", "pay-2")?] == [0; 3]);
+    ensure!([one.end(true)?, one.send("k", "pay-3")?] == [0; 2]);
+    let mut terminal = console(&node, &[])?;
+    terminal.types(":paid/0\r")?;
+    terminal.until("a chain", |shows| shows.contains("write quorum"))?;
+    terminal.types("R")?;
+    let marked = ["[aborted] pay-1", "  pay-2", "[open] pay-3", "offset 4  open transaction"];
+    terminal.until("the marks", |shows| marked.iter().all(|one| shows.contains(one)))?;
     Ok(())
 }

@@ -4,7 +4,7 @@
 //! a [`Update`](super::Update), because those are recorded in memory and by `--record`.
 
 use serde::de::IgnoredAny;
-use walrus_kafka::Record;
+use walrus_kafka::{Record, Uncommitted};
 use walrus_types::TimestampMs;
 
 use crate::data::PartitionName;
@@ -72,6 +72,8 @@ pub struct Item {
     pub headers: Vec<(Payload, Option<Payload>)>,
     /// Number of further headers.
     pub more_headers: usize,
+    /// Set if its transaction was aborted or open when it was read.
+    pub uncommitted: Option<Uncommitted>,
 }
 
 impl Item {
@@ -107,6 +109,7 @@ impl From<&Record<'_>> for Item {
             value: record.value.map(Payload::of),
             headers: kept,
             more_headers: headers.count(),
+            uncommitted: None,
         }
     }
 }

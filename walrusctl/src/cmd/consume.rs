@@ -18,7 +18,7 @@ use walrus_lines::{PrintError, Printed, Shape, print};
 
 use super::kafka::connect;
 use crate::{
-    cli::{Consume, Format, Start},
+    cli::{Consume, Format, Isolation, Start},
     failure::{Exit, Failure},
     out::Console,
     tally::{Tally, records},
@@ -40,14 +40,20 @@ pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Re
     let kafka = connect(client, &what.bootstrap).await?;
     let partitions = partitions(&kafka, &what).await?;
     let ends = kafka.offsets(&what.topic, &partitions, At::End).await?;
-    let mut from = start(&kafka, &what, &partitions, &ends).await?;
+    let readable = match what.isolation {
+        Isolation::Committed => kafka.offsets(&what.topic, &partitions, At::Stable).await?,
+        Isolation::Uncommitted => ends.clone(),
+    };
+    let mut from = start(&kafka, &what, &partitions, &readable).await?;
     if let Some(group) = &what.group {
         from.extend(committed(&kafka, group, &what.topic, &ends).await?);
         // Fails at once if the group has members, because then only they may commit.
         kafka.commit_offsets(group, &what.topic, &from).await?;
     }
-    let reader = Reader::new(&kafka, &what.topic, &from, (!what.follow).then_some(&ends));
-    let mut reading = Reading { records: 0, bytes: 0, next: from, committed: true };
+    let until = (!what.follow).then_some(&readable);
+    let reader = Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into()));
+    let mut reading =
+        Reading { records: 0, bytes: 0, next: from, committed: true, has_warned: false };
     let shown = show(&kafka, &what, console, reader, &mut reading).await;
     // After a closed pipe it is unknown which records the reader received.
     let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
@@ -56,8 +62,15 @@ pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Re
         reading.commit(&kafka, &what).await
     };
     shown.and(committed)?;
-    if reading.records == 0 {
-        let topic = &what.topic;
+    let topic = &what.topic;
+    if let Some((index, stable)) =
+        readable.iter().find(|(index, stable)| ends.get(index) > Some(stable))
+    {
+        console.note(format_args!(
+            "{topic}/{index}: an open transaction holds back the records from offset {stable} on; \
+             walrusctl txn list shows it"
+        ));
+    } else if reading.records == 0 {
         console.note(format_args!(
             "{topic} has no records from there on; --follow waits for new records"
         ));
@@ -142,11 +155,21 @@ struct Reading {
     next: Offsets,
     /// Whether the group has committed these offsets.
     committed: bool,
+    /// Whether a note has named an uncommitted record.
+    has_warned: bool,
 }
 
 impl Reading {
     fn add(&mut self, console: &Console, topic: &str, printed: &Printed) {
-        let Printed { partition, next, records, bytes, deleted } = *printed;
+        let Printed { partition, next, records, bytes, deleted, uncommitted } = *printed;
+        if let Some((offset, outcome)) = uncommitted.filter(|_| !self.has_warned) {
+            self.has_warned = true;
+            console.note(format_args!(
+                "{topic}/{partition}: offset {offset} belongs to an {} transaction; --isolation \
+                 read_committed leaves such records out, --format json marks each",
+                outcome.name()
+            ));
+        }
         if deleted > 0 {
             console.note(format_args!(
                 "{topic}/{partition}: {deleted} offsets were deleted before they could be read"

@@ -111,9 +111,9 @@ fn sample(plan: &RestorePlan) -> Vec<(&str, &RestoredPartition)> {
 /// Reads the batch at `offset` and decodes its records.
 async fn read(kafka: &Kafka, (topic, index): (&str, i32), offset: i64) -> Result<(), Error> {
     let (from, until) = (BTreeMap::from([(index, offset)]), BTreeMap::from([(index, offset + 1)]));
-    let mut reader = Reader::new(kafka, topic, &from, Some(&until));
+    let mut reader = Reader::new(kafka, topic, &from, Some(&until), None);
     while let Some(page) = reader.next().await? {
-        page.visit(|_| true)?;
+        page.visit(|_, _| true)?;
     }
     Ok(())
 }

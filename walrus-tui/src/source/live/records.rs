@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use walrus_client::Client;
-use walrus_kafka::{At, Client as Kafka, Error, Limits, Reader, ResponseError, Security};
+use walrus_kafka::{
+    At, Client as Kafka, Error, Isolation, Limits, Reader, ResponseError, Security,
+};
 
 use super::ANSWER_MAX;
 use crate::{
@@ -56,10 +58,11 @@ async fn page(kafka: &Kafka, of: &PartitionName, before: Option<i64>) -> Result<
     let until = before.map_or(end, |before| before.min(end));
     let mut last = Last::new(begin.max(until.saturating_sub(PAGE_OFFSETS)));
     let at = |offset| BTreeMap::from([(of.partition.0, offset)]);
-    let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)));
+    let isolation = Some(Isolation::Uncommitted);
+    let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)), isolation);
     while let Some(page) = reader.next().await? {
-        page.visit(|record| {
-            last.push(Item::from(record));
+        page.visit(|record, uncommitted| {
+            last.push(Item { uncommitted, ..Item::from(record) });
             true
         })?;
     }
@@ -118,6 +121,7 @@ mod tests {
                     value: Some(Payload::of(&vec![b'a'; bytes])),
                     headers: Vec::new(),
                     more_headers: 0,
+                    uncommitted: None,
                 });
             }
             let offsets: Vec<i64> = last.items.iter().map(|item| item.offset).collect();

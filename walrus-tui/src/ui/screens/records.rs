@@ -121,12 +121,16 @@ fn cells(item: &Item, format: Format, theme: Theme) -> Vec<Cell> {
     let (date, time) = moment(item.timestamp).unwrap_or_default();
     let length = item.value.as_ref().map_or(0, |value| value.length);
     let headers = item.headers.iter().map(|one| header(one, format, HEADERS_CELLS));
+    let mut value = payload(&item.value, 1_000);
+    if let Some(state) = item.uncommitted {
+        value = Cell::new(format!("[{}] {}", state.name(), value.text), theme.level(Level::Warn));
+    }
     vec![
         Cell::from(text::whole(item.offset)),
         Cell::new(date, theme.dim()),
         Cell::new(time, theme.dim()),
         payload(&item.key, 200),
-        payload(&item.value, 1_000),
+        value,
         Cell::new(headers.take(8).collect::<Vec<_>>().join(" "), theme.dim()),
         Cell::new(text::bytes(length as f64), theme.dim()),
     ]
@@ -150,7 +154,8 @@ fn about(item: &Item, format: Format) -> String {
             format!("{}, {form}", text::bytes(value.length as f64))
         }
     };
-    format!("offset {}  {time} UTC  {value}", text::whole(item.offset))
+    let state = item.uncommitted.map(|state| format!("  {} transaction", state.name()));
+    format!("offset {}{}  {time} UTC  {value}", text::whole(item.offset), state.unwrap_or_default())
 }
 
 fn put(line: &Line, row: usize, canvas: &mut Canvas<'_>) {

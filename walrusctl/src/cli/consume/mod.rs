@@ -34,6 +34,9 @@ pub struct Consume {
     /// Read only this partition; may be repeated
     #[arg(short, long = "partition", value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partitions: Vec<i32>,
+    /// Which records of transactions to read
+    #[arg(long, value_name = "LEVEL", default_value = "read_uncommitted")]
+    pub isolation: Isolation,
     /// Format of the records [default: text; json with -o json]
     #[arg(long, value_name = "FORMAT")]
     pub format: Option<Format>,
@@ -43,6 +46,26 @@ pub struct Consume {
     /// Address of the client port.
     #[command(flatten)]
     pub bootstrap: Bootstrap,
+}
+
+/// Kafka's `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Isolation {
+    /// All records; those of aborted and open transactions are marked
+    #[value(name = "read_uncommitted", aliases = ["read-uncommitted", "uncommitted"])]
+    Uncommitted,
+    /// No record of an aborted transaction, and nothing from the oldest open one on
+    #[value(name = "read_committed", aliases = ["read-committed", "committed"])]
+    Committed,
+}
+
+impl From<Isolation> for walrus_kafka::Isolation {
+    fn from(isolation: Isolation) -> Self {
+        match isolation {
+            Isolation::Uncommitted => Self::Uncommitted,
+            Isolation::Committed => Self::Committed,
+        }
+    }
 }
 
 /// Format of the records.
