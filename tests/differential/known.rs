@@ -142,8 +142,7 @@ fn served() -> Vec<Known> {
     let newer: &[(&[&str], &str)] = &[
         (&["24"], "later versions are for Kafka's nodes; here they use the peer port"),
         (&["27"], "the last version is for Kafka's nodes; here they use the peer port"),
-        (&["2", "3", "35", "60"], "the last version is newer than what is decoded here"),
-        (&["8", "9"], "the last version names topics by id, which no client needs"),
+        (&["35"], "the last version is newer than what is decoded here"),
     ];
     let key = |key: &str, suffix, [kafka, walrus]: [&'static str; 2], why| {
         let path = format!("api_keys[{key}]{suffix}");

@@ -123,6 +123,10 @@ def requests(topic_id, batch, transactional):
         return {"topics": topics, "allowAutoTopicCreation": creates,
                 "includeTopicAuthorizedOperations": True}
 
+    thing = {"name": "thing", "topicId": topic_id}
+    commit = {"groupId": "thing", "topics": [
+        {**thing, "partitions": [{**PARTITION, "committedOffset": 0}]}]}
+    committed = {"groups": [{"groupId": "thing", "topics": [{**thing, "partitionIndexes": [0]}]}]}
     member = {"groupId": "thing", "memberId": "nobody"}
     stranger = {"transactionalId": "thing", "producerId": 777_777}
     rule = {"resourceType": TOPIC, "resourceName": "unused", "principal": "User:unused",
@@ -153,10 +157,10 @@ def requests(topic_id, batch, transactional):
         "DescribeTopicPartitions": Request(
             "DescribeTopicPartitions", {"topics": [{"name": "thing"}, {"name": "gone"}]}),
         "DescribeTopicPartitions, all": Request("DescribeTopicPartitions", {"topics": []}),
-        "OffsetCommit": Request("OffsetCommit", {"groupId": "thing", "topics": [
-            {"name": "thing", "partitions": [{**PARTITION, "committedOffset": 0}]}]}),
-        "OffsetFetch": Request("OffsetFetch", {"groups": [{"groupId": "thing", "topics": [
-            {"name": "thing", "partitionIndexes": [0]}]}]}),
+        "OffsetCommit": Request("OffsetCommit", commit),
+        "OffsetCommit, by name": Request("OffsetCommit", commit, version=9),
+        "OffsetFetch": Request("OffsetFetch", committed),
+        "OffsetFetch, by name": Request("OffsetFetch", committed, version=9),
         "OffsetFetch, all": Request(
             "OffsetFetch", {"groups": [{"groupId": "thing", "topics": None}]}),
         "FindCoordinator, group": Request(

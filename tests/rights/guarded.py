@@ -168,7 +168,8 @@ class Scene:
     def coordinate(self):
         """A group with an offset, and a transactional id."""
         commit = {"groupId": "thing", "topics": [
-            {"name": "thing", "partitions": [{"partitionIndex": 0, "committedOffset": 0}]}]}
+            {"name": "thing", "topicId": self.topic_id,
+             "partitions": [{"partitionIndex": 0, "committedOffset": 0}]}]}
 
         def committed():
             answer = self.admin.ask("OffsetCommit", commit)

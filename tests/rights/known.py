@@ -21,7 +21,7 @@ DIFFERENCES = [
           "a member of an unknown group joins again after this code"),
     Known("Metadata, creates a topic", r"3 gone no-id( may.*)", r"0 gone id 0\1",
           "the topic is created before the answer, not after it"),
-    Known("Metadata, missing topic", r"(3 gone no-id) may.*", r"\1",
+    Known("Metadata, missing topic", r"(3 gone no-id) may.* 0", r"\1 0",
           "what does not exist has no operations"),
     Known("DescribeTopicPartitions", r"(\[0 thing .*, 3 gone no-id) may.*", r"\1]",
           "what does not exist has no operations"),

@@ -1,9 +1,12 @@
-//! Committed offsets by hand, as a client asks that is no member: of a topic's partition 0.
+//! Offsets by hand, as a client asks that is no member: of a topic's partition 0.
 
-use anyhow::{Context as _, Result};
+use std::net::SocketAddr;
+
+use anyhow::{Context as _, Result, ensure};
 use walrus_wire::kafka_protocol::{
     messages::{
-        GroupId, OffsetCommitRequest, OffsetFetchRequest, TopicName,
+        GroupId, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest, TopicName,
+        list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
         offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
         offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
     },
@@ -64,4 +67,21 @@ pub fn committed(
     let group = answer.groups.first().context("a group")?;
     let place = group.topics.first().and_then(|topic| topic.partitions.first());
     Ok((group.error_code, place.map_or(-1, |place| place.committed_offset)))
+}
+
+/// The offset that ListOffsets returns for a timestamp, or for one of its negative values.
+///
+/// # Errors
+/// When the connection ends, or the answer has an error.
+pub fn listed(address: SocketAddr, topic: &str, timestamp: i64) -> Result<i64> {
+    let partition = ListOffsetsPartition::default().with_timestamp(timestamp);
+    let topic = ListOffsetsTopic::default()
+        .with_name(TopicName(text(topic)))
+        .with_partitions(vec![partition]);
+    let answer = RawClient::connect(address)?
+        .ask(11, &ListOffsetsRequest::default().with_topics(vec![topic]))?;
+    let found =
+        answer.topics.first().and_then(|topic| topic.partitions.first()).context("a partition")?;
+    ensure!(found.error_code == 0, "ListOffsets returned {}", found.error_code);
+    Ok(found.offset)
 }

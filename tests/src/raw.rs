@@ -13,6 +13,8 @@ use walrus_wire::kafka_protocol::{
     protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
 };
 
+use crate::encode;
+
 /// A connection that sends what it is told to.
 #[derive(Debug)]
 pub struct RawClient<S = TcpStream> {
@@ -43,7 +45,7 @@ impl<S: Read + Write> RawClient<S> {
     ///
     /// # Errors
     /// When the connection ends, nothing comes, or the answer is of another request.
-    pub fn ask<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
+    pub fn ask<R: Request + 'static>(&mut self, version: i16, request: &R) -> Result<R::Response> {
         self.send(version, request)?;
         self.answer::<R>(version)
     }
@@ -52,7 +54,7 @@ impl<S: Read + Write> RawClient<S> {
     ///
     /// # Errors
     /// When it cannot be encoded or sent.
-    pub fn send<R: Request>(&mut self, version: i16, request: &R) -> Result<()> {
+    pub fn send<R: Request + 'static>(&mut self, version: i16, request: &R) -> Result<()> {
         self.correlation_id += 1;
         let mut frame = BytesMut::new();
         let header = RequestHeader::default()
@@ -61,7 +63,7 @@ impl<S: Read + Write> RawClient<S> {
             .with_correlation_id(self.correlation_id)
             .with_client_id(Some(StrBytes::from_static_str("walrus-tests")));
         header.encode(&mut frame, R::header_version(version))?;
-        request.encode(&mut frame, version)?;
+        frame.extend(encode::body(version, request)?);
         self.send_frame(&frame)
     }
 
@@ -88,7 +90,7 @@ impl<S: Read + Write> RawClient<S> {
     pub fn answer<R: Request>(&mut self, version: i16) -> Result<R::Response> {
         let mut frame = self.answer_frame()?;
         let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
-        let response = R::Response::decode(&mut frame, version)?;
+        let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
         if header.correlation_id > self.correlation_id {
             bail!("answer {} to request {}", header.correlation_id, self.correlation_id);
         }

@@ -20,7 +20,7 @@ use tool::Ran;
 use walrus_tests::{
     Addresses, Cluster, configured, files, folder,
     load::{self, Load, until},
-    program, reading,
+    offsets, program, reading,
     transactions::{RawProducer, fetch},
 };
 use walrus_types::{TimestampMs, time::Utc};
@@ -238,6 +238,11 @@ fn a_tiered_topic_is_read_from_the_bucket_and_written_while_that_is_away() -> Re
     let found = world.ctl(&from)?.text()?;
     ensure!(found.contains(records.lines().last().unwrap_or_default()) && found != records);
     until("the uploads", || world.status()["waiting"]["segments"] == 0)?;
+    let listed = |time| offsets::listed(world.cluster.node(1).client_address(), "orders", time);
+    until(
+        "the first pending offset (-6) after the last uploaded one (-5)",
+        || matches!((listed(-5), listed(-6)), (Ok(last), Ok(next)) if last > 0 && next == last + 1),
+    )?;
     world.ctl("cluster health --wait")?.text().map(drop)
 }
 

@@ -341,6 +341,11 @@ impl Frontend {
 
     /// The addresses of the brokers for a client that connected to `local`.
     pub fn endpoints(&self, local: LocalEndpoint) -> Vec<Endpoint> {
+        self.endpoints_with(local, &self.leader_context().lost_within(SHOWN_LONGER))
+    }
+
+    /// As [`Self::endpoints`], with those of the fenced brokers that are in `fenced`.
+    pub fn endpoints_with(&self, local: LocalEndpoint, fenced: &[NodeId]) -> Vec<Endpoint> {
         let listener = &self.listeners[local.listener.0];
         let (host, port) = match &listener.advertise {
             Some(at) => (at.host.as_str().to_owned(), at.port),
@@ -352,8 +357,7 @@ impl Frontend {
         };
         let rack = self.config.node.rack.as_ref().map(ToString::to_string);
         let own = Endpoint { id: self.identity.node, host, port, rack };
-        let lost = self.leader_context().lost_within(SHOWN_LONGER);
-        cluster_view::endpoints(&self.metadata(), own, self.further_listener(local), &lost)
+        cluster_view::endpoints(&self.metadata(), own, self.further_listener(local), fenced)
     }
 
     /// Active nodes that do not have the listener that the client uses.

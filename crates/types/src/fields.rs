@@ -125,13 +125,20 @@ impl<'a> Reader<'a> {
     /// An array; null counts as empty.
     pub fn array<T>(
         &mut self,
-        mut element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
+        element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
-        let count = self.length(true)?.unwrap_or(0);
+        self.nullable_array(element).map(Option::unwrap_or_default)
+    }
+
+    pub fn nullable_array<T>(
+        &mut self,
+        mut element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Option<Vec<T>>, DecodeError> {
+        let Some(count) = self.length(true)? else { return Ok(None) };
         if count > self.rest.len() {
             return Err(self.cut());
         }
-        (0..count).map(|_| element(self)).collect()
+        (0..count).map(|_| element(self)).collect::<Result<_, _>>().map(Some)
     }
 
     /// Skips the tagged fields of a struct, if the version has them.

@@ -10,6 +10,7 @@
 //! out the requests. Where to read next: [`versions`] for the APIs and versions that are supported,
 //! [`guard`] for the checks that come before the decoder.
 
+mod by_id;
 pub mod fetch;
 pub mod frame;
 pub mod guard;
@@ -21,6 +22,7 @@ pub mod response;
 pub mod text;
 pub mod versions;
 
+pub use by_id::OFFSETS_BY_ID_SINCE;
 pub use kafka_protocol;
 pub use request::{AdminBody, Body, CheckedBody, Request, RequestError, ToolBody, decode};
 pub use versions::Api;

@@ -28,9 +28,10 @@ use kafka_protocol::{
     },
     protocol::Decodable,
 };
-use walrus_types::limits::CLIENT_ID_BYTES_MAX;
+use walrus_types::{fields::DecodeError, limits::CLIENT_ID_BYTES_MAX};
 
 use crate::{
+    by_id::{self, OFFSETS_BY_ID_SINCE},
     guard::{self, GuardError},
     legacy, response,
     versions::{Api, api_versions},
@@ -126,7 +127,16 @@ pub fn decode(mut frame: Bytes) -> Result<Request, RequestError> {
         // Bytes after the request are removed, so that the decoder cannot read them.
         Some(Ok(bytes)) => body.truncate(bytes),
     }
-    let body = decode_body(api, version, body).map_err(malformed)?;
+    let value = |why: DecodeError| Malformed::Value(why.to_string());
+    let is_by_id = version >= OFFSETS_BY_ID_SINCE;
+    let body = match api {
+        Api::OffsetCommit if is_by_id => {
+            by_id::commit(&body).map(Body::OffsetCommit).map_err(value)
+        }
+        Api::OffsetFetch if is_by_id => by_id::fetch(&body).map(Body::OffsetFetch).map_err(value),
+        _ => decode_body(api, api.layout(version), body),
+    };
+    let body = body.map_err(malformed)?;
     Ok(Request { api, version, correlation_id, client_id, body })
 }
 
@@ -309,7 +319,7 @@ mod tests {
 
     #[test]
     fn a_request_round_trips() {
-        for version in 0..=12 {
+        for version in 0..=13 {
             let flexible = version >= 9;
             let mut body = Vec::new();
             MetadataRequest::default().encode(&mut body, version).unwrap();
@@ -377,7 +387,7 @@ mod tests {
             let error = decode(frame(key, 0, 1, "x", b"")).unwrap_err();
             assert_eq!(error, RequestError::UnknownKey { key, version: 0 });
         }
-        for (key, version) in [(1, 3), (1, 19), (3, 13), (3, -1), (0, 14)] {
+        for (key, version) in [(1, 3), (1, 19), (3, 14), (3, -1), (0, 14)] {
             let error = decode(frame(key, version, 1, "x", b"")).unwrap_err();
             assert!(
                 matches!(error, RequestError::UnsupportedVersion { reply: None, .. }),

@@ -184,14 +184,15 @@ impl Api {
             Self::Produce => Served { advertised_min: 0, min: 3, max: 13 },
             // Versions 15, 17 and 18 add fields that only followers in a Kafka cluster send.
             Self::Fetch => from(4, 18),
-            // Version 7 adds the greatest timestamp, 8 and 9 the offsets of tiered storage.
-            Self::ListOffsets => from(1, 10),
-            Self::Metadata => from(0, 12),
+            // Version 7 adds the greatest timestamp, 8, 9 and 11 the offsets of tiered storage.
+            Self::ListOffsets => from(1, 11),
+            Self::Metadata => from(0, 13),
             // librdkafka uses LZ4 only if version 0 is listed.
             Self::FindCoordinator | Self::DescribeGroups => from(0, 6),
             Self::ApiVersions | Self::AddOffsetsToTxn | Self::Heartbeat => from(0, 4),
-            Self::OffsetCommit => from(2, 9),
-            Self::OffsetFetch => from(1, 9),
+            // Version 10 of both names topics by id.
+            Self::OffsetCommit => from(2, 10),
+            Self::OffsetFetch => from(1, 10),
             // Older versions of librdkafka disable Kerberos if version 0 is not listed.
             Self::JoinGroup => from(0, 9),
             Self::LeaveGroup
@@ -207,6 +208,7 @@ impl Api {
             | Self::DeleteGroups
             | Self::ElectLeaders
             | Self::DescribeQuorum
+            | Self::DescribeCluster
             | Self::SaslAuthenticate
             | Self::ListTransactions
             | Self::UpdateFeatures => from(0, 2),
@@ -218,7 +220,6 @@ impl Api {
             Self::WriteTxnMarkers => from(1, 1),
             Self::IncrementalAlterConfigs
             | Self::AlterPartitionReassignments
-            | Self::DescribeCluster
             | Self::DescribeClientQuotas
             | Self::AlterClientQuotas
             | Self::ConsumerGroupHeartbeat
@@ -236,6 +237,13 @@ impl Api {
             | Self::PushTelemetry
             | Self::DescribeTopicPartitions => from(0, 0),
         }
+    }
+
+    /// The version in which kafka-protocol reads and writes the messages of `version`. It lacks
+    /// ListOffsets 11, which has the fields of 10.
+    #[must_use]
+    pub const fn layout(self, version: i16) -> i16 {
+        if matches!(self, Self::ListOffsets) && version == 11 { 10 } else { version }
     }
 
     /// The API key.
@@ -284,7 +292,10 @@ mod tests {
             let Served { advertised_min, min, max } = api.served();
             assert!(advertised_min <= min && min <= max, "{api:?}");
             let decoded = ApiKey::try_from(api.key()).unwrap().valid_versions();
-            assert!(decoded.min <= min && max <= decoded.max, "{api:?}: decoder {decoded}");
+            assert!(
+                decoded.min <= min && api.layout(max) <= decoded.max,
+                "{api:?}: decoder {decoded}"
+            );
             for version in min..=max {
                 assert!(guard::knows(api.key(), version), "{api:?} v{version} has no shape");
             }

@@ -1,5 +1,6 @@
 //! What groups commit.
 
+use uuid::Uuid;
 use walrus_wire::kafka_protocol::messages::{
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic},
@@ -24,10 +25,17 @@ fn part(offset: i64) -> OffsetCommitRequestPartition {
     OffsetCommitRequestPartition::default().with_committed_offset(offset)
 }
 
+/// The id of the scene's topic, or one that no topic has.
+fn id_of(scene: &Scene, topic: &str) -> Uuid {
+    let exists = topic == scene.topic.as_str() && !scene.topic_id.is_nil();
+    if exists { scene.topic_id } else { Uuid::from_u128(0x7777) }
+}
+
 /// A commit of the scene's member, or of nobody where there is none.
 fn commit(scene: &Scene, part: OffsetCommitRequestPartition) -> OffsetCommitRequest {
     let named = OffsetCommitRequestTopic::default()
         .with_name(scene.topic.clone())
+        .with_topic_id(id_of(scene, scene.topic.as_str()))
         .with_partitions(vec![part]);
     OffsetCommitRequest::default()
         .with_group_id(scene.group.clone())
@@ -42,7 +50,9 @@ fn fetch(scene: &Scene, group: &str, asked: Option<(&str, &[i32])>) -> OffsetFet
     let name = |name: &str| TopicName(text(name));
     if scene.version >= 8 {
         let topics = asked.map(|(topic, parts)| {
-            let named = OffsetFetchRequestTopics::default().with_name(name(topic));
+            let named = OffsetFetchRequestTopics::default()
+                .with_name(name(topic))
+                .with_topic_id(id_of(scene, topic));
             vec![named.with_partition_indexes(parts.to_vec())]
         });
         let one = OffsetFetchRequestGroup::default().with_group_id(group).with_topics(topics);
@@ -64,7 +74,7 @@ fn delete(scene: &Scene, topic: &str, partition: i32) -> OffsetDeleteRequest {
 }
 
 fn commits() -> Vec<Case> {
-    const LAST: &[i16] = &[2, 8, 9];
+    const LAST: &[i16] = &[2, 8, 9, 10];
     vec![
         case("commit as a member", ALL, stable, |s| commit(s, part(3))),
         case("commit for a group without members", ALL, both, |s| commit(s, part(3))),
@@ -85,7 +95,7 @@ fn commits() -> Vec<Case> {
         case("commit as a member of an unknown group", LAST, both, |s| {
             commit(s, part(3)).with_generation_id_or_member_epoch(1).with_member_id(text("nobody"))
         }),
-        case("commit for a static member with a wrong id", &[7, 8], static_member, |s| {
+        case("commit for a static member with a wrong id", &[7, 8, 10], static_member, |s| {
             commit(s, part(3)).with_member_id(text("wrong")).with_group_instance_id(Some(text("i")))
         }),
         case("commit as an unknown static member", &[8], static_member, |s| {
@@ -101,10 +111,10 @@ fn commits() -> Vec<Case> {
         case("commit for a negative partition", LAST, both, |s| {
             commit(s, part(3).with_partition_index(-1))
         }),
-        case("commit for a known and an unknown topic", &[8], both, |s| {
+        case("commit for a known and an unknown topic", &[8, 10], both, |s| {
             let mut request = commit(s, part(3));
             let other = request.topics[0].clone().with_name(TopicName(text("not-there")));
-            request.topics.push(other);
+            request.topics.insert(0, other.with_topic_id(id_of(s, "not-there")));
             request
         }),
         case("commit for a topic that is named wrongly", &[8], both, |s| {
@@ -137,7 +147,7 @@ fn commits() -> Vec<Case> {
 }
 
 fn fetches() -> Vec<Case> {
-    const LAST: &[i16] = &[1, 5, 7, 8, 9];
+    const LAST: &[i16] = &[1, 5, 7, 8, 9, 10];
     vec![
         case("fetch what was committed", ALL, committed, |s| {
             fetch(s, s.group.as_str(), Some((s.topic.as_str(), &[0])))
@@ -145,13 +155,13 @@ fn fetches() -> Vec<Case> {
         case("fetch what was not committed", LAST, committed, |s| {
             fetch(s, s.group.as_str(), Some((s.topic.as_str(), &[1])))
         }),
-        case("fetch all that was committed", &[2, 5, 7, 8, 9], committed, |s| {
+        case("fetch all that was committed", &[2, 5, 7, 8, 9, 10], committed, |s| {
             fetch(s, s.group.as_str(), None)
         }),
         case("fetch an unknown group's offsets", LAST, both, |s| {
             fetch(s, "not-there", Some((s.topic.as_str(), &[0])))
         }),
-        case("fetch all of an unknown group", &[2, 5, 8, 9], coordinator, |s| {
+        case("fetch all of an unknown group", &[2, 5, 8, 9, 10], coordinator, |s| {
             fetch(s, "not-there", None)
         }),
         case("fetch the offsets of a group without a name", LAST, both, |s| {
@@ -166,10 +176,10 @@ fn fetches() -> Vec<Case> {
         case("fetch offsets of no partition", LAST, committed, |s| {
             fetch(s, s.group.as_str(), Some((s.topic.as_str(), &[])))
         }),
-        case("fetch stable offsets", &[7, 8, 9], committed, |s| {
+        case("fetch stable offsets", &[7, 8, 9, 10], committed, |s| {
             fetch(s, s.group.as_str(), Some((s.topic.as_str(), &[0]))).with_require_stable(true)
         }),
-        case("fetch the offsets of two groups", &[8, 9], committed, |s| {
+        case("fetch the offsets of two groups", &[8, 9, 10], committed, |s| {
             let mut request = fetch(s, s.group.as_str(), None);
             let other = fetch(s, "not-there", Some((s.topic.as_str(), &[0, 1])));
             request.groups.extend(other.groups);
@@ -178,7 +188,7 @@ fn fetches() -> Vec<Case> {
         case("fetch the offsets of no group", &[8, 9], coordinator, |_| {
             OffsetFetchRequest::default()
         }),
-        case("fetch offsets as an unknown member", &[9], stable, |s| {
+        case("fetch offsets as an unknown member", &[9, 10], stable, |s| {
             let mut request = fetch(s, s.group.as_str(), Some((s.topic.as_str(), &[0])));
             request.groups[0].member_id = Some(text("nobody"));
             request.groups[0].member_epoch = 3;

@@ -177,6 +177,9 @@ fn offsets() -> Vec<Case> {
         }),
         case("list the local start in a version before it", &[1, 7], records, |s| offset(s, 0, -4)),
         case("list the tiered end in a version before it", &[1, 7], records, |s| offset(s, 0, -5)),
+        case("list the pending upload, also in a version before it", &[10, 11], records, |s| {
+            offset(s, 0, -6)
+        }),
         case("list a special time that there is not", &[1, 7], records, |s| offset(s, 0, -9)),
         case("list by the first record's time", &[1, 4, 7], records, |s| offset(s, 0, FIRST_AT)),
         case("list by a time within a batch", &[1, 7], records, |s| offset(s, 0, FIRST_AT + 3_500)),

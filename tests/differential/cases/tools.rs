@@ -166,6 +166,9 @@ fn cluster() -> Vec<Case> {
         case("describe the cluster with what one may do", &[0, 1], nothing, |_| {
             DescribeClusterRequest::default().with_include_cluster_authorized_operations(true)
         }),
+        case("describe the cluster with its fenced brokers", &[2], nothing, |_| {
+            DescribeClusterRequest::default().with_include_fenced_brokers(true)
+        }),
         case("describe the cluster by the controllers' port", &[1], nothing, |_| {
             DescribeClusterRequest::default().with_endpoint_type(2)
         }),

@@ -33,21 +33,22 @@ fn absent() -> GroupId {
     GroupId(text("absent"))
 }
 
-fn commit(_: &World, _: i16) -> OffsetCommitRequest {
+fn commit(world: &World, _: i16) -> OffsetCommitRequest {
     let part = OffsetCommitRequestPartition::default().with_committed_offset(1);
     let named = OffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![part]);
+    let named = named.with_topic_id(world.topic.0);
     let request = OffsetCommitRequest::default().with_group_id(group());
     request.with_generation_id_or_member_epoch(-1).with_topics(vec![named])
 }
 
-fn fetch(_: &World, version: i16) -> OffsetFetchRequest {
+fn fetch(world: &World, version: i16) -> OffsetFetchRequest {
     if version < 8 {
         let named = OffsetFetchRequestTopic::default().with_name(topic());
         let named = named.with_partition_indexes(vec![0]);
         let request = OffsetFetchRequest::default().with_group_id(group());
         return request.with_topics(Some(vec![named]));
     }
-    let named = OffsetFetchRequestTopics::default().with_name(topic());
+    let named = OffsetFetchRequestTopics::default().with_name(topic()).with_topic_id(world.topic.0);
     let named = named.with_partition_indexes(vec![0]);
     let one = OffsetFetchRequestGroup::default().with_group_id(group());
     OffsetFetchRequest::default().with_groups(vec![one.with_topics(Some(vec![named]))])

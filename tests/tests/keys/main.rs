@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, io::ErrorKind};
 
 use anyhow::{Context as _, Result, ensure};
 use bytes::{Bytes, BytesMut};
-use walrus_tests::{Node, NodeSettings, raw::RawClient};
+use walrus_tests::{Node, NodeSettings, encode, raw::RawClient};
 use walrus_types::TopicId;
 use walrus_wire::{
     Api,
@@ -68,9 +68,9 @@ fn head<R: Request>(version: i16) -> Result<BytesMut> {
     Ok(frame)
 }
 
-fn exchange<R: Request>(world: &World, version: i16, request: &R) -> Result<R::Response> {
+fn exchange<R: Request + 'static>(world: &World, version: i16, request: &R) -> Result<R::Response> {
     let mut frame = head::<R>(version)?;
-    request.encode(&mut frame, version)?;
+    frame.extend(encode::body(version, request)?);
     let mut client = RawClient::connect(world.node.client_address())?;
     client.send_frame(&frame)?;
     decoded::<R>(version, client.answer_frame()?)
@@ -80,16 +80,15 @@ fn exchange<R: Request>(world: &World, version: i16, request: &R) -> Result<R::R
 fn decoded<R: Request>(version: i16, mut frame: Bytes) -> Result<R::Response> {
     let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
     ensure!(header.correlation_id == 7, "the answer is to {}", header.correlation_id);
-    let response = R::Response::decode(&mut frame, version)?;
+    let response = R::Response::decode(&mut frame, encode::layout::<R>(version))?;
     ensure!(frame.is_empty(), "{} bytes too many", frame.len());
     Ok(response)
 }
 
 /// Bytes that lie get an answer that can be read, or the end of the connection; and others are
 /// served as before.
-fn hostile<R: Request>(world: &World, version: i16, valid: &R) -> Result<()> {
-    let mut body = BytesMut::new();
-    valid.encode(&mut body, version)?;
+fn hostile<R: Request + 'static>(world: &World, version: i16, valid: &R) -> Result<()> {
+    let body = encode::body(version, valid)?;
     let lies = [vec![0xff; 64], vec![0x7f; 64], vec![], [&[0xff; 4][..], &body].concat()];
     let cuts = [1, 2, 3].map(|quarter| body[..body.len() * quarter / 4].to_vec());
     for lie in lies.into_iter().chain(cuts) {

@@ -257,6 +257,9 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
         let (code, found, _) = broker.offset(version, "t", -3)?;
         let expected = if version >= 7 { (0, 5) } else { (35, -1) };
         ensure!((code, found) == expected, "version {version}: {code} {found}");
+        // Without tiering nothing waits for an upload.
+        let (code, found, _) = broker.offset(version, "t", -6)?;
+        ensure!((code, found) == (if version >= 11 { 0 } else { 35 }, -1), "version {version}");
     }
     let current = broker.offset(4, "t", -1)?.2;
     for version in versions(Api::OffsetForLeaderEpoch) {

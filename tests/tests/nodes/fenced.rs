@@ -11,7 +11,9 @@ use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
     Cluster, Node, NodeSettings, folder,
     load::{PATIENCE, until},
+    raw::RawClient,
 };
+use walrus_wire::kafka_protocol::messages::DescribeClusterRequest;
 
 /// The number of write-ahead logs that the process has open. Each has a thread.
 fn open_logs(node: &Node) -> Result<usize> {
@@ -53,5 +55,23 @@ fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> 
         "{open} logs are open, not one of records and one of metadata:\n{}",
         node.log()
     );
+    Ok(())
+}
+
+#[test]
+fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    cluster.node_mut(3).kill()?;
+    let address = cluster.node(1).client_address();
+    let listed = |with_fenced| -> Result<Vec<(i32, bool)>> {
+        let request = DescribeClusterRequest::default().with_include_fenced_brokers(with_fenced);
+        let brokers = RawClient::connect(address)?.ask(2, &request)?.brokers;
+        Ok(brokers.iter().map(|one| (one.broker_id.0, one.is_fenced)).collect())
+    };
+    until("the fence", || {
+        listed(true).is_ok_and(|all| all == [(1, false), (2, false), (3, true)])
+    })?;
+    until("the others", || listed(false).is_ok_and(|all| all == [(1, false), (2, false)]))?;
     Ok(())
 }

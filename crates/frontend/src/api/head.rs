@@ -44,7 +44,7 @@ impl Head {
     /// Encodes a response. If that fails, which is a bug in Walrus, it is logged and the result is
     /// empty.
     pub fn frames<R: Encodable + HeaderVersion>(&self, body: &R) -> Frames {
-        match response::encode(self.correlation_id, self.version, body) {
+        match response::encode(self.correlation_id, self.api.layout(self.version), body) {
             Ok(frame) => frame.into(),
             Err(why) => {
                 error!(
@@ -58,7 +58,7 @@ impl Head {
 
     /// Encodes a response that can be sent at once. If that fails, the connection is closed.
     pub fn ready<R: Encodable + HeaderVersion>(&self, body: &R) -> Reply {
-        match response::encode(self.correlation_id, self.version, body) {
+        match response::encode(self.correlation_id, self.api.layout(self.version), body) {
             Ok(frame) => Reply::Ready(frame.into()),
             Err(why) => {
                 error!(

@@ -8,6 +8,7 @@ use walrus_frontend::{
     codes::Refusal,
     net::{client::Client, replies::Reply},
 };
+use walrus_metadata::NodeState;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -34,8 +35,14 @@ pub(crate) fn begin(
                 .with_error_message(refusal.words()),
         );
     }
-    let brokers = frontend.endpoints(client.local).into_iter().map(|node| {
+    // Since version 2 (KIP-1073).
+    let metadata = frontend.metadata();
+    let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
+    let fenced: Vec<_> =
+        fenced.filter(|_| request.include_fenced_brokers).map(|(id, _)| *id).collect();
+    let brokers = frontend.endpoints_with(client.local, &fenced).into_iter().map(|node| {
         DescribeClusterBroker::default()
+            .with_is_fenced(fenced.contains(&node.id))
             .with_broker_id(BrokerId(node.id.0))
             .with_host(StrBytes::from_string(node.host))
             .with_port(i32::from(node.port))

@@ -1,18 +1,20 @@
-//! OffsetCommit, versions 2 to 9. The response is sent when the offsets are committed in the log.
+//! OffsetCommit, versions 2 to 10. The response is sent when the offsets are committed in the log.
 
 use std::sync::Arc;
 
 use walrus_groups::{Answer, Commit, GroupError, NewOffset};
 use walrus_types::PartitionIndex;
+use walrus_wire::OFFSETS_BY_ID_SINCE;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
         OffsetCommitRequest, OffsetCommitResponse,
+        offset_commit_request::OffsetCommitRequestTopic,
         offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
     },
 };
 
-use super::convert::{code, kept, kept_if, unexpected};
+use super::convert::{code, kept, kept_if, name_of, unexpected};
 use crate::{
     api::Head, codes::Refusal, frontend::Frontend, groups::PendingAnswer, net::replies::Reply,
 };
@@ -28,11 +30,23 @@ type Places = Vec<Option<ResponseError>>;
 pub(super) type CommitResults = Result<Vec<Result<(), Refusal>>, Refusal>;
 
 /// Commits the offsets of a group. Unknown partitions get an error, the others are committed.
-pub async fn commit(frontend: &Arc<Frontend>, head: Head, request: OffsetCommitRequest) -> Reply {
+pub async fn commit(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    mut request: OffsetCommitRequest,
+) -> Reply {
     if let Err(refusal) = head.access.group(&request.group_id) {
         return head.ready(&respond(request, &[], &Err(refusal)));
     }
-    let offsets = request.topics.iter().flat_map(|topic| {
+    let is_by_id = head.version >= OFFSETS_BY_ID_SINCE;
+    if is_by_id {
+        let metadata = frontend.metadata();
+        for topic in &mut request.topics {
+            topic.name = name_of(&metadata, topic.topic_id).unwrap_or_default();
+        }
+    }
+    let has_name = |topic: &&OffsetCommitRequestTopic| !(is_by_id && topic.name.is_empty());
+    let offsets = request.topics.iter().filter(has_name).flat_map(|topic| {
         topic.partitions.iter().map(|partition| NewOffset {
             topic: kept(&topic.name),
             partition: partition.partition_index,
@@ -41,7 +55,14 @@ pub async fn commit(frontend: &Arc<Frontend>, head: Head, request: OffsetCommitR
             metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
         })
     });
-    let (places, offsets) = known(frontend, &head, offsets);
+    let (named, offsets) = known(frontend, &head, offsets);
+    let mut named = named.into_iter();
+    let places =
+        request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |_| topic));
+    let unknown = Some(ResponseError::UnknownTopicId);
+    let places: Places = places
+        .map(|topic| if has_name(&topic) { named.next().flatten() } else { unknown })
+        .collect();
     let commit = Commit {
         group: kept(&request.group_id),
         member: kept(&request.member_id),
@@ -134,7 +155,10 @@ fn respond(
                 .with_error_code(code)
         });
         let partitions = partitions.collect();
-        OffsetCommitResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+        OffsetCommitResponseTopic::default()
+            .with_name(topic.name)
+            .with_topic_id(topic.topic_id)
+            .with_partitions(partitions)
     });
     OffsetCommitResponse::default().with_topics(topics.collect())
 }

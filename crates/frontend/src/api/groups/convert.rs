@@ -1,8 +1,10 @@
 //! Conversions that the requests about consumer groups share.
 
+use uuid::Uuid;
 use walrus_groups::GroupError;
+use walrus_metadata::Metadata;
 use walrus_types::{SortedMap, SortedSet, TopicId, TopicPartition};
-use walrus_wire::kafka_protocol::protocol::StrBytes;
+use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
 
 use crate::{codes::Refusal, groups::Unready};
 
@@ -45,4 +47,9 @@ pub fn by_topic(partitions: &SortedSet<TopicPartition>) -> SortedMap<TopicId, Ve
         topics.entry(*topic).or_default().push(partition.0);
     }
     topics
+}
+
+/// The name of the topic with this id, for requests that have only the id.
+pub(super) fn name_of(metadata: &Metadata, id: Uuid) -> Option<TopicName> {
+    metadata.topic(TopicId(id)).map(|topic| TopicName(text(topic.name.to_string())))
 }

@@ -1,4 +1,4 @@
-//! OffsetFetch, versions 1 to 9: the committed offsets of groups; -1 for partitions without one.
+//! OffsetFetch, versions 1 to 10: the committed offsets of groups; -1 for partitions without one.
 //!
 //! With `require_stable`, a partition for which an open transaction has an offset returns
 //! `UNSTABLE_OFFSET_COMMIT`. Such a client must not get outdated offsets either. So the response
@@ -8,11 +8,14 @@
 use std::sync::Arc;
 
 use walrus_groups::{CommittedOffset, Identity};
+use walrus_metadata::Metadata;
 use walrus_types::SortedSet;
+use walrus_wire::OFFSETS_BY_ID_SINCE;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
         OffsetFetchRequest, OffsetFetchResponse, TopicName,
+        offset_fetch_request::OffsetFetchRequestTopics,
         offset_fetch_response::{
             OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
             OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -21,7 +24,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::convert::{text, told};
+use super::convert::{name_of, text, told};
 use crate::{
     access::Access,
     api::Head,
@@ -76,7 +79,10 @@ pub async fn fetch(
         return head.ready(&one(&head, is_librdkafka, topics, found));
     }
     let mut groups = Vec::with_capacity(request.groups.len());
-    for group in request.groups {
+    let by_id = (head.version >= OFFSETS_BY_ID_SINCE).then(|| frontend.metadata());
+    for mut group in request.groups {
+        let asked = by_id.as_ref().zip(group.topics.as_mut());
+        let unknown = asked.map(|(metadata, topics)| give_names(metadata, topics));
         let topics = group.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
@@ -84,9 +90,42 @@ pub async fn fetch(
         let who = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).map(who);
         let of = (&head.access, group.group_id.as_str(), who);
         let found = find(frontend, of, &topics, request.require_stable).await;
-        groups.push(one_of_many(&head, is_librdkafka, topics, found).with_group_id(group.group_id));
+        let mut answer = one_of_many(&head, is_librdkafka, topics, found);
+        if let Some(metadata) = &by_id {
+            give_ids(metadata, &mut answer, unknown.unwrap_or_default());
+        }
+        groups.push(answer.with_group_id(group.group_id));
     }
     head.ready(&OffsetFetchResponse::default().with_groups(groups))
+}
+
+/// Sets the names of topics from their ids. Removes and returns those that do not exist.
+fn give_names(
+    metadata: &Metadata,
+    topics: &mut Vec<OffsetFetchRequestTopics>,
+) -> Vec<OffsetFetchRequestTopics> {
+    for topic in topics.iter_mut() {
+        topic.name = name_of(metadata, topic.topic_id).unwrap_or_default();
+    }
+    topics.extract_if(.., |topic| topic.name.is_empty()).collect()
+}
+
+/// Sets the ids of topics from their names, leaves out deleted ones, and adds the `unknown` ones.
+fn give_ids(
+    metadata: &Metadata,
+    group: &mut OffsetFetchResponseGroup,
+    unknown: Vec<OffsetFetchRequestTopics>,
+) {
+    group.topics.retain_mut(|topic| {
+        metadata.topic_named(&topic.name).map(|known| topic.topic_id = known.id.0).is_some()
+    });
+    if group.error_code == 0 {
+        group.topics.extend(unknown.into_iter().map(|topic| {
+            let none = topic.partition_indexes.iter().map(|index| (*index, Found::Nothing));
+            let code = ResponseError::UnknownTopicId.code();
+            topic_of_many(code, (topic.name, none.collect())).with_topic_id(topic.topic_id)
+        }));
+    }
 }
 
 async fn find(

@@ -1,4 +1,4 @@
-//! ListOffsets, versions 1 to 10: the earliest offset, the latest one, or the one at a timestamp.
+//! ListOffsets, versions 1 to 11: the earliest offset, the latest one, or the one at a timestamp.
 //!
 //! Earliest and latest are known in memory. Timestamps are looked up in the log by `search.rs`, on
 //! a thread that may block.
@@ -39,6 +39,8 @@ const YOUNGEST_SINCE: i16 = 7;
 /// one (KIP-1005).
 const LOCAL_SINCE: i16 = 8;
 const TIERED_SINCE: i16 = 9;
+/// The first version that can request the earliest offset that waits for its upload (KIP-1023).
+const PENDING_SINCE: i16 = 11;
 /// The first version whose response has the leader epoch.
 const EPOCH_SINCE: i16 = 4;
 
@@ -55,6 +57,8 @@ enum OffsetQuery {
     Youngest,
     /// -5: the last offset of a tiered topic up to which the bucket has all.
     Tiered,
+    /// -6: the first offset of a tiered topic after those.
+    PendingUpload,
     /// The first record with this timestamp or a later one.
     At(TimestampMs),
 }
@@ -123,6 +127,9 @@ async fn look_up(
         OffsetQuery::Tiered => Some(chain.bucket_end())
             .filter(|end| topic.config.is_tiered && *end > log_start)
             .map(|end| FoundOffset::untimed(end.plus(-1))),
+        OffsetQuery::PendingUpload => {
+            topic.config.is_tiered.then(|| FoundOffset::untimed(chain.bucket_end().max(log_start)))
+        }
         OffsetQuery::EarliestLocal => {
             Some(FoundOffset::untimed(chain.local_start().max(log_start)))
         }
@@ -174,6 +181,7 @@ fn asked(timestamp: i64, version: i16) -> Result<OffsetQuery, Refusal> {
         -3 if version >= YOUNGEST_SINCE => Ok(OffsetQuery::Youngest),
         -4 if version >= LOCAL_SINCE => Ok(OffsetQuery::EarliestLocal),
         -5 if version >= TIERED_SINCE => Ok(OffsetQuery::Tiered),
+        -6 if version >= PENDING_SINCE => Ok(OffsetQuery::PendingUpload),
         at if at >= 0 => Ok(OffsetQuery::At(TimestampMs(at))),
         other => Err(Refusal::new(
             ResponseError::UnsupportedVersion,
@@ -215,6 +223,8 @@ mod tests {
             (-3, 7, Some(OffsetQuery::Youngest)),
             (-4, 7, None),
             (-5, 7, None),
+            (-6, 10, None),
+            (-6, 11, Some(OffsetQuery::PendingUpload)),
             (i64::MIN, 7, None),
             (0, 1, at(0)),
             (i64::MAX, 7, at(i64::MAX)),

@@ -1,4 +1,4 @@
-//! Metadata, versions 0 to 12: brokers, topics and partition leaders. Creates missing topics if the
+//! Metadata, versions 0 to 13: brokers, topics and partition leaders. Creates missing topics if the
 //! client and the settings allow it.
 //!
 //! `view.rs` describes a topic.
