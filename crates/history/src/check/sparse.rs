@@ -29,6 +29,8 @@ const ITEMS_MAX: u64 = 10_000_000;
 type Record = (Place, u32, u64);
 /// A partition and an offset.
 type Position = (Place, u64);
+/// A record of a key, with its offset if any client knows it.
+type Version = (Option<u64>, Sent);
 
 /// What a writer said about a record before it sent it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -170,8 +172,8 @@ pub(super) struct Judge<'a> {
     transactions: &'a Transactions,
     /// Transactions of which a `read_committed` consumer received a record.
     visible: BTreeSet<u64>,
-    /// The records of each key, with their offsets as far as any client knows them.
-    keys: BTreeMap<(Place, u64), Vec<(Option<u64>, Sent)>>,
+    /// The records of each key.
+    keys: BTreeMap<(Place, u64), Vec<Version>>,
 }
 
 impl<'a> Judge<'a> {
@@ -285,7 +287,7 @@ impl<'a> Judge<'a> {
         };
         // After the run the newest record of a key is read, unless it is an old tombstone.
         let is_last = self.clients.readers[reader as usize].last;
-        let replaces = |(at, other): &(Option<u64>, Sent)| {
+        let replaces = |(at, other): &Version| {
             other.t <= t && at.map_or(other.is_tombstone || !is_last, |at| at > offset)
         };
         if of_key.iter().any(replaces) {

@@ -1,23 +1,27 @@
-//! Counts the records that a consumer with `client.rack` fetches from followers, by the statistics
-//! of librdkafka.
+//! What librdkafka reports about a consumer: its log, and statistics, which show the records that
+//! come from followers.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::ConsumerContext;
 use rdkafka::{ClientConfig, ClientContext, Statistics};
 use walrus_playbook::counts;
 
 use super::shared::Work;
 
-/// Turns the statistics on if the consumer has a rack.
+/// Turns the statistics on if the consumer has a rack, and the whole log if it has `debug`.
 pub(super) fn watch(config: &mut ClientConfig) {
     if config.get("client.rack").is_some() {
         config.set("statistics.interval.ms", "500");
     }
+    if config.get("debug").is_some() {
+        config.set("log_level", "7").set_log_level(RDKafkaLogLevel::Debug);
+    }
 }
 
-/// Receives the statistics of one consumer.
+/// Receives log and statistics of one consumer.
 pub(super) struct Followers {
     work: Arc<Work>,
     /// Records of each partition at the last statistics, if they came from a follower then.
@@ -31,6 +35,10 @@ impl Followers {
 }
 
 impl ClientContext for Followers {
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
+        self.work.log(&format_args!("{facility}: {message}"));
+    }
+
     fn stats(&self, statistics: Statistics) {
         let partitions = statistics.topics.into_values().flat_map(|topic| topic.partitions);
         let at_followers = partitions

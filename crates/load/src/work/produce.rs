@@ -83,7 +83,9 @@ pub(super) fn run(work: &Arc<Work>, produce: &Produce, number: u32) -> Result<()
             }
             match transactor.end(&mut writer, None) {
                 Ended::Committed => {
-                    newest.into_iter().for_each(|(at, us)| work.tally.goes_on(number, at, us));
+                    for (partition, made_us) in newest {
+                        work.tally.goes_on(number, partition, made_us);
+                    }
                 }
                 Ended::Aborted => {}
                 Ended::Dead => break,
