@@ -39,6 +39,14 @@ pub struct LedSegment<'a> {
     pub is_unsequenced: bool,
 }
 
+impl LedSegment<'_> {
+    /// Whether each roll gives it another leader. Such a leadership counts nowhere: otherwise other
+    /// partitions, coordinators among them, would move after every roll to make up for it.
+    fn rotates(&self) -> bool {
+        self.policy == LeaderPolicy::Rotate && self.replicas.len() > 1
+    }
+}
+
 /// The purpose of a roll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
@@ -109,12 +117,14 @@ impl Plan<'_> {
             (node.leases, node.held) = (0, 0);
         }
         for segment in &self.segments {
-            let leader = segment.moving_to.unwrap_or(segment.leader);
-            if let Some(node) = self.nodes.get_mut(leader) {
-                node.leases += 1;
+            if !segment.rotates() {
+                let leader = segment.moving_to.unwrap_or(segment.leader);
+                if let Some(node) = self.nodes.get_mut(leader) {
+                    node.leases += 1;
+                }
+                let topic = self.leads.entry(segment.partition.topic).or_default();
+                *topic.entry(leader).or_default() += 1;
             }
-            let topic = self.leads.entry(segment.partition.topic).or_default();
-            *topic.entry(leader).or_default() += 1;
             for replica in segment.replicas {
                 if let Some(node) = self.nodes.get_mut(replica.node) {
                     node.held += 1;
@@ -195,12 +205,14 @@ impl Plan<'_> {
                 node.held = node.held.saturating_add_signed(held);
             }
         };
-        change(segment.leader, -1, 0);
-        change(placed.leader.node, 1, 0);
-        let topic = self.leads.entry(segment.partition.topic).or_default();
-        let before = topic.entry(segment.leader).or_default();
-        *before = before.saturating_sub(1);
-        *topic.entry(placed.leader.node).or_default() += 1;
+        if !segment.rotates() {
+            change(segment.leader, -1, 0);
+            change(placed.leader.node, 1, 0);
+            let topic = self.leads.entry(segment.partition.topic).or_default();
+            let before = topic.entry(segment.leader).or_default();
+            *before = before.saturating_sub(1);
+            *topic.entry(placed.leader.node).or_default() += 1;
+        }
         for replica in segment.replicas {
             change(replica.node, 0, -1);
         }
@@ -292,14 +304,11 @@ impl Plan<'_> {
     fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
         let mut best: Option<([bool; 4], Step)> = None;
         for (at, segment) in self.segments.iter().enumerate() {
-            if segment.leader != from || !self.may_move(at) {
+            if segment.leader != from || segment.rotates() || !self.may_move(at) {
                 continue;
             }
             let replicas: Vec<NodeId> = segment.replicas.iter().map(|m| m.node).collect();
             let is_member = replicas.contains(&to);
-            if is_member && segment.policy == LeaderPolicy::Rotate {
-                continue; // the policy moves it anyway
-            }
             let spreads = self.spreads_topic(segment.partition.topic, from, to);
             let is_kept = segment.policy == LeaderPolicy::Keep;
             let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member];

@@ -269,7 +269,8 @@ fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
         (vec![(Keep, None), (Keep, None)], vec![0]),
         (vec![(Keep, None), (Rotate, None), (LeastLoaded, None)], vec![2]),
         (vec![(LeastLoaded, None), (LeastLoaded, two)], vec![]),
-        (vec![(LeastLoaded, None), (LeastLoaded, two), (Rotate, None), (Keep, None)], vec![0]),
+        (vec![(Keep, None), (Rotate, None), (Rotate, None)], vec![]),
+        (vec![(LeastLoaded, None), (LeastLoaded, two), (Keep, None), (Keep, None)], vec![0]),
     ];
     for (segments, expected) in table {
         let segments: Vec<_> =
