@@ -114,10 +114,10 @@ impl From<&AppendFailure> for Refusal {
         let code = match failure {
             AppendFailure::NotLeader | AppendFailure::NoLease => ResponseError::NotLeaderOrFollower,
             AppendFailure::Deleted => ResponseError::UnknownTopicOrPartition,
-            // All producers retry after this code, which is why Kafka uses it for both.
-            AppendFailure::NotEnoughReplicas { .. } | AppendFailure::Unverified => {
-                ResponseError::NotEnoughReplicas
-            }
+            // All producers retry after this code, which is why Kafka uses it for other causes too.
+            AppendFailure::NotEnoughReplicas { .. }
+            | AppendFailure::Unverified
+            | AppendFailure::NotFirst => ResponseError::NotEnoughReplicas,
             AppendFailure::TooFewCopiesAfterAppend => ResponseError::NotEnoughReplicasAfterAppend,
             AppendFailure::Sequence(error) => match error {
                 SequenceError::InvalidEpoch { .. } => ResponseError::InvalidProducerEpoch,

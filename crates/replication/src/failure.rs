@@ -55,6 +55,11 @@ pub enum AppendFailure {
         "the transaction coordinator has not confirmed the transaction of this batch; try again"
     )]
     Unverified,
+    /// The producer is unknown, and earlier batches of it may still come.
+    #[error(
+        "the partition has no earlier batch of this producer; send all unacknowledged batches again"
+    )]
+    NotFirst,
     /// The disk's reserve is reached. The node accepts records again when there is space.
     #[error("the disk of the leader is full; it accepts records again when there is free space")]
     DiskFull,
@@ -84,6 +89,7 @@ impl AppendFailure {
             | Self::TooLarge { .. }
             | Self::Busy
             | Self::Unverified
+            | Self::NotFirst
             | Self::Sequence(
                 SequenceError::InvalidEpoch { .. }
                 | SequenceError::OutOfOrder { .. }
@@ -115,6 +121,7 @@ impl AppendFailure {
             | Self::DiskFull
             | Self::Busy
             | Self::Unverified
+            | Self::NotFirst
             | Self::Storage(_)
             | Self::Unknown => true,
             Self::Deleted | Self::ReadOnly | Self::Sequence(_) | Self::TooLarge { .. } => false,
@@ -133,6 +140,7 @@ impl From<AppendRefusal> for AppendFailure {
             | AppendRefusal::TooManyParked
             | AppendRefusal::TooManyTransactions => Self::Busy,
             AppendRefusal::Unverified => Self::Unverified,
+            AppendRefusal::NotFirst => Self::NotFirst,
             AppendRefusal::Sequence(error) => Self::Sequence(error),
         }
     }

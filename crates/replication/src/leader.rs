@@ -19,6 +19,7 @@
 //! requests, and reports events in the order in which they happened. `leader/results.rs` has the
 //! results.
 
+mod newcomers;
 mod permits;
 mod results;
 mod roll;
@@ -32,6 +33,7 @@ use crate::{
     tally::Tally,
 };
 
+use newcomers::Newcomers;
 pub use permits::Permit;
 use permits::Permits;
 pub use results::{
@@ -87,6 +89,7 @@ pub struct PartitionLeader {
     tally: Tally,
     producers: ProducerTable,
     permits: Permits,
+    newcomers: Newcomers,
     first_append: Option<UptimeMs>,
     limits: Limits,
     bucket: TokenBucket,
@@ -121,6 +124,7 @@ impl PartitionLeader {
             tally: Tally::new(base),
             producers,
             permits: Permits::default(),
+            newcomers: Newcomers::default(),
             first_append: None,
             limits,
             bucket: TokenBucket::full(limits.roll.interval_ms, limits.roll.burst, now),
@@ -212,6 +216,7 @@ impl PartitionLeader {
         if self.tally.uncommitted() >= UNCOMMITTED_BATCHES_MAX {
             return Err(AppendRefusal::TooFarAhead);
         }
+        self.check_first_batch(batch)?;
         if batch.is_control() {
             self.permits.void(batch.producer_id);
         } else if batch.is_transactional() {

@@ -381,7 +381,11 @@ impl World {
                 // The partition is closed. Batches that are being written may be stored.
                 self.refuse(at, part, &batch, &AppendFailure::Storage("the log failed".into()));
             }
-            Err(refusal @ (AppendRefusal::Fenced(_) | AppendRefusal::Sequence(_))) => {
+            Err(
+                refusal @ (AppendRefusal::Fenced(_)
+                | AppendRefusal::Sequence(_)
+                | AppendRefusal::NotFirst),
+            ) => {
                 self.refuse(at, part, &batch, &refusal.into());
             }
             Err(refusal) => panic!("refused: {refusal}"),

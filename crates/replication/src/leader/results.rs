@@ -70,6 +70,9 @@ pub enum AppendRefusal {
     /// The batch would open a transaction without a [`Permit`](super::Permit).
     #[error("the transaction coordinator has not confirmed the transaction of this batch")]
     Unverified,
+    /// The producer is unknown, and earlier batches of it may still come. Retriable.
+    #[error("the first batch of the producer does not have sequence number 0")]
+    NotFirst,
     /// [`OPEN_TRANSACTIONS_MAX`] is reached. Retriable.
     #[error("the partition has {OPEN_TRANSACTIONS_MAX} open transactions")]
     TooManyTransactions,

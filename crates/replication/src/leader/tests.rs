@@ -190,6 +190,24 @@ fn a_retry_waits_until_the_original_is_committed() {
 }
 
 #[test]
+fn an_unknown_producer_begins_with_sequence_0_or_with_a_batch_that_it_sends_twice() {
+    check(
+        1,
+        &[
+            // Another leader has refused its first batch.
+            ("put 7:4+1", "NotFirst"),
+            ("put 7:0+4", "0..4"),
+            ("put 7:4+1", "4..5"),
+            // Its state has expired, and the same has happened.
+            ("put 8:54+1", "NotFirst"),
+            ("put 8:50+4", "NotFirst"),
+            ("put 8:50+4", "5..9"),
+            ("put 8:54+1", "9..10"),
+        ],
+    );
+}
+
+#[test]
 fn acks_all_is_refused_while_fewer_than_min_insync_replicas_live() {
     check(
         3,

@@ -1,0 +1,33 @@
+//! The first batch of an unknown producer, if its sequence number is not 0.
+//!
+//! Either the producer's state has expired, and it must be able to go on (KIP-360). Or its earlier
+//! batches were refused, for example by the previous leader, and are still to come: once this one
+//! is stored, they never can be. The two look the same, so the batch is refused once with an error
+//! that producers retry. They retry in order, so if it comes again, nothing is before it.
+
+use walrus_types::{
+    ProducerEpoch, ProducerId, Sequence, SortedMap, batch::BatchHeader,
+    limits::PRODUCERS_PER_PARTITION_MAX,
+};
+
+use super::{AppendRefusal, PartitionLeader};
+
+/// The batch of each unknown producer that was refused last.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Newcomers(SortedMap<ProducerId, (ProducerEpoch, Sequence)>);
+
+impl PartitionLeader {
+    pub(super) fn check_first_batch(&mut self, batch: &BatchHeader) -> Result<(), AppendRefusal> {
+        let (id, this) = (batch.producer_id, (batch.producer_epoch, batch.base_sequence));
+        let refused = &mut self.newcomers.0;
+        if !id.is_some() || this.1.0 <= 0 || self.producers.remembered(id).next().is_some() {
+            refused.remove(&id);
+            return Ok(());
+        }
+        if refused.len() >= PRODUCERS_PER_PARTITION_MAX {
+            // Those who still wait are refused once more.
+            refused.clear();
+        }
+        if refused.insert(id, this) == Some(this) { Ok(()) } else { Err(AppendRefusal::NotFirst) }
+    }
+}
