@@ -52,6 +52,16 @@ impl Partition {
         }
     }
 
+    /// As [`Partition::judge`], for a client of a follower. Another leader means nothing to it, if
+    /// no records were lost and the epochs of records do not depend on its own.
+    pub fn judge_at_follower(&self, given: i32) -> ClientEpoch {
+        let is_harmless = || self.led_since.is_some() && self.lost_from(Epoch(given)).is_none();
+        match self.judge(given) {
+            ClientEpoch::Fenced if is_harmless() => ClientEpoch::Holds,
+            judged => judged,
+        }
+    }
+
     /// The epoch of the record at `offset`, for a client whose epoch `known` holds. It does not fall
     /// along the log, because librdkafka commits no offset with a lower epoch than the last one. And
     /// it is not newer than the client knows, or the Java consumer stops to ask for metadata.

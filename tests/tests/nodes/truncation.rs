@@ -15,8 +15,8 @@ use walrus_tests::{
     load::{PATIENCE, Topics, until},
     raw::RawClient,
 };
+use walrus_types::batch::BatchHeader;
 use walrus_wire::kafka_protocol::{
-    error::ResponseError,
     messages::{
         FetchRequest, TopicName,
         fetch_request::{FetchPartition, FetchTopic},
@@ -27,7 +27,6 @@ use walrus_wire::kafka_protocol::{
 const TOPIC: &str = "t";
 const FETCHED: &str = "walrus_fetched_bytes_total";
 const CHECKS: &str = r#"walrus_requests_total{api="OffsetForLeaderEpoch"}"#;
-const FENCED: i16 = ResponseError::FencedLeaderEpoch.code();
 const BATCH: i64 = 20;
 
 /// Three nodes in three racks, and one partition whose leader moves only when the test says so.
@@ -87,9 +86,11 @@ impl World {
         Ok(consumer)
     }
 
-    /// The error code of a Fetch from the rack of node `id` with this leader epoch.
-    fn fetch_error(&self, id: i32, epoch: i32) -> Result<i16> {
-        let partition = FetchPartition::default().with_current_leader_epoch(epoch);
+    /// The epoch of the last record, for a client in the rack of node `id` that knows `epoch`.
+    fn last_epoch(&self, id: i32, epoch: i32) -> Result<i32> {
+        let partition = FetchPartition::default()
+            .with_current_leader_epoch(epoch)
+            .with_fetch_offset(self.written - 1);
         let topic = FetchTopic::default()
             .with_topic(TopicName(StrBytes::from_static_str(TOPIC)))
             .with_partitions(vec![partition]);
@@ -97,7 +98,8 @@ impl World {
             .with_rack_id(StrBytes::from_string(format!("zone-{id}")))
             .with_topics(vec![topic]);
         let mut client = RawClient::connect(self.cluster.node(id).client_address())?;
-        Ok(client.ask(12, &request)?.responses[0].partitions[0].error_code)
+        let records = client.ask(12, &request)?.responses[0].partitions[0].records.clone();
+        Ok(BatchHeader::parse(&records.unwrap_or_default())?.epoch.0)
     }
 
     /// Waits until this number of consumers have fetched all records, which none of them has taken.
@@ -162,8 +164,9 @@ fn a_lagging_consumer_of_a_follower_gets_every_record_once_when_the_leader_moves
     world.move_leader()?;
     world.write()?;
     world.until_fetched(2)?;
-    // With these records a client would have an epoch that ended before its position.
-    let is_fenced = |id| world.fetch_error(id, known).is_ok_and(|code| code == FENCED);
-    until("a refusal of the old epoch", || followers.into_iter().all(is_fenced))?;
+    // With the old epoch on new records, a client would have one that ended before its position.
+    let is_newer = |id| world.last_epoch(id, known).is_ok_and(|epoch| epoch > known);
+    let stays = |id: &i32| world.leader().is_ok_and(|leader| leader != *id);
+    until("the new epoch at a follower", || followers.into_iter().filter(stays).any(is_newer))?;
     consumers.iter().try_for_each(|consumer| world.gets_all_once(consumer))
 }

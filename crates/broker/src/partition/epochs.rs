@@ -18,9 +18,10 @@ use crate::broker::Broker;
 /// The longest time that a request waits for a newer epoch.
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
-/// One deadline per request, however many partitions it has.
+/// Until when a request waits for this broker to catch up with a roll. It is the same for all its
+/// partitions.
 #[derive(Debug, Clone, Copy)]
-pub struct EpochDeadline(Instant);
+pub struct EpochDeadline(pub(super) Instant);
 
 impl EpochDeadline {
     /// For a request that has just arrived.
@@ -55,11 +56,15 @@ impl Served {
         loop {
             let chain = views.borrow_and_update().partition(self.id()).cloned();
             let chain = chain.ok_or(Unavailable::Unknown)?;
-            if matches!(self, Self::Leader(_)) && chain.open().leader != broker.leader() {
-                return Err(Unavailable::NotLeader.into());
-            }
+            let judged = match self {
+                Self::Leader(_) if chain.open().leader != broker.leader() => {
+                    return Err(Unavailable::NotLeader.into());
+                }
+                Self::Leader(_) => chain.judge(given),
+                Self::Follower(_) => chain.judge_at_follower(given),
+            };
             let current = chain.leader_epoch();
-            match chain.judge(given) {
+            match judged {
                 ClientEpoch::Holds => return Ok(()),
                 ClientEpoch::Fenced => return Err(FetchFailure::EpochFenced { given, current }),
                 ClientEpoch::Ahead => {}

@@ -4,18 +4,24 @@
 //! The leader sends a consumer to a follower that is in sync and has its offset. A follower that
 //! lags, is cut off, or lacks the offset answers that it is not the leader, so the consumer returns.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use tokio::sync::Notify;
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep},
+};
 use walrus_metadata::{Metadata, Partition as Chain};
 use walrus_replication::{Aborted, ReplicaId};
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicPartition};
 
-use super::{Marks, Partition, follower_events::is_cut_off, registry::Unavailable};
+use super::{EpochDeadline, Marks, Partition, follower_events::is_cut_off, registry::Unavailable};
 use crate::{
     broker::{Broker, TopicView},
     replica::Follower,
 };
+
+/// The pause before a follower that is not ready is looked at again.
+const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
 #[derive(Debug, Clone)]
 pub enum Served {
@@ -24,28 +30,34 @@ pub enum Served {
 }
 
 impl Served {
-    /// The partition for a consumer in `rack`, which is empty if it names none.
+    /// The partition for a consumer that reads at `from` in `rack`, which is empty if it names none.
     ///
     /// # Errors
     /// [`Unavailable`].
     pub async fn open(
         broker: &Arc<Broker>,
         (topic, index): (&TopicView, i32),
-        rack: &str,
+        (rack, from): (&str, Offset),
+        patience: EpochDeadline,
     ) -> Result<Self, Unavailable> {
         let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(index) };
         let me = broker.identity.node;
-        let is_led_elsewhere =
-            topic.topic.partition(id.partition).is_some_and(|chain| chain.open().leader.node != me);
-        if is_led_elsewhere && is_in_rack(&broker.metadata(), me, rack) {
-            return broker
-                .replicas
-                .follower(id)
-                .await
-                .map(Self::Follower)
-                .ok_or(Unavailable::NotLeader);
+        loop {
+            let metadata = broker.metadata();
+            let follows =
+                metadata.partition(id).is_some_and(|chain| chain.open().leader.node != me);
+            if !follows || !is_in_rack(&metadata, me, rack) {
+                return broker.partition(topic, index).await.map(Self::Leader);
+            }
+            let follower = broker.replicas.follower(id).await.ok_or(Unavailable::NotLeader)?;
+            let follower = Self::Follower(follower);
+            // A follower needs a moment for each roll. If it refused meanwhile, the leader would send
+            // the consumer straight back, and librdkafka can lose a partition in such moves.
+            if follower.marks(broker, from).is_ok() || Instant::now() >= patience.0 {
+                return Ok(follower);
+            }
+            sleep(LOOK_AGAIN).await;
         }
-        broker.partition(topic, index).await.map(Self::Leader)
     }
 
     pub fn id(&self) -> TopicPartition {

@@ -131,6 +131,18 @@ fn a_leader_epoch_lasts_while_its_node_leads_and_nothing_is_lost() {
 }
 
 #[test]
+fn a_follower_refuses_an_old_epoch_only_after_a_loss_or_before_the_upgrade() {
+    let (moved, lost): (Chain, Chain) = (&[(Balance, 5, 2)], &[(Unsafe, 5, 2)]);
+    for (rolls, upgraded_at, expected) in [
+        (moved, 0, ClientEpoch::Holds),
+        (moved, usize::MAX, ClientEpoch::Fenced),
+        (lost, 0, ClientEpoch::Fenced),
+    ] {
+        assert_eq!(chain(&made(rolls, upgraded_at)).judge_at_follower(1), expected, "{rolls:?}");
+    }
+}
+
+#[test]
 fn the_leader_epoch_never_falls_and_survives_snapshots_and_compaction() {
     for (rolls, _) in CHAINS {
         for upgraded_at in 0..=rolls.len() {

@@ -137,7 +137,7 @@ impl Gathering {
     }
 
     /// Reads until there is enough, and encodes the response.
-    pub(super) async fn answer(self) -> Frames {
+    pub(super) async fn answer(mut self) -> Frames {
         let wanted = match &self.scope {
             Scope::Full(wanted) => wanted.clone(),
             Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
@@ -164,6 +164,7 @@ impl Gathering {
                 }
             }
             drop(pass);
+            self.patience = EpochDeadline::new();
             pass = self.pass(&wanted).await;
         }
         self.build(pass)
@@ -181,7 +182,7 @@ impl Gathering {
             charges: vec![],
         };
         for (key, wanted) in wanted {
-            let (topic, opened) = self.open(key).await;
+            let (topic, opened) = self.open(key, wanted.from).await;
             let left = self.bytes_max.saturating_sub(pass.total);
             let (partition, outcome) = match opened {
                 Ok(partition) => {
@@ -238,11 +239,12 @@ impl Gathering {
         }
     }
 
-    async fn open(&self, key: &Key) -> (Option<TopicView>, Result<Served, Refusal>) {
+    async fn open(&self, key: &Key, from: Offset) -> (Option<TopicView>, Result<Served, Refusal>) {
         let (topic, index) = key;
         match self.view(topic) {
             Ok(view) => {
-                let opened = Served::open(&self.frontend, (&view, *index), &self.rack).await;
+                let (of, reader) = ((&view, *index), (self.rack.as_str(), from));
+                let opened = Served::open(&self.frontend, of, reader, self.patience).await;
                 (Some(view), opened.map_err(|why| Refusal::from(&why)))
             }
             Err(refusal) => (None, Err(refusal)),
