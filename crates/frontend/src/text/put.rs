@@ -96,6 +96,7 @@ pub(super) async fn here(
     payload: &[u8],
     deadline: Instant,
 ) -> Result<(), RequestError> {
+    frontend.store.room().await;
     let receipt = begin_here(frontend, topic, partition, payload).await?;
     judge(receipt.wait(deadline).await)
 }
