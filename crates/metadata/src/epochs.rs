@@ -52,14 +52,13 @@ impl Partition {
         }
     }
 
-    /// As [`Partition::judge`], for a client of a follower. Another leader means nothing to it, if
-    /// no records were lost and the epochs of records do not depend on its own.
-    pub fn judge_at_follower(&self, given: i32) -> ClientEpoch {
+    /// As [`Partition::judge`], for a consumer that reads from the replica in its rack. Another
+    /// leader means nothing to it, if no records were lost and the epochs of records do not depend
+    /// on its own.
+    pub fn judge_with_rack(&self, given: i32) -> ClientEpoch {
         let is_harmless = || self.led_since.is_some() && self.lost_from(Epoch(given)).is_none();
-        match self.judge(given) {
-            ClientEpoch::Fenced if is_harmless() => ClientEpoch::Holds,
-            judged => judged,
-        }
+        let judged = self.judge(given);
+        if judged == ClientEpoch::Fenced && is_harmless() { ClientEpoch::Holds } else { judged }
     }
 
     /// The epoch of the record at `offset`, for a client whose epoch `known` holds. It does not fall
@@ -71,7 +70,7 @@ impl Partition {
             Segment::Sealed(key, sealed) if key.revision > 0 => {
                 Epoch(self.segment_at(sealed.end)?.key().epoch.0 - 1)
             }
-            link => link.key().epoch,
+            link @ (Segment::Sealed(..) | Segment::Open(_)) => link.key().epoch,
         };
         let is_known = known >= 0 && features.allows(Feature::LeadershipEpochs);
         let limit = self.led_since.or(is_known.then_some(Epoch(known)));

@@ -82,7 +82,7 @@ fn a_stored_state_without_its_aborted_transactions_is_made_again() -> Result<()>
         content.is_ok_and(|content| content.windows(7).any(|bytes| bytes == b"aborted"))
     });
     let path = files::path(&cluster, 1, &segment.context("no segment")?).with_extension("state");
-    until("the state file", || path.exists())?;
+    until("the state file", || path.is_file())?;
     ensure!(cluster.node_mut(1).terminate()?.success());
 
     // As version 0.2.0 could store it: the list begins at the segment's end.

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use walrus_metadata::ClientEpoch;
+use walrus_metadata::{ClientEpoch, Partition as Chain};
 
 use super::{read::FetchFailure, registry::Unavailable, served::Served};
 use crate::broker::Broker;
@@ -37,7 +37,7 @@ impl Default for EpochDeadline {
 }
 
 impl Served {
-    /// Checks a client's leader epoch; a negative one is always valid.
+    /// Checks a client's leader epoch with `judge`; a negative one is always valid.
     ///
     /// # Errors
     /// [`FetchFailure::EpochFenced`] after a change of leader or a loss of records,
@@ -47,6 +47,7 @@ impl Served {
         &self,
         broker: &Broker,
         given: i32,
+        judge: fn(&Chain, i32) -> ClientEpoch,
         patience: EpochDeadline,
     ) -> Result<(), FetchFailure> {
         if given < 0 {
@@ -56,15 +57,11 @@ impl Served {
         loop {
             let chain = views.borrow_and_update().partition(self.id()).cloned();
             let chain = chain.ok_or(Unavailable::Unknown)?;
-            let judged = match self {
-                Self::Leader(_) if chain.open().leader != broker.leader() => {
-                    return Err(Unavailable::NotLeader.into());
-                }
-                Self::Leader(_) => chain.judge(given),
-                Self::Follower(_) => chain.judge_at_follower(given),
-            };
+            if matches!(self, Self::Leader(_)) && chain.open().leader != broker.leader() {
+                return Err(Unavailable::NotLeader.into());
+            }
             let current = chain.leader_epoch();
-            match judged {
+            match judge(&chain, given) {
                 ClientEpoch::Holds => return Ok(()),
                 ClientEpoch::Fenced => return Err(FetchFailure::EpochFenced { given, current }),
                 ClientEpoch::Ahead => {}

@@ -54,7 +54,7 @@ async fn answer_one(
     let partition =
         frontend.leased(topic, asked.partition).await.map_err(|why| Refusal::from(&why))?;
     let led = Served::Leader(Arc::clone(&partition));
-    let known = led.check_epoch(frontend, asked.current_leader_epoch, patience).await;
+    let known = led.check_epoch(frontend, asked.current_leader_epoch, Chain::judge, patience).await;
     known.map_err(|why| Refusal::from(&why))?;
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.

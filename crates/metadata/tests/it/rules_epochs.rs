@@ -131,14 +131,14 @@ fn a_leader_epoch_lasts_while_its_node_leads_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_follower_refuses_an_old_epoch_only_after_a_loss_or_before_the_upgrade() {
+fn with_a_rack_an_old_epoch_is_refused_only_after_a_loss_or_before_the_upgrade() {
     let (moved, lost): (Chain, Chain) = (&[(Balance, 5, 2)], &[(Unsafe, 5, 2)]);
     for (rolls, upgraded_at, expected) in [
         (moved, 0, ClientEpoch::Holds),
         (moved, usize::MAX, ClientEpoch::Fenced),
         (lost, 0, ClientEpoch::Fenced),
     ] {
-        assert_eq!(chain(&made(rolls, upgraded_at)).judge_at_follower(1), expected, "{rolls:?}");
+        assert_eq!(chain(&made(rolls, upgraded_at)).judge_with_rack(1), expected, "{rolls:?}");
     }
 }
 

@@ -17,9 +17,10 @@ use walrus_broker::{
         served::Served,
     },
 };
+use walrus_metadata::Partition as Chain;
 use walrus_quotas::Kind;
-use walrus_storage::segment::HeldFor;
-use walrus_types::{NodeId, Offset, TopicPartition, batch};
+use walrus_storage::segment::{Chunk, HeldFor};
+use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};
 use walrus_wire::{
     fetch::{Aborted, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
     kafka_protocol::{
@@ -260,7 +261,8 @@ impl Gathering {
         if let Served::Leader(partition) = partition {
             partition.check_lease()?;
         }
-        partition.check_epoch(&self.frontend, wanted.leader_epoch, self.patience).await?;
+        let judge = if self.rack.is_empty() { Chain::judge } else { Chain::judge_with_rack };
+        partition.check_epoch(&self.frontend, wanted.leader_epoch, judge, self.patience).await?;
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
         let marks = partition.marks(&self.frontend, wanted.from)?;
         let metadata = self.frontend.metadata();
@@ -318,19 +320,10 @@ impl Gathering {
                 .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
             records.aborted = listed.collect();
         }
-        (records.total, records.has_more) = (chunk.total, chunk.next < readable.high_watermark);
-        let mut stored = Some(place.segment.id().epoch);
-        records.pieces = chunk.bytes;
-        if chunk.total == 0 {
-            let bridge = compacted::bridge(wanted.from..chunk.next);
-            // At offset 0 some clients stay, so the response waits as if it were empty.
-            records.total = if wanted.from > Offset::ZERO { bridge.len() } else { 0 };
-            (records.pieces, stored) = (vec![bridge], None);
-        }
-        let epoch = chain.epoch_at(from, wanted.leader_epoch, metadata.features());
-        if let Some(epoch) = epoch.filter(|_| epoch != stored) {
-            records.pieces = labelled(records.pieces, epoch);
-        }
+        records.has_more = chunk.next < readable.high_watermark;
+        let stored = place.segment.id().epoch;
+        let shown = chain.epoch_at(from, wanted.leader_epoch, metadata.features());
+        records.set_batches(wanted.from, chunk, stored, shown.unwrap_or(stored));
         Ok((records, Some(charge)))
     }
 
@@ -454,6 +447,21 @@ impl Gathering {
             }
         }
         answer
+    }
+}
+
+impl Records {
+    /// Takes the batches that were read at `from`, with the leader epoch that clients see.
+    fn set_batches(&mut self, from: Offset, chunk: Chunk, stored: Epoch, shown: Epoch) {
+        if chunk.total == 0 {
+            let bridge = compacted::bridge(from..chunk.next);
+            // At offset 0 some clients stay, so the response waits as if it were empty.
+            self.total = if from > Offset::ZERO { bridge.len() } else { 0 };
+            self.pieces = labelled(vec![bridge], shown);
+        } else {
+            self.total = chunk.total;
+            self.pieces = if shown == stored { chunk.bytes } else { labelled(chunk.bytes, shown) };
+        }
     }
 }
 

@@ -115,7 +115,8 @@ async fn look_up(
         .await
         .map_err(|why| Refusal::from(&why))?;
     let known = partition.current_leader_epoch;
-    let checked = Served::Leader(Arc::clone(&led)).check_epoch(frontend, known, patience).await;
+    let served = Served::Leader(Arc::clone(&led));
+    let checked = served.check_epoch(frontend, known, Chain::judge, patience).await;
     checked.map_err(|why| Refusal::from(&why))?;
     // Read the high watermark before the chain, so that the chain covers all committed offsets.
     let marks = if isolation == READ_COMMITTED { led.marks().stable_only() } else { led.marks() };
