@@ -192,7 +192,7 @@ fn a_retry_waits_until_the_original_is_committed() {
 #[test]
 fn an_unknown_producer_begins_with_sequence_0_or_with_a_batch_that_it_sends_twice() {
     check(
-        1,
+        3,
         &[
             // Another leader has refused its first batch.
             ("put 7:4+1", "NotFirst"),
@@ -261,7 +261,8 @@ fn a_batch_that_the_store_refused_was_never_there() {
             ("put 7:4+2", "4..6"),
             ("retract 4", ""),
             ("retract 0", ""),
-            ("put 7:9+1", "0..1"), // the producer is unknown again
+            ("put 7:9+1", "NotFirst"), // the producer is unknown again
+            ("put 7:9+1", "0..1"),
             ("retract 0", ""),
             ("at 99999", ""), // and the segment empty: it is never due
         ],

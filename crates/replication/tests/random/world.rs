@@ -192,7 +192,9 @@ impl World {
                 assert!(there, "{batch:?} was called an old duplicate and is not in the log");
                 self.clients[client].in_flight.retain(|sent| key(sent) != key(&batch));
             }
-            Err(AppendRefusal::Fenced(_) | AppendRefusal::Sequence(_)) => {
+            Err(
+                AppendRefusal::Fenced(_) | AppendRefusal::Sequence(_) | AppendRefusal::NotFirst,
+            ) => {
                 self.clients[client].sent_to = None;
             }
             Err(refusal) => panic!("refused: {refusal}"),
