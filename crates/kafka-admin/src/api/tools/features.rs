@@ -64,13 +64,13 @@ enum InvalidLevel {
 
 /// The requested level, if this version of Walrus can finalise it.
 fn wanted(update: &FeatureUpdateKey, finalized: FeatureLevel) -> Result<u16, InvalidLevel> {
-    if let Some(&(name, level, _)) =
+    if let Some(&(name, level, feature)) =
         KAFKA_FEATURES.iter().find(|(name, ..)| *update.feature == **name)
     {
-        // These come with the newest level of Walrus.
+        // These come with a level of Walrus. No later one is finalised for them.
         let is_served = update.max_version_level == level;
         return is_served
-            .then_some(FeatureLevel::NEWEST.0)
+            .then_some(feature.since().max(finalized).0)
             .ok_or(InvalidLevel::OtherLevel(name, level));
     }
     if *update.feature != *CONFIG {
@@ -122,6 +122,7 @@ mod tests {
             (CONFIG, -1, 1, Err("cannot be lowered")),
             (CONFIG, 4, 1, Err("up to 3")),
             ("transaction.version", 2, 1, Ok(2)),
+            ("transaction.version", 2, 3, Ok(3)),
             ("transaction.version", 1, 2, Err("only the level 2")),
             ("metadata.version", 2, 1, Err("unknown feature metadata.version")),
         ] {
