@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{Node, NodeSettings, load::Load, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -99,10 +99,10 @@ fn a_flipped_byte_in_a_segment_is_named_and_never_served() -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn a_flipped_byte_in_the_wal_before_its_tail_is_named_and_never_served() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+/// A node whose only copy of an entry, in the WAL, was damaged. `None` if the machine was so slow
+/// that a checkpoint came first: then the node misses its segment file instead.
+fn with_a_damaged_wal(data: &Path) -> Result<Option<Node>> {
+    let mut node = Node::start(data, NodeSettings::default())?;
     let mut client = TextClient::connect(node.client_address())?;
     client.ask(b"REGISTER flips")?;
     for entry in 0..30 {
@@ -115,6 +115,15 @@ fn a_flipped_byte_in_the_wal_before_its_tail_is_named_and_never_served() -> Resu
     }
     flip(&files(node.data_dir(), "wal"), b"payload-04")?;
     node.restart()?;
+    Ok((!node.log().contains("shorter than the part that was flushed")).then_some(node))
+}
+
+#[test]
+fn a_flipped_byte_in_the_wal_before_its_tail_is_named_and_never_served() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let set_up = |number: u8| with_a_damaged_wal(&folder.path().join(number.to_string()));
+    let node = (0..20).find_map(|number| set_up(number).transpose());
+    let node = node.context("a checkpoint came before each kill")??;
 
     let mut client = RawClient::connect(node.client_address())?;
     let damaged = fetch(&mut client, "flips", 4)?;
