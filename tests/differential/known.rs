@@ -55,6 +55,7 @@ const WORDS: &str = "the code is the same, and where there is room for words we 
 const NO_WORDS: &str = "no words are told as null; Kafka has both";
 const REPEATED: &str = "the answer has a place for each that was asked for; Kafka merges them";
 const LOG_START: &str = "a refusal tells no log start: nothing was looked up";
+const NOT_FIRST: &str = "earlier batches may still come, so only its retry is accepted";
 const PLUGIN: &str = "Kafka takes clients' metrics only with a plugin; here it is told: none";
 const QUORUM: &str = "where there is no such group nobody leads it; Kafka's answer names node 0";
 
@@ -241,6 +242,8 @@ fn coordinators() -> Vec<Known> {
             "the request waits for the abort; Kafka's client has to ask again",
         ),
         known(["write a plain batch within*", "*log_start_offset", "0", "-1"], LOG_START),
+        known(["an id that nobody gave out begins in*", "*_offset", "0", "-1"], NOT_FIRST),
+        known(["an id that nobody gave out begins in*", "*error_code", "0", "19"], NOT_FIRST),
     ]
 }
 
