@@ -63,7 +63,7 @@ impl Partition {
 
     /// The epoch of the record at `offset`, for a client whose epoch `known` holds. It does not fall
     /// along the log, because librdkafka commits no offset with a lower epoch than the last one. And
-    /// it is not newer than the client knows, or the Java consumer stops to ask for metadata.
+    /// a roll alone does not raise it, or the Java consumer would stop to ask for metadata.
     pub fn epoch_at(&self, offset: Offset, known: i32, features: Features) -> Option<Epoch> {
         let newest = match self.segment_at(offset)? {
             // Compaction gives a segment the oldest epoch of those that it has joined.

@@ -52,7 +52,7 @@ impl Served {
             let follower = broker.replicas.follower(id).await.ok_or(Unavailable::NotLeader)?;
             let follower = Self::Follower(follower);
             // A follower needs a moment for each roll. If it refused meanwhile, the leader would send
-            // the consumer straight back, and librdkafka can lose a partition in such moves.
+            // the consumer straight back.
             if follower.marks(broker, from).is_ok() || Instant::now() >= patience.0 {
                 return Ok(follower);
             }
