@@ -210,21 +210,19 @@ fn confirmed(plan: &Plan, given: Option<&str>) -> Result<(), ApiError> {
     Err(ApiError::new(Code::NotConfirmed, what).hint(format!("confirm it with {:?}", plan.subject)))
 }
 
-/// The work of a plan, if the plan would still have the same effects.
+/// The work of a plan, if a plan made now would have the same work and no new warning.
 async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), ApiError> {
     let Kept { plan, work, segments } = kept;
     let (_look, judged) = judge(operator, &plan.wanted).await?;
-    if let Some(first) = judged.refusals.into_iter().next() {
-        return Err(first);
+    if let Some(first) = judged.refusals.first() {
+        return Err(first.clone());
     }
     let Some(work) = work else {
         let what =
             plan.effects.into_iter().next().unwrap_or_else(|| "there is nothing to do".into());
         return Err(ApiError::new(Code::Changed, what).hint("the plan changes nothing"));
     };
-    // Partitions that were rolled meanwhile have a new epoch and are skipped.
-    let is_same = matches!(work, Work::Rollover(_)) || judged.work.as_ref() == Some(&work);
-    if !is_same || judged.warnings != plan.warnings {
+    if !judged.is_covered_by(&work, &plan.warnings) {
         let now: Vec<String> = judged.effects.into_iter().chain(judged.warnings).collect();
         let what = format!("the plan would have other effects now: {}", now.join("; "));
         return Err(ApiError::new(Code::Changed, what).hint("make a new plan with --dry-run"));

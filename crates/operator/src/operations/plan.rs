@@ -51,6 +51,16 @@ pub struct Judged {
     pub segments: u64,
 }
 
+impl Judged {
+    /// Whether an operator who agreed to `work` and its `warnings` has agreed to this too. A
+    /// warning that has gone, as when a new node becomes a voter, needs no new agreement.
+    pub fn is_covered_by(&self, work: &Work, warnings: &[String]) -> bool {
+        // Partitions that were rolled meanwhile have a new epoch and are skipped.
+        let is_same = matches!(work, Work::Rollover(_)) || self.work.as_ref() == Some(work);
+        is_same && self.warnings.iter().all(|warning| warnings.contains(warning))
+    }
+}
+
 /// Plans a change.
 ///
 /// # Errors

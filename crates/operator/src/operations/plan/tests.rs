@@ -56,6 +56,24 @@ fn the_steps_of_a_removal_do_not_stand_against_it() {
 }
 
 #[test]
+fn a_plan_holds_when_a_warning_goes_and_not_when_one_comes_or_its_work_changes() {
+    let removal = |voters, node| {
+        let mut world = World::of(4);
+        world.members[3].votes = voters == 4;
+        judged(&world, &Wanted::Remove { node: NodeId(node) }).unwrap()
+    };
+    for (agreed, now, holds) in [
+        (removal(3, 1), removal(3, 1), true),
+        (removal(3, 1), removal(4, 1), true),
+        (removal(4, 1), removal(3, 1), false),
+        (removal(4, 1), removal(4, 2), false),
+    ] {
+        let work = agreed.work.as_ref().unwrap();
+        assert_eq!(now.is_covered_by(work, &agreed.warnings), holds, "{agreed:?} {now:?}");
+    }
+}
+
+#[test]
 fn sealed_segments_that_only_a_few_have_are_copied_before_a_removal() {
     let world = World::of(3).topic(2, &[1, 2]).roll(&[1, 3]).set(2, NodeChange::Drain);
     let plan = judged(&world, &Wanted::Remove { node: NodeId(2) }).unwrap();
