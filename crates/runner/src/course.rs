@@ -53,7 +53,7 @@ pub async fn follow(
 ) -> Result<How, Error> {
     let playbook = &begun.playbook;
     let timeline = Timeline::new(playbook, begun.seed);
-    let watcher = Watcher::start(view, Arc::clone(&run.log), timeline.ends);
+    let watcher = Watcher::start(view, Arc::clone(&run.log), timeline.phases.clone());
     let admin = run.cluster.admin.clone();
     let counting = admin.map(|admin| Counting::start(admin, Arc::clone(&run.log)));
     let mut clients = Clients::new(load, &run.cluster, report, Arc::clone(&run.log))?;

@@ -28,6 +28,9 @@ pub struct Fault {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct State {
     pub phase: String,
+    /// Phases so far, and when the last of them began.
+    pub phases: usize,
+    pub phase_began: u64,
     /// The latest actions, by their numbers.
     pub faults: BTreeMap<u32, Fault>,
     pub begun: u32,
@@ -57,6 +60,7 @@ impl State {
             RunEntry::Begun(_) | RunEntry::Reached { .. } => {}
             RunEntry::Phase { t, name } => {
                 self.phase.clone_from(name);
+                (self.phases, self.phase_began) = (self.phases + 1, *t);
                 self.add_line(*t, format!("phase {name}"));
             }
             RunEntry::Began { t, id, kind, what, nodes } => {
@@ -71,10 +75,10 @@ impl State {
                 self.add_line(*t, format!("{what}: begins"));
             }
             RunEntry::Took { t, id, proof } => {
-                self.took += 1;
-                if let Some(fault) = self.faults.get_mut(id) {
-                    fault.took = true;
-                }
+                // An action of several steps has a proof for each.
+                let fault = self.faults.get_mut(id);
+                let took_before = fault.is_some_and(|one| std::mem::replace(&mut one.took, true));
+                self.took += u32::from(!took_before);
                 self.add_line(*t, proof.clone());
             }
             RunEntry::Ended { t, id } => {
