@@ -37,6 +37,7 @@ fn read(operator: &Operator) -> NodeFacts {
     NodeFacts {
         records_wal: Some(stats.wal),
         raft_wal: Some(operator.raft.wal_stats()),
+        unerased_bytes: Some(operator.store.wal_erasure().left_bytes),
         hot_tail_bytes: Some(stats.tail_bytes),
         hot_tail_bytes_max: Some(operator.config.storage.hot_tail_bytes),
         disk_free_bytes: space(operator).map(|space| space.free_bytes),

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     disk::{DiskFile, OpenMode},
-    wal::{AppendRefused, Done},
+    wal::{AppendRefused, Done, Erasure},
 };
 
 /// Why files were not deleted, or not all of them.
@@ -101,6 +101,11 @@ impl Store {
     /// it after a start, because the last process may have ended before it was done.
     pub fn erase_wal(&self) {
         self.shared().wal.erase();
+    }
+
+    /// How far the erasure of deleted records in the write-ahead log has come.
+    pub fn wal_erasure(&self) -> Erasure {
+        self.shared().wal.erasure()
     }
 
     /// The number and size of the log files of pruned segments. May wait for the disk.

@@ -35,9 +35,20 @@ const BUSY_LOOKS: u64 = 60;
 /// The longest pause between two pieces.
 const REST_MAX: Duration = Duration::from_millis(20);
 
+/// How far the erasure of deleted records has come.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Erasure {
+    /// Bytes that may hold deleted records and are not overwritten yet.
+    pub left_bytes: u64,
+    /// Why the last attempt to overwrite them failed. The next one follows in a second.
+    pub problem: Option<String>,
+}
+
 #[derive(Debug)]
 struct State {
     stale: Stale,
+    problem: Option<String>,
     /// The piece that is being overwritten.
     busy: Option<Piece>,
     is_stopped: bool,
@@ -54,7 +65,8 @@ pub(crate) struct Eraser {
 
 impl Eraser {
     pub(crate) fn new(disk: Arc<dyn Disk>, dir: &Path, start: &Start) -> Self {
-        let state = Mutex::new(State { stale: Stale::new(start), busy: None, is_stopped: false });
+        let stale = Stale::new(start);
+        let state = Mutex::new(State { stale, problem: None, busy: None, is_stopped: false });
         let ring_bytes = start.shape.file_bytes * u64::from(start.shape.files);
         Self { disk, dir: dir.to_path_buf(), ring_bytes, state, changed: Condvar::new() }
     }
@@ -68,8 +80,11 @@ impl Eraser {
         self.state.lock().stale.waits()
     }
 
-    pub(crate) fn left_bytes(&self) -> u64 {
-        self.state.lock().stale.left_bytes()
+    pub(crate) fn erasure(&self) -> Erasure {
+        let state = self.state.lock();
+        let left_bytes = state.stale.left_bytes();
+        // The log itself may have overwritten what could not be erased.
+        Erasure { left_bytes, problem: state.problem.clone().filter(|_| left_bytes > 0) }
     }
 
     /// Returns when group `lsn` may be written there.
@@ -98,20 +113,19 @@ impl Eraser {
 
     /// Runs on the eraser's thread until it is stopped.
     pub(crate) fn run(&self) {
-        let mut has_failed = false;
         while let Some(before) = self.wait_for_work() {
             self.rest(LOOK_EVERY);
-            if before.saturating_sub(self.left_bytes()) >= self.ring_bytes / BUSY_LOOKS {
+            if before.saturating_sub(self.erasure().left_bytes) >= self.ring_bytes / BUSY_LOOKS {
                 continue;
             }
-            let erased = self.erase_all();
-            if let (Err(error), false) = (&erased, has_failed) {
+            let problem = self.erase_all().err().map(|error| error.to_string());
+            let earlier = std::mem::replace(&mut self.state.lock().problem, problem.clone());
+            if let (Some(error), None) = (problem, earlier) {
                 tracing::warn!(
                     %error, dir = %self.dir.display(),
                     "cannot erase deleted records in the write-ahead log; trying again"
                 );
             }
-            has_failed = erased.is_err();
         }
     }
 

@@ -11,8 +11,8 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    AppendRefused, Done, Entry, Lsn, Replayed, WalConfig, WalFailed, WalFault, WalOpenError,
-    WalOpened, WalStats,
+    AppendRefused, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed, WalFault,
+    WalOpenError, WalOpened, WalStats,
     driver::Driver,
     fill,
     open::{self, Opened},
@@ -150,6 +150,11 @@ impl Wal {
     /// later groups record that. The request ends with the process.
     pub fn erase(&self) {
         self.inner.shared.eraser.request();
+    }
+
+    /// How far [`Wal::erase`] has come.
+    pub fn erasure(&self) -> Erasure {
+        self.inner.shared.eraser.erasure()
     }
 
     /// Whether an erasure needs more groups to be written and released.

@@ -32,6 +32,7 @@ mod stats;
 mod types;
 
 pub use config::WalConfig;
+pub use erase::Erasure;
 pub use handle::{Wal, WalDriver, WalStep};
 pub use stats::{LATENCY_BUCKETS, Latency, WalStats};
 pub use types::{

@@ -257,10 +257,8 @@ impl Shared {
     }
 
     pub(crate) fn stats(&self) -> WalStats {
-        let unerased_bytes = self.eraser.left_bytes();
         let seen = self.seen.lock();
         WalStats {
-            unerased_bytes,
             queued_bytes: self.queued_bytes.load(Ordering::Relaxed) as u64,
             refused_full: self.refused_full.load(Ordering::Relaxed),
             oldest_flush_age: seen.oldest_flush.map(|since| since.elapsed()),

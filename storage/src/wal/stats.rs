@@ -63,8 +63,6 @@ pub struct WalStats {
     pub refused_full: u64,
     /// Bytes of files with groups that are not released.
     pub ring_used_bytes: u64,
-    /// Bytes that may hold deleted records and are not overwritten yet.
-    pub unerased_bytes: u64,
     /// Bytes of all files.
     pub ring_bytes: u64,
     /// The number of files that exist.

@@ -31,6 +31,8 @@ pub struct NodeFacts {
     pub records_wal: Option<WalStats>,
     /// The write-ahead log of the metadata.
     pub raft_wal: Option<WalStats>,
+    /// What the write-ahead log of records has left to erase.
+    pub unerased_bytes: Option<u64>,
     /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,
     /// The limit of `hot_tail_bytes`.

@@ -54,9 +54,8 @@ pub(super) const WAL: &[Family] = &[
     Family::gauge(
         "walrus_wal_unerased_bytes",
         "Bytes of the write-ahead log that may hold deleted records and wait to be overwritten",
-        |node, out| each(node, out, |wal| wal.unerased_bytes),
-    )
-    .by(WALS),
+        |node, out| out.known(node.facts.unerased_bytes),
+    ),
     Family::gauge("walrus_wal_ring_bytes", "Size of the write-ahead log", |node, out| {
         each(node, out, |wal| wal.ring_bytes);
     })
