@@ -47,6 +47,12 @@ pub struct SelfStatus {
     /// Partitions that clients keep requesting and the node cannot serve; 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failing: Vec<crate::partition::FailingPartition>,
+    /// A partition whose compaction keeps failing, and why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compaction_problem: Option<String>,
+    /// Why the node cannot overwrite deleted records in its write-ahead log now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erasure_problem: Option<String>,
     /// Why the node cannot write to the bucket now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket_problem: Option<String>,

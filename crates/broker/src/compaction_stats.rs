@@ -10,6 +10,8 @@ use walrus_types::{SortedMap, TopicPartition, sorted};
 /// The first pause after a failed run; it doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Runs that fail for this long are reported. A single one fails with any restart of a replica.
+const REPORTED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub struct Compactions(Mutex<State>);
@@ -30,8 +32,26 @@ struct State {
 struct Due {
     topic: Arc<str>,
     since: Instant,
-    /// Why the last run failed, and the pause that follows it.
-    failure: Option<(String, Instant, Duration)>,
+    failure: Option<Failure>,
+}
+
+/// How the last run of a partition ended.
+#[derive(Debug)]
+struct Failure {
+    why: String,
+    at: Instant,
+    /// Until the next run.
+    pause: Duration,
+    /// Since when runs end with a fault; `None` if the last one only had to wait.
+    faulty_since: Option<Instant>,
+}
+
+/// Why a run did not come to its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// It waits for a transaction or a node, which health reports by itself.
+    Wait,
+    Fault,
 }
 
 impl Compactions {
@@ -52,7 +72,7 @@ impl Compactions {
     pub fn pauses(&self, id: TopicPartition) -> bool {
         let state = self.0.lock();
         let failure = state.due.get(&id).and_then(|due| due.failure.as_ref());
-        failure.is_some_and(|(_, at, pause)| at.elapsed() < *pause)
+        failure.is_some_and(|failure| failure.at.elapsed() < failure.pause)
     }
 
     pub fn begin(&self, id: TopicPartition, bytes: u64) {
@@ -77,15 +97,26 @@ impl Compactions {
     }
 
     /// The partition has to wait. Returns whether the reason is new.
-    pub fn failed(&self, id: TopicPartition, why: String) -> bool {
+    pub fn failed(&self, id: TopicPartition, why: String, cause: Cause, at: Instant) -> bool {
         let mut state = self.0.lock();
         state.failures += u64::from(state.running.take().is_some());
         let Some(due) = state.due.get_mut(&id) else { return true };
         let before = due.failure.take();
-        let pause = before.as_ref().map_or(PAUSE_MIN, |(_, _, pause)| (*pause * 2).min(PAUSE_MAX));
-        let is_new = before.is_none_or(|(known, ..)| known != why);
-        due.failure = Some((why, Instant::now(), pause));
+        let pause = before.as_ref().map_or(PAUSE_MIN, |last| (last.pause * 2).min(PAUSE_MAX));
+        let since = before.as_ref().and_then(|last| last.faulty_since).unwrap_or(at);
+        let faulty_since = (cause == Cause::Fault).then_some(since);
+        let is_new = before.is_none_or(|last| last.why != why);
+        due.failure = Some(Failure { why, at, pause, faulty_since });
         is_new
+    }
+
+    /// The first partition whose runs keep failing, and why.
+    pub fn problem(&self) -> Option<String> {
+        self.0.lock().due.iter().find_map(|(id, due)| {
+            let Failure { why, at, faulty_since, .. } = due.failure.as_ref()?;
+            let lasts = *at - (*faulty_since)? >= REPORTED_AFTER;
+            lasts.then(|| format!("{}/{}: {why}", due.topic, id.partition))
+        })
     }
 
     /// For operators: the running partition first, then those that have waited longest.
@@ -104,10 +135,40 @@ impl Compactions {
                 .failure
                 .as_ref()
                 .filter(|_| progress(*id).is_none())
-                .map(|(why, ..)| why.clone()),
+                .map(|failure| failure.why.clone()),
         });
         let State { runs, failures, read_bytes, saved_bytes, .. } = *state;
         let due = u64::try_from(state.due.len()).unwrap_or(u64::MAX);
         CompactionView { runs, failures, read_bytes, saved_bytes, due, pending: pending.collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Cause::*, *};
+
+    #[test]
+    fn only_faults_that_last_are_a_problem() {
+        // How runs end, five seconds apart; `None` is a success.
+        for (runs, is_problem) in [
+            (&[Some(Fault), Some(Fault)][..], false),
+            (&[Some(Fault), Some(Fault), Some(Fault)], true),
+            (&[Some(Wait), Some(Wait), Some(Wait)], false),
+            (&[Some(Fault), Some(Wait), Some(Fault), Some(Fault)], false),
+            (&[Some(Fault), Some(Fault), Some(Fault), None], false),
+        ] {
+            let (compactions, id) = (Compactions::default(), TopicPartition::default());
+            let mut now = Instant::now();
+            for run in runs {
+                compactions.queue([(&Arc::from("t"), id)].into_iter());
+                match run {
+                    Some(cause) => _ = compactions.failed(id, "why".into(), *cause, now),
+                    None => compactions.done(id, None),
+                }
+                now += Duration::from_secs(5);
+            }
+            let expected = is_problem.then_some("t/0: why");
+            assert_eq!(compactions.problem().as_deref(), expected, "{runs:?}");
+        }
     }
 }

@@ -15,7 +15,7 @@
 pub mod archive;
 mod broker;
 pub mod clock;
-mod compaction_stats;
+pub mod compaction_stats;
 pub mod controller;
 pub mod counters;
 pub mod disk;

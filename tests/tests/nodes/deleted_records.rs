@@ -2,11 +2,12 @@
 //! disk, where transactions end too.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::{Command, Output},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic::{self, Topics};
 use walrus_tests::{
     Node,
@@ -114,6 +115,54 @@ fn a_value_that_compaction_has_removed_leaves_every_file() -> Result<()> {
     }
     node.kill()?;
     node.restart()?;
+    until_keys(&node, &["k"])
+}
+
+fn health(node: &Node) -> String {
+    node.admin_get("/v1/cluster/health").map_or_else(|why| why.to_string(), |(_, body)| body)
+}
+
+/// Health gets the finding, and is OK again after `mend`.
+fn is_reported(node: &Node, code: &str, mend: impl FnOnce() -> std::io::Result<()>) -> Result<()> {
+    ensure!(until(code, || health(node).contains(code)).is_ok(), "{}", health(node));
+    mend()?;
+    let is_ok = || health(node).contains(r#""verdict":"ok""#);
+    ensure!(until("the verdict OK", is_ok).is_ok(), "{}", health(node));
+    Ok(())
+}
+
+#[test]
+fn health_says_when_deleted_records_cannot_be_erased() -> Result<()> {
+    let folder = folder()?;
+    let (node, mut client) = start(folder.path(), &[("segment.ms", "1000")])?;
+    store(&mut client, &request(TOPIC, "k", Some(b"born-in-Springfield"), 0))?;
+    // The log goes on with the file that it has open; the erasure opens it by its name.
+    let file = node.data_dir().join("node_1/user_data/wal/0000.wal");
+    let moved = folder.path().join("moved");
+    fs::rename(&file, &moved)?;
+    alter(&node, "retention.ms=1")?;
+    is_reported(&node, "erasure_failing", || fs::rename(&moved, &file))
+}
+
+#[test]
+fn health_says_when_compaction_keeps_failing() -> Result<()> {
+    let folder = folder()?;
+    let (mut node, mut client) = start(folder.path(), &[])?;
+    for value in ["born-in-Springfield", "erased"] {
+        store(&mut client, &request(TOPIC, "k", Some(value.as_bytes()), 0))?;
+    }
+    ensure!(walrusctl(&node, &["rollover", TOPIC, "--yes", "--wait"])?.status.success());
+    ensure!(node.terminate()?.success());
+    let files = files_with(node.data_dir(), "born-in-Springfield")?;
+    let is_segment = |file: &&PathBuf| file.extension().is_some_and(|kind| kind == "log");
+    let file = files.iter().find(is_segment).context("no segment")?;
+    let intact = fs::read(file)?;
+    let mut damaged = intact.clone();
+    damaged[walrus_types::batch::HEADER_BYTES] ^= 1;
+    fs::write(file, damaged)?;
+    node.restart()?;
+    alter(&node, "cleanup.policy=compact")?;
+    is_reported(&node, "compaction_failing", || fs::write(file, intact))?;
     until_keys(&node, &["k"])
 }
 

@@ -119,6 +119,8 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(hanging(id, &answer.hanging));
     found.extend(damaged(id, &answer.damaged));
     found.extend(failing(id, &answer.failing));
+    found.extend(answer.compaction_problem.as_ref().map(|what| no_compaction(id, what)));
+    found.extend(answer.erasure_problem.as_ref().map(|why| no_erasure(id, why)));
     found.extend(answer.bucket_problem.as_ref().map(|why| no_uploads(id, why)));
     found.extend(answer.key_set_problem.as_ref().map(|why| no_keys(id, why)));
     found.extend(answer.awaits_restore.then(|| not_restored(id)));
@@ -232,6 +234,19 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
         id.0
     );
     Some(critical("partition_failing", id, what).next(next))
+}
+
+/// The partition grows, and old values stay readable.
+fn no_compaction(id: NodeId, what: &str) -> Finding {
+    warning("compaction_failing", id, format!("{id} cannot compact {what}"))
+        .next("check the replica or the disk that the message names; all: walrusctl gc status")
+}
+
+/// Records that no client gets any more stay readable for whoever has the disk.
+fn no_erasure(id: NodeId, why: &str) -> Finding {
+    let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
+    warning("erasure_failing", id, what)
+        .next("check the disk; on ZFS or with snapshots, make room; the node tries again by itself")
 }
 
 /// New records stay on the nodes, and tiered topics fill their disks.

@@ -57,6 +57,8 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         hanging: Vec::new(),
         damaged: Vec::new(),
         failing: Vec::new(),
+        compaction_problem: None,
+        erasure_problem: None,
         bucket_problem: None,
         key_set_problem: None,
         awaits_restore: false,

@@ -15,7 +15,7 @@ mod run;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use walrus_compaction::{Plan, Policy};
 use walrus_config::topic::TopicConfig;
@@ -67,7 +67,7 @@ async fn look(broker: &Arc<Broker>) {
             }
             Ok(None) => broker.compactions.done(id, None),
             Err(why) => {
-                if broker.compactions.failed(id, why.to_string()) {
+                if broker.compactions.failed(id, why.to_string(), why.cause(), Instant::now()) {
                     warn!(topic = %name, %partition, %why, "cannot compact a partition now; will retry");
                 }
             }

@@ -7,6 +7,7 @@ use rustix::{process::setpriority_process, thread::gettid};
 use tokio::{sync::oneshot, time::Instant};
 use walrus_broker::{
     Broker, TopicView,
+    compaction_stats::Cause,
     partition::{aborted::aborted_in, read::FetchFailure, registry::Unavailable, served::Served},
     peer::PeerError,
     replica::Pace,
@@ -53,6 +54,15 @@ pub(super) enum RunError {
     Thread(io::Error),
     #[error("its thread has ended without a result")]
     Stopped,
+}
+
+impl RunError {
+    pub(super) fn cause(&self) -> Cause {
+        match self {
+            Self::OpenTransaction(_) | Self::FewerReplicas { .. } => Cause::Wait,
+            _ => Cause::Fault,
+        }
+    }
 }
 
 /// The size of the inputs of a run, before and after.

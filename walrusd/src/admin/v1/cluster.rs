@@ -56,6 +56,8 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         hanging: operator.map(held::hanging).unwrap_or_default(),
         damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
         failing: operator.map(|operator| operator.failing_partitions()).unwrap_or_default(),
+        compaction_problem: operator.and_then(|operator| operator.compactions.problem()),
+        erasure_problem: operator.and_then(|operator| operator.store.wal_erasure().problem),
         bucket_problem: operator.and_then(|operator| operator.archive.problem()),
         key_set_problem: operator.and_then(|operator| operator.provider.problem()),
         awaits_restore: operator
