@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use rdkafka::{
     Message as _, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer as _},
@@ -169,4 +169,41 @@ fn a_lagging_consumer_of_a_follower_gets_every_record_once_when_the_leader_moves
     let stays = |id: &i32| world.leader().is_ok_and(|leader| leader != *id);
     until("the new epoch at a follower", || followers.into_iter().filter(stays).any(is_newer))?;
     consumers.iter().try_for_each(|consumer| world.gets_all_once(consumer))
+}
+
+#[test]
+fn a_consumer_that_reads_on_during_its_check_gets_every_record_once() -> Result<()> {
+    const QUIET: &str = "quiet";
+    let mut world = World::start()?;
+    topic::create(&world.cluster.client(), &Topics::one(QUIET, 3), 1, &[])?;
+    let leader = world.leader()?;
+    let follower = leader % 3 + 1;
+    let mut config = world.cluster.client().consumer()?;
+    config.set("client.rack", format!("zone-{follower}")).set("fetch.wait.max.ms", "10000");
+    let consumer: BaseConsumer = config.set("auto.offset.reset", "earliest").create()?;
+    let mut assigned = TopicPartitionList::new();
+    assigned.add_partition_offset(TOPIC, 0, Offset::Beginning)?;
+    // A Fetch waits at the leader, so the response to the check is sent seconds after it was made.
+    let is_there = |p: &i32| world.cluster.leader(1, QUIET, *p).is_ok_and(|id| id == leader);
+    let quiet = (0..3).find(is_there).context("the leader has no quiet partition")?;
+    assigned.add_partition_offset(QUIET, quiet, Offset::Beginning)?;
+    consumer.assign(&assigned)?;
+    until("records from the follower", || {
+        world.write().is_ok() && world.cluster.node(follower).metric(FETCHED).is_ok_and(|n| n > 0)
+    })?;
+
+    // With a new epoch and the same leader, librdkafka stays with the follower during its check.
+    let rotate = ["topic", "alter", TOPIC, "--set", "walrus.rollover.leader=rotate", "--yes"];
+    world.cluster.ctl(&rotate)?;
+    for is_back in [false, true] {
+        let is_moved = || world.leader().is_ok_and(|now| (now == leader) == is_back);
+        until("the next leader", || is_moved() || world.roll().is_ok() && is_moved())?;
+    }
+    // Each Metadata response renews the position that is compared. One that is behind a Fetch is
+    // not waited for.
+    for _ in 0..30 {
+        drop(consumer.fetch_metadata(Some(TOPIC), Duration::from_millis(100)));
+        world.write()?;
+    }
+    world.gets_all_once(&consumer)
 }

@@ -141,7 +141,7 @@ async fn dispatch(
         Body::EndTxn(body) => transactions::end(frontend, client, head, body).boxed(),
         Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).boxed(),
         Body::OffsetForLeaderEpoch(body) => {
-            offset_for_leader_epoch::begin(frontend, head, body).boxed()
+            offset_for_leader_epoch::begin(frontend, head, body, client.is_librdkafka()).boxed()
         }
         Body::Admin(body) => (frontend.admin_requests)(frontend, client, head, body),
     };

@@ -21,11 +21,17 @@ use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
 /// Epoch and end offset of an unknown epoch in the Kafka protocol.
 const UNDEFINED: (i32, i64) = (-1, -1);
 
+/// The end of an epoch without a loss, for librdkafka. It compares the response with its position
+/// when the response arrives, and a Fetch from a follower may have moved that past any log end
+/// meanwhile. It would then go back there and drop the records before, which it has not delivered.
+const NO_END: Offset = Offset(i64::MAX);
+
 /// Returns the end offsets.
 pub async fn begin(
     frontend: &Arc<Frontend>,
     head: Head,
     request: OffsetForLeaderEpochRequest,
+    is_librdkafka: bool,
 ) -> Reply {
     let mut topics = Vec::with_capacity(request.topics.len());
     let patience = EpochDeadline::new();
@@ -34,7 +40,8 @@ pub async fn begin(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
             let answer = EpochEndOffset::default().with_partition(asked.partition);
-            partitions.push(match answer_one(frontend, view.as_ref(), (asked, patience)).await {
+            let end = answer_one(frontend, view.as_ref(), asked, patience, is_librdkafka).await;
+            partitions.push(match end {
                 Ok((epoch, end)) => answer.with_leader_epoch(epoch).with_end_offset(end),
                 Err(refusal) => answer.with_error_code(refusal.code.code()),
             });
@@ -48,7 +55,9 @@ pub async fn begin(
 async fn answer_one(
     frontend: &Arc<Frontend>,
     topic: Result<&TopicView, &Refusal>,
-    (asked, patience): (&OffsetForLeaderPartition, EpochDeadline),
+    asked: &OffsetForLeaderPartition,
+    patience: EpochDeadline,
+    is_librdkafka: bool,
 ) -> Result<(i32, i64), Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
     let partition =
@@ -58,7 +67,7 @@ async fn answer_one(
     known.map_err(|why| Refusal::from(&why))?;
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.
-    let log_end = partition.marks().log_end;
+    let log_end = if is_librdkafka { NO_END } else { partition.marks().log_end };
     let metadata = frontend.metadata();
     let chain = metadata.partition(partition.id()).ok_or_else(Refusal::unknown_topic)?;
     let end = end_of(chain, topic.topic.first_epoch, log_end, Epoch(asked.leader_epoch));
