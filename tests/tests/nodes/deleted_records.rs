@@ -57,10 +57,10 @@ fn until_keys(node: &Node, expected: &[&str]) -> Result<()> {
 }
 
 fn fill_disk(node: &Node) -> Result<()> {
-    // The files of the write-ahead log count as used until they exist.
+    // The eight files of the write-ahead log count as used until they exist.
     until("the whole write-ahead log", || {
         node.data_dir()
-            .join("node_1/user_data/wal/0003.wal")
+            .join("node_1/user_data/wal/0007.wal")
             .try_exists()
             .is_ok_and(|is_there| is_there)
     })?;
