@@ -135,7 +135,7 @@ impl Running {
 /// Why a node stops serving.
 enum Ending {
     Asked,
-    /// The controller fenced its broker epoch.
+    /// Its broker epoch was fenced.
     Fenced,
     Failed(String),
 }

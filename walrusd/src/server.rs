@@ -97,7 +97,7 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     }
     let keys = (certificates.as_ref(), &provider);
     while serve((&config, &metrics), keys, &systemd, begun, &mut signals).await? == Ended::Fenced {
-        info!("the controller fenced this node: restarting with a new broker epoch");
+        info!("this node was fenced: restarting with a new broker epoch");
         begun = Instant::now();
     }
     Ok(())

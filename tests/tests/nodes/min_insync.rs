@@ -24,6 +24,8 @@ use walrus_wire::{
 };
 
 const TOPIC: &str = "strict";
+/// Their rolls are applied side by side.
+const PARTITIONS: usize = 24;
 /// Something is broken when it takes so long.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -31,28 +33,30 @@ fn name() -> TopicName {
     TopicName(StrBytes::from_static_str(TOPIC))
 }
 
-fn produce(value: &str) -> Result<ProduceRequest> {
+/// Sends a record to each of the partitions, and returns their errors; `None` where it was taken.
+fn produce(
+    client: &mut RawClient,
+    partitions: &[i32],
+    value: &str,
+) -> Result<Vec<Option<ResponseError>>> {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
     let timestamp = TimestampMs(i64::try_from(now.as_millis())?);
     let record = NewRecord { timestamp, key: None, value: Some(value.as_bytes()), headers: &[] };
-    let batch = build_batch(&[record]).into();
-    let data = PartitionProduceData::default().with_index(0).with_records(Some(batch));
-    let topic = TopicProduceData::default().with_name(name()).with_partition_data(vec![data]);
-    Ok(ProduceRequest::default().with_acks(-1).with_timeout_ms(20_000).with_topic_data(vec![topic]))
-}
-
-/// The error of the one partition; `None` where it was taken.
-fn told(client: &mut RawClient) -> Result<Option<ResponseError>> {
-    let answer = client.answer::<ProduceRequest>(9)?;
-    let partition = &answer.responses[0].partition_responses[0];
-    Ok(ResponseError::try_from_code(partition.error_code))
+    let data = PartitionProduceData::default().with_records(Some(build_batch(&[record]).into()));
+    let data = partitions.iter().map(|index| data.clone().with_index(*index)).collect();
+    let topic = TopicProduceData::default().with_name(name()).with_partition_data(data);
+    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(20_000);
+    let answer = client.ask(9, &request.with_topic_data(vec![topic]))?;
+    let told = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
+    Ok(told.map(|partition| ResponseError::try_from_code(partition.error_code)).collect())
 }
 
 /// All values that a consumer sees.
-fn values(client: &mut RawClient) -> Result<Vec<String>> {
+fn values(client: &mut RawClient, index: i32) -> Result<Vec<String>> {
     let (mut from, mut values) = (0, Vec::new());
     loop {
         let partition = FetchPartition::default()
+            .with_partition(index)
             .with_fetch_offset(from)
             .with_current_leader_epoch(-1)
             .with_partition_max_bytes(1 << 20);
@@ -86,7 +90,7 @@ fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_s
 {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
-    let topics = Topics::one(TOPIC, 1);
+    let topics = Topics::one(TOPIC, PARTITIONS);
     let strict = [("min.insync.replicas".to_owned(), "3".to_owned())];
     topic::create(&cluster.client(), &topics, 3, &strict)?;
     let leader = cluster.leader(1, TOPIC, 0)?;
@@ -94,35 +98,38 @@ fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_s
     let victim = (1..=3).find(|id| ![leader, controller].contains(id)).context("nobody is left")?;
     let mut client = RawClient::connect(cluster.node(leader).client_address())?;
 
-    client.send(9, &produce("on three")?)?;
-    ensure!(told(&mut client)?.is_none(), "three live and it is refused");
+    let is_led = |index: &i32| cluster.leader(leader, TOPIC, *index).is_ok_and(|id| id == leader);
+    let led: Vec<i32> = (0..).take(PARTITIONS).filter(is_led).collect();
+    // The segments of the others are sealed empty, and their files are deleted.
+    let written = &led[..led.len() / 2];
+    let taken = produce(&mut client, written, "on three")?;
+    ensure!(!taken.is_empty() && taken.iter().all(Option::is_none), "with three: {taken:?}");
 
-    // The third copy cannot be made: the leader waits until that node is fenced, and goes on in a
-    // segment of two.
+    // The third copy cannot be made: the leader waits until that node is fenced, and goes on in
+    // segments of two.
     cluster.node(victim).freeze()?;
-    client.send(9, &produce("on two")?)?;
-    let after = told(&mut client)?;
-    ensure!(
-        after == Some(ResponseError::NotEnoughReplicasAfterAppend),
-        "the batch that was taken along is answered {after:?}"
-    );
-    client.send(9, &produce("refused")?)?;
-    let before = told(&mut client)?;
-    ensure!(before == Some(ResponseError::NotEnoughReplicas), "a new one is answered {before:?}");
+    for (value, expected) in [
+        ("on two", ResponseError::NotEnoughReplicasAfterAppend),
+        ("refused", ResponseError::NotEnoughReplicas),
+    ] {
+        let told = produce(&mut client, &led, value)?;
+        ensure!(told == vec![Some(expected); led.len()], "{value:?} is answered {told:?}");
+    }
 
     cluster.node(victim).thaw()?;
-    let until = Instant::now() + PATIENCE;
-    loop {
-        let leader = cluster.leader(controller, TOPIC, 0)?;
-        client = RawClient::connect(cluster.node(leader).client_address())?;
-        client.send(9, &produce("on three again")?)?;
-        match told(&mut client)? {
-            None => break,
-            Some(why) => ensure!(Instant::now() < until, "still {why:?} when all are back"),
+    for index in &led {
+        let until = Instant::now() + PATIENCE;
+        loop {
+            let leader = cluster.leader(controller, TOPIC, *index)?;
+            client = RawClient::connect(cluster.node(leader).client_address())?;
+            let [Some(why)] = produce(&mut client, &[*index], "on three again")?[..] else { break };
+            ensure!(Instant::now() < until, "still {why:?} when all are back");
+            thread::sleep(Duration::from_millis(50));
         }
-        thread::sleep(Duration::from_millis(50));
+        let seen = values(&mut client, *index)?;
+        let expected =
+            &["on three", "on two", "on three again"][usize::from(!written.contains(index))..];
+        ensure!(seen == expected, "a consumer of partition {index} sees {seen:?}");
     }
-    let seen = values(&mut client)?;
-    ensure!(seen == ["on three", "on two", "on three again"], "a consumer sees {seen:?}");
     Ok(())
 }

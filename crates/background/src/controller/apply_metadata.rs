@@ -78,37 +78,25 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
         Difference::Partition(id) => {
             let Some(chain) = new.partition(id) else { return };
             broker.replicas.follow(id, old.partition(id).map(|old| &**old), Some(chain));
-            if let Some(partition) = broker.partitions().loaded(id) {
+            let old = old.partition(id);
+            let gone = old.map(|old| gone_since(broker, new, id, (old, chain))).unwrap_or_default();
+            let led = broker.partitions().loaded(id);
+            if let Some(partition) = &led {
                 partition.move_log_start(chain.log_start());
-                let epoch = partition.marks().epoch;
-                if chain.open().key.epoch > epoch {
+            }
+            match led.filter(|partition| chain.open().key.epoch > partition.marks().epoch) {
+                Some(partition) => {
                     let broker = Arc::clone(broker);
                     tasks::spawn(async move {
-                        roll::settle(&broker, &partition, epoch).await;
+                        // First: a segment that was sealed empty may have uncommitted batches, which
+                        // move to the next one.
+                        roll::settle(&broker, &partition, partition.marks().epoch).await;
+                        prune(&broker, gone);
                     });
                 }
+                None => prune(broker, gone),
             }
-            let Some(old) = old.partition(id) else { return };
-            let of = |keys: Vec<SegmentKey>| keys.into_iter().map(move |key| key.of(id));
-            // Internal topics are compacted by writing a new segment: their old segments are
-            // never needed again.
-            let is_internal = new.topic(id.topic).is_some_and(|topic| topic.name.starts_with("__"));
-            let pruned = of(chain.dropped_since(old)).map(|segment| {
-                (
-                    segment,
-                    if !is_internal && is_expired(chain, segment) {
-                        Gone::Kept
-                    } else {
-                        Gone::ForGood
-                    },
-                )
-            });
-            let spare = of(held_by_others(broker, old, chain)).map(|one| (one, Gone::ForGood));
-            let gone: Vec<(SegmentId, Gone)> = pruned.chain(spare).collect();
-            if !gone.is_empty() {
-                prune(broker, gone);
-            }
-            if chain.compaction_run() != old.compaction_run() {
+            if old.is_some_and(|old| chain.compaction_run() != old.compaction_run()) {
                 let broker = Arc::clone(broker);
                 tasks::spawn_blocking(move || remove_unused_revisions(&broker, id));
             }
@@ -119,6 +107,25 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
         | Difference::Security
         | Difference::Operation(_) => {}
     }
+}
+
+/// The segments whose files this broker does not need any more.
+fn gone_since(
+    broker: &Broker,
+    metadata: &Metadata,
+    id: TopicPartition,
+    (old, new): (&Chain, &Chain),
+) -> Vec<(SegmentId, Gone)> {
+    let of = |keys: Vec<SegmentKey>| keys.into_iter().map(move |key| key.of(id));
+    // Internal topics are compacted by writing a new segment: their old segments are never needed
+    // again.
+    let is_internal = metadata.topic(id.topic).is_some_and(|topic| topic.name.starts_with("__"));
+    let pruned = of(new.dropped_since(old)).map(|segment| {
+        let is_kept = !is_internal && is_expired(new, segment);
+        (segment, if is_kept { Gone::Kept } else { Gone::ForGood })
+    });
+    let spare = of(held_by_others(broker, old, new)).map(|one| (one, Gone::ForGood));
+    pruned.chain(spare).collect()
 }
 
 /// Brokers with a new broker epoch.
@@ -226,6 +233,9 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
 }
 
 fn prune(broker: &Arc<Broker>, segments: Vec<(SegmentId, Gone)>) {
+    if segments.is_empty() {
+        return;
+    }
     let broker = Arc::clone(broker);
     tasks::spawn_blocking(move || {
         let keeps = gc::keeps_pruned(&broker);

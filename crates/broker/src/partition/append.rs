@@ -53,6 +53,9 @@ walrus_types::thread_safe! {
         /// All its records come from the bucket of another cluster.
         is_read_only: bool,
         pub(super) core: Mutex<Core>,
+        /// Held while a roll is applied. Several tasks learn of each roll, and the first one
+        /// truncates the batches that the others would read.
+        pub(super) settling: tokio::sync::Mutex<()>,
         /// A copy of the high watermark for readers without the lock.
         high_watermark_seen: AtomicI64,
         pub(super) context: Arc<LeaderContext>,
@@ -174,6 +177,7 @@ impl Partition {
             loaded_in: record.epoch,
             is_read_only,
             core: Mutex::new(core),
+            settling: tokio::sync::Mutex::default(),
             high_watermark_seen,
             context,
         });

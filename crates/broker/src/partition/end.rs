@@ -4,17 +4,17 @@
 //! A roll begins here; [`super::roll`] proposes it, and the result returns through
 //! [`Partition::sealed`]. Everything happens under the partition's lock.
 
-use std::{ops::Range, sync::Arc, time::Duration};
+use std::{fmt, ops::Range, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
-use tracing::warn;
+use tracing::{error, warn};
 use walrus_metadata::Placement;
 use walrus_replication::{
     Accepted, Advance, AppendFailure, OpenSegment, ProducerTable, ReplicaSegment, RollReason,
     Rolled, UptimeMs,
 };
-use walrus_storage::segment::Segment;
+use walrus_storage::segment::{AppendError, Segment};
 use walrus_types::{Epoch, Offset, batch, batch::BatchHeader};
 
 use super::{
@@ -160,9 +160,8 @@ impl Partition {
             core.committed.fail(&AppendFailure::TooFewCopiesAfterAppend);
         }
         for batch in carried {
-            if let Err(failure) = self.take_along(core, &batch, record.epoch) {
-                warn!(partition = %self.id(), why = %failure, "partition stopped: it accepts no appends until it is loaded again");
-                return self.close_locked(core, &failure);
+            if let Err(why) = self.take_along(core, &batch, record.epoch) {
+                return self.give_up(core, &why);
             }
         }
         self.begin_replicating(core);
@@ -175,15 +174,24 @@ impl Partition {
         core: &mut Core,
         batch: &[u8],
         epoch: Epoch,
-    ) -> Result<(), AppendFailure> {
+    ) -> Result<(), AppendError> {
         let header = BatchHeader::parse(batch).expect("the store gives whole batches");
         let mut bytes = BytesMut::from(batch);
         batch::set_place(&mut bytes, header.base_offset, epoch);
         let done = self.done(epoch, header.end());
-        core.open
-            .append_admitted(bytes.freeze(), done)
-            .map(|_end| ())
-            .map_err(|refused| AppendFailure::Storage(refused.to_string()))
+        core.open.append_admitted(bytes.freeze(), done).map(|_end| ())
+    }
+
+    /// Uncommitted batches cannot be copied to the next segment. Their offsets are taken, so the
+    /// partition can only go on after a seal by the controller, and that needs a new broker epoch.
+    pub(super) fn give_up(&self, core: &mut Core, why: &dyn fmt::Display) {
+        if core.closed.is_some() {
+            return;
+        }
+        error!(partition = %self.id(), %why, "cannot copy uncommitted records to the next segment");
+        core.leader.fenced();
+        self.close_locked(core, &AppendFailure::NotLeader);
+        self.context.lease.set_fenced("a partition that cannot go on");
     }
 
     /// The uncommitted part of the open segment.
@@ -218,7 +226,7 @@ impl Partition {
     /// The store failed: nothing that waits will become durable.
     pub(super) fn failed(&self, failure: &AppendFailure) {
         if self.close(failure) {
-            warn!(partition = %self.id(), why = %failure, "partition stopped: it accepts no appends until it is loaded again");
+            warn!(partition = %self.id(), why = %failure, "partition stopped: the log of this broker has failed");
         }
     }
 
@@ -235,7 +243,7 @@ impl Partition {
     /// The log refused a batch. The outcome of earlier batches is reported later.
     pub(super) fn stop(&self, core: &mut Core, failure: &AppendFailure) {
         if core.closed.is_none() {
-            warn!(partition = %self.id(), why = %failure, "partition stopped: it accepts no appends until it is loaded again");
+            warn!(partition = %self.id(), why = %failure, "partition stopped: the log of this broker has failed");
             core.leader.log_failed();
             self.close_locked(core, failure);
         }

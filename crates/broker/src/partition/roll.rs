@@ -20,7 +20,7 @@ use walrus_storage::{
 use walrus_types::{Epoch, Offset, TopicPartition, limits};
 
 use super::{
-    AppendFailure, Marks, Partition, SealOutcome, Successor,
+    Marks, Partition, SealOutcome, Successor,
     followers::split_batches,
     logged_rolls::LoggedRolls,
     roll_queue::{self, Decided, Order},
@@ -183,6 +183,7 @@ impl Order {
 /// in the next segment, or is closed when another broker leads that. Returns false when the segment
 /// is still open.
 pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: Epoch) -> bool {
+    let _alone = partition.settling.lock().await;
     let id = partition.id();
     let metadata = broker.raft.state();
     let Some(chain) = metadata.partition(id) else {
@@ -209,8 +210,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
             Ok(carried) => carried,
             Err(why) => {
                 // The partition's log end would be past that of the new segment's file.
-                error!(partition = %id, %why, "cannot read uncommitted records to copy them to the next segment");
-                partition.failed(&AppendFailure::Storage(why.to_string()));
+                partition.give_up(&mut partition.core.lock(), &why);
                 return true;
             }
         };

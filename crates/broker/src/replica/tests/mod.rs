@@ -3,5 +3,6 @@
 mod appends;
 mod ends;
 mod fences;
+mod leaders;
 mod repairs;
 mod world;

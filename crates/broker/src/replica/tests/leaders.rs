@@ -1,0 +1,64 @@
+//! A leader with a real store, whose follower never answers.
+
+use std::sync::Arc;
+
+use walrus_controller::liveness::{Answer, LeaseTimes};
+use walrus_replication::{
+    Limits, OpenSegment, PartitionLeader, ProducerTable, RollLimits, RollReason,
+};
+use walrus_storage::store::Store;
+use walrus_types::{Epoch, Offset};
+
+use super::world::{P, World, batch_of, from, member, segment, writer};
+use crate::{
+    clock::Clock,
+    lease::Lease,
+    partition::{
+        Acks, AppendFailure, Partition, Prepared, Successor, leader_context::LeaderContext, roll,
+    },
+    peer::{link::Links, replication_stream::ReplicationStreams},
+};
+
+/// A segment at offset 0 on so many replicas, all of which must store a batch.
+fn open(epoch: i32, replicas: &[i32]) -> OpenSegment {
+    let replicas: Vec<_> = replicas.iter().map(|number| member(*number)).collect();
+    OpenSegment { epoch: Epoch(epoch), base: Offset::ZERO, write_quorum: replicas.len(), replicas }
+}
+
+fn lead(store: &Store, lease: &Arc<Lease>, clock: Clock) -> Arc<Partition> {
+    let ways = (roll::orders().0, ReplicationStreams::new(Links::new(from(writer(2, 1)))));
+    let (context, _ticks) = LeaderContext::new(writer(2, 1), ways, (Arc::clone(lease), clock));
+    let never = u64::MAX;
+    let roll = RollLimits { bytes: never, entries: never, age_ms: never, interval_ms: 0, burst: 1 };
+    let (record, limits) = (open(1, &[2, 3]), Limits { min_insync: 1, roll });
+    let producers = ProducerTable::starting_at(Offset::ZERO);
+    let leader =
+        PartitionLeader::open(member(2), &record, Offset::ZERO, producers, limits, clock.uptime());
+    Partition::new((P, member(2), false), leader, (&record, store.segment(segment(0, 1))), context)
+}
+
+#[tokio::test]
+async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fences_itself() {
+    for (is_writable, expected) in
+        [(true, Ok(Offset::ZERO)), (false, Err(AppendFailure::Overtaken))]
+    {
+        let world = World::new();
+        let (store, clock) = (&world.nodes[&2].store, Clock::start());
+        let lease = Arc::new(Lease::new(LeaseTimes { ttl_ms: 600_000, ..LeaseTimes::default() }));
+        lease.beat_answered(1, clock.uptime(), Answer::Extended);
+        let partition = lead(store, &lease, clock);
+        let batch = batch_of(0, 1, 1);
+        let receipt = partition.append(Prepared::own(&batch), Acks::All, clock.uptime());
+        partition.set_live(member(3), false);
+        assert!(partition.begin_roll(RollReason::QuorumLost, clock.uptime()));
+
+        let segment = store.segment(segment(0, 2));
+        if !is_writable {
+            store.prune(segment.id()).unwrap();
+        }
+        let next = Successor { record: open(2, &[2]), segment, carried: vec![batch] };
+        partition.sealed(Offset::ZERO, Some(next), clock.uptime());
+        assert_eq!(receipt.outcome().await.map(|appended| appended.base), expected);
+        assert_eq!(lease.is_fenced(), !is_writable);
+    }
+}
