@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use walrus_broker::{
     TopicView,
-    partition::{EpochDeadline, served::Served},
+    partition::{EpochDeadline, read::FetchFailure, served::Served},
 };
 use walrus_metadata::Partition as Chain;
 use walrus_types::{Epoch, Offset};
@@ -65,6 +65,12 @@ async fn answer_one(
     let led = Served::Leader(Arc::clone(&partition));
     let known = led.check_epoch(frontend, asked.current_leader_epoch, Chain::judge, patience).await;
     known.map_err(|why| Refusal::from(&why))?;
+    // The client may have read records of a newer epoch from a follower. If that epoch stays
+    // unknown it has no end, and librdkafka resets its offset.
+    let read = led.check_epoch(frontend, asked.leader_epoch, Chain::judge, patience).await;
+    if let Err(why @ FetchFailure::Unavailable(_)) = &read {
+        return Err(why.into());
+    }
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.
     let log_end = if is_librdkafka { NO_END } else { partition.marks().log_end };
