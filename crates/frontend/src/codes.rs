@@ -177,7 +177,7 @@ impl From<&Unready> for Refusal {
     fn from(unready: &Unready) -> Self {
         let code = match unready {
             Unready::NoTopic(..) | Unready::Failed(_) => ResponseError::CoordinatorNotAvailable,
-            Unready::NotHere(_) => ResponseError::NotCoordinator,
+            Unready::NotHere(_) | Unready::NotWritten(_) => ResponseError::NotCoordinator,
             Unready::Loading => ResponseError::CoordinatorLoadInProgress,
         };
         Self::new(code, unready.to_string())

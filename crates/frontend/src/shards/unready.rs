@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use walrus_broker::partition::registry::Unavailable;
+use walrus_broker::partition::{AppendFailure, registry::Unavailable};
 
-/// Why this node does not coordinate a group or a transactional id now. Nothing was changed.
+/// Why this node does not coordinate a group or a transactional id now.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Unready {
     /// The internal topic does not exist and could not be created.
@@ -19,4 +19,7 @@ pub enum Unready {
     /// The coordinator could not be loaded. The next request tries again.
     #[error("the coordinator could not load its log: {_0}")]
     Failed(Arc<str>),
+    /// The coordinator could not write a change, and is loaded again.
+    #[error("the coordinator could not write its log: {_0}")]
+    NotWritten(AppendFailure),
 }

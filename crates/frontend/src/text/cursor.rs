@@ -26,7 +26,7 @@ impl From<Unready> for CursorError {
             Unready::NoTopic(..) | Unready::NotHere(_) | Unready::Loading => {
                 Self::NotHere(why.to_string())
             }
-            Unready::Failed(_) => Self::Failed(why.to_string()),
+            Unready::Failed(_) | Unready::NotWritten(_) => Self::Failed(why.to_string()),
         }
     }
 }

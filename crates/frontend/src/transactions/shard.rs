@@ -40,7 +40,6 @@ use crate::{
 const COMPLETION_MAX: Duration = Duration::from_millis(500);
 /// The longest sleep of [`Shard::run`]. New work wakes it up.
 const SLEEP_MAX: Duration = Duration::from_secs(3_600);
-const GONE: Unready = Unready::NotHere(Unavailable::NotLeader);
 
 /// The transactional ids of one partition.
 #[derive(Debug)]
@@ -62,12 +61,21 @@ pub struct Shard {
 struct Core {
     /// `None` after the shard has resigned.
     coordinator: Option<Coordinator>,
+    /// The failure that made it resign.
+    failure: Option<AppendFailure>,
     /// Appends in their order.
     receipts: VecDeque<(AppendId, Receipt)>,
     /// Markers that [`Shard::run`] has not begun to write.
     markers: Vec<Markers>,
     /// The log end at the last attempt to rewrite the state.
     tried_at: Offset,
+}
+
+impl Core {
+    /// Why a shard that has resigned does not answer.
+    fn gone(&self) -> Unready {
+        self.failure.clone().map_or(Unready::NotHere(Unavailable::NotLeader), Unready::NotWritten)
+    }
 }
 
 impl Coordinates for Shard {
@@ -120,6 +128,7 @@ impl Shard {
             epoch: partition.marks().epoch.0,
             core: Mutex::new(Core {
                 coordinator: Some(coordinator),
+                failure: None,
                 receipts: VecDeque::new(),
                 markers: Vec::new(),
                 tried_at: Offset::ZERO,
@@ -137,7 +146,7 @@ impl Shard {
     /// the previous transaction is being completed, the request waits for that and runs again.
     ///
     /// # Errors
-    /// [`Unready::NotHere`]: the request may still take effect.
+    /// [`Unready`]: the request may still take effect.
     pub async fn decide<T>(
         &self,
         id: &str,
@@ -149,7 +158,7 @@ impl Shard {
             let decided = self.now(|coordinator, at, out| {
                 (request(coordinator, at, out), coordinator.uncommitted(id))
             });
-            let (result, append) = decided.ok_or(GONE)?;
+            let (result, append) = decided.ok_or_else(|| self.core.lock().gone())?;
             if !matches!(result, Err(TransactionError::Concurrent)) {
                 break (result, append);
             }
@@ -163,15 +172,17 @@ impl Shard {
         };
         let mut committed = self.committed.subscribe();
         let known = committed.wait_for(|newest| newest.is_none_or(|newest| newest >= append)).await;
-        if known.is_ok_and(|newest| newest.is_some()) { Ok(result) } else { Err(GONE) }
+        let is_committed = known.is_ok_and(|newest| newest.is_some());
+        if is_committed { Ok(result) } else { Err(self.core.lock().gone()) }
     }
 
     /// Reads the state, including changes that are not committed yet.
     ///
     /// # Errors
-    /// [`Unready::NotHere`].
+    /// [`Unready`].
     pub fn look<T>(&self, look: impl FnOnce(&Coordinator) -> T) -> Result<T, Unready> {
-        self.core.lock().coordinator.as_ref().map(look).ok_or(GONE)
+        let core = self.core.lock();
+        core.coordinator.as_ref().map(look).ok_or_else(|| core.gone())
     }
 
     /// The number of its partition of `__transaction_state`.
@@ -271,9 +282,12 @@ impl Shard {
     }
 
     async fn fail(&self, why: &AppendFailure) {
-        debug!(partition = %self.partition.id(), %why, "an append failed: the transaction coordinator loads its log again");
-        self.core.lock().coordinator = None;
+        {
+            let mut core = self.core.lock();
+            (core.coordinator, core.failure) = (None, Some(why.clone()));
+        }
         if why.stored() == Stored::No && !self.partition.is_closed() {
+            warn!(partition = %self.partition.id(), %why, "the transaction coordinator cannot write its log; clients will retry");
             sleep_until(Instant::now() + REFUSED_AFTER).await;
         }
         self.resign();
