@@ -205,6 +205,10 @@ rounds:
     tiny segments:
       topics:
         orders: {config: {segment.bytes: 4096, segment.ms: 2000}}
+    # A segment loses its write quorum with either of its replicas.
+    two replicas:
+      topics:
+        orders: {replication-factor: 2}
     leaders rotate:
       topics:
         orders: {config: {walrus.rollover.leader: rotate}}
