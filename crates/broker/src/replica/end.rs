@@ -164,7 +164,7 @@ impl Replicas {
             }
             SegmentState::Dropped => {
                 // An empty segment leaves its base offset and producer state to the next one.
-                if chain.as_deref().is_some_and(|chain| begins_at(chain, id.base)) {
+                if chain.as_deref().is_some_and(|chain| was_empty(chain, id.base)) {
                     if replica.sealed(id.base, true) {
                         self.open_next(chain.as_deref(), replica, id.base);
                     }
@@ -392,10 +392,12 @@ fn ended_since(old: Option<&Chain>, new: &Chain) -> Vec<(SegmentKey, NodeId)> {
     ended
 }
 
-/// Whether a segment begins at `base`.
-fn begins_at(chain: &Chain, base: Offset) -> bool {
+/// Whether a segment that began at `base` and has left the chain was sealed empty: another one
+/// begins there, and that is no result of a compaction.
+fn was_empty(chain: &Chain, base: Offset) -> bool {
     let last = chain.sealed().last_where(|key| key.base <= base);
-    chain.open().key.base == base || last.is_some_and(|(key, _)| key.base == base)
+    chain.open().key.base == base
+        || last.is_some_and(|(key, _)| key.base == base && key.revision == 0)
 }
 
 /// Whether the file is sealed. May block on the disk.
@@ -448,5 +450,40 @@ impl From<StateError> for Unstored {
             // Producer state can be rebuilt from the batches.
             StateError::TooLarge { .. } | StateError::Failed(_) => Self::Never(error.to_string()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_metadata::{Command, Compact, CompactStep, Replace};
+    use walrus_testing::cluster::{TestCluster, placement};
+    use walrus_types::TimestampMs;
+
+    use super::*;
+
+    #[test]
+    fn a_segment_that_compaction_has_replaced_was_not_empty() {
+        // Epoch 1: [0, 5), epoch 2 wrote nothing, epoch 3: [5, 9), epoch 4 is open.
+        let mut world = TestCluster::with_topics(&[("t", 1)]).upgraded();
+        for end in [5, 5, 9] {
+            world.roll("t", end, 0);
+        }
+        let partition = world.partition("t");
+        let chain = |world: &TestCluster| Arc::clone(world.metadata.partition(partition).unwrap());
+        let replace = Replace {
+            inputs: chain(&world).sealed().iter().map(|(key, _)| *key).take(1).collect(),
+            bytes: 1,
+            max_timestamp: TimestampMs(0),
+            digest: 7.into(),
+            replicas: placement().replicas,
+        };
+        let steps = [CompactStep::Begin(placement().leader), CompactStep::Replace(replace)];
+        for (run, step) in (0..).zip(steps) {
+            world.apply(&Command::Compact(Box::new(Compact { partition, run, step })));
+        }
+        assert_eq!(
+            [0, 5, 9].map(|base| was_empty(&chain(&world), Offset(base))),
+            [false, true, true]
+        );
     }
 }
