@@ -9,13 +9,15 @@ use std::{
 
 use clap::Parser as _;
 use walrus_admin::printable_lines;
-use walrus_allocator as _;
 use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
 use walrus_types::SortedMap;
 use walrusd::tools::{self, Verdict};
 
 /// The exit status of `walrusd storage` when it has found damage.
 const DAMAGED: u8 = 3;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let args = Args::parse();

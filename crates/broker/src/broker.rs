@@ -92,49 +92,47 @@ pub trait ServesClients: Send + Sync {
     fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors>;
 }
 
-walrus_types::thread_safe! {
-    #[derive(Debug)]
-    pub struct Broker {
-        pub config: Arc<Config>,
-        pub identity: Identity,
-        pub clock: Clock,
-        /// Detects a wrong wall clock.
-        pub time: Timekeeper,
-        pub store: Store,
-        /// The metadata quorum: reads and changes the metadata.
-        pub raft: MetadataNode,
-        pub metrics: Metrics,
-        /// Results of the last retention check.
-        pub gc: RetentionStats,
-        /// The state of compaction.
-        pub compactions: Compactions,
-        /// What the scrubber has found.
-        pub scrubs: Scrubs,
-        /// The cluster's bucket.
-        pub archive: Arc<Archive>,
-        /// Events of this broker that are not derived from the metadata.
-        pub node_events: NodeEvents,
-        /// Replicas of partitions that other brokers lead.
-        pub replicas: Arc<Replicas>,
-        /// Lets this broker lead partitions; ends when it is fenced.
-        pub lease: Arc<Lease>,
-        /// The state of the controller if this broker is the controller, and what the controller
-        /// last reported.
-        pub controller: Arc<ControllerState>,
-        /// Request connections to other brokers.
-        pub links: Arc<Links>,
-        /// Connections on which leaders send batches to followers.
-        pub streams: Arc<ReplicationStreams>,
-        leader_context: Arc<LeaderContext>,
-        backend: &'static str,
-        partitions: Registry,
-        pub(crate) sealed_transactions: SealedTransactions,
-        pub(crate) failures: Failures,
-        topic_defaults: TopicConfig,
-        topic_configs: RwLock<HashMap<TopicId, Resolved>>,
-        drain: watch::Sender<bool>,
-        clients: OnceLock<Weak<dyn ServesClients>>,
-    }
+#[derive(Debug)]
+pub struct Broker {
+    pub config: Arc<Config>,
+    pub identity: Identity,
+    pub clock: Clock,
+    /// Detects a wrong wall clock.
+    pub time: Timekeeper,
+    pub store: Store,
+    /// The metadata quorum: reads and changes the metadata.
+    pub raft: MetadataNode,
+    pub metrics: Metrics,
+    /// Results of the last retention check.
+    pub gc: RetentionStats,
+    /// The state of compaction.
+    pub compactions: Compactions,
+    /// What the scrubber has found.
+    pub scrubs: Scrubs,
+    /// The cluster's bucket.
+    pub archive: Arc<Archive>,
+    /// Events of this broker that are not derived from the metadata.
+    pub node_events: NodeEvents,
+    /// Replicas of partitions that other brokers lead.
+    pub replicas: Arc<Replicas>,
+    /// Lets this broker lead partitions; ends when it is fenced.
+    pub lease: Arc<Lease>,
+    /// The state of the controller if this broker is the controller, and what the controller
+    /// last reported.
+    pub controller: Arc<ControllerState>,
+    /// Request connections to other brokers.
+    pub links: Arc<Links>,
+    /// Connections on which leaders send batches to followers.
+    pub streams: Arc<ReplicationStreams>,
+    leader_context: Arc<LeaderContext>,
+    backend: &'static str,
+    partitions: Registry,
+    pub(crate) sealed_transactions: SealedTransactions,
+    pub(crate) failures: Failures,
+    topic_defaults: TopicConfig,
+    topic_configs: RwLock<HashMap<TopicId, Resolved>>,
+    drain: watch::Sender<bool>,
+    clients: OnceLock<Weak<dyn ServesClients>>,
 }
 
 /// The parts of a [`Broker`].

@@ -80,61 +80,59 @@ pub trait ServesOperators: Send + Sync {
     fn unregister(self: Arc<Self>, node: NodeId) -> BoxFuture<'static, Result<(), ApiError>>;
 }
 
-walrus_types::thread_safe! {
-    /// The shared state of all client requests of a node.
-    #[derive(Debug)]
-    pub struct Frontend {
-        /// Replicas, partitions, metadata and connections between nodes.
-        pub broker: Arc<Broker>,
-        /// Incremental fetch sessions.
-        pub sessions: Sessions,
-        /// The consumer groups that this node coordinates.
-        pub groups: Groups,
-        /// The transactional ids that this node coordinates.
-        pub transactions: Transactions,
-        /// Applies the rules (ACLs).
-        pub authorizer: Authorizer,
-        /// What clients have used of their quotas.
-        pub usage: Arc<Usage>,
-        /// The audit log.
-        pub audit: Arc<Audit>,
-        /// Limits the log lines about failed logins.
-        pub failed_logins: LogLimit,
-        /// The open client connections.
-        pub clients: Clients,
-        /// The cursors of GET in the text protocol.
-        pub queues: Queues,
-        /// Deleted topics, which consumers cannot create again.
-        pub deleted_topics: DeletedTopics,
-        /// Responses that wait for new partition leaders.
-        pub waiting_responses: WaitingResponses,
-        /// When this node first saw the current controller.
-        pub controller_age: ControllerAge,
-        /// Nodes without a listener that clients use here.
-        pub missing_listeners: MissingListeners,
-        /// Unsupported requests that were logged.
-        pub unsupported_requests: UnsupportedRequests,
-        /// Limits the log lines about rejected batches with acks=0.
-        pub acks_zero_errors: AcksZeroErrors,
-        /// Topics with a warning about timestamps in seconds.
-        pub seconds_warnings: SecondsWarnings,
-        /// The certificate for clients; `None` without TLS.
-        pub tls: Option<Arc<Acceptor>>,
-        /// Memory for requests in progress, in bytes.
-        pub request_budget: Arc<Semaphore>,
-        /// Ids for idempotent producers.
-        pub producer_ids: ProducerIds,
-        /// Searches by timestamp that can still start.
-        pub searches: Semaphore,
-        /// The identity provider of logins with a token.
-        pub provider: Arc<Provider>,
-        pub(crate) admin_requests: AdminRequests,
-        fetch_budget: Arc<Semaphore>,
-        request_bytes_max: usize,
-        /// Indexed by [`ListenerId`].
-        listeners: Vec<ClientListener>,
-        operators: OnceLock<Weak<dyn ServesOperators>>,
-    }
+/// The shared state of all client requests of a node.
+#[derive(Debug)]
+pub struct Frontend {
+    /// Replicas, partitions, metadata and connections between nodes.
+    pub broker: Arc<Broker>,
+    /// Incremental fetch sessions.
+    pub sessions: Sessions,
+    /// The consumer groups that this node coordinates.
+    pub groups: Groups,
+    /// The transactional ids that this node coordinates.
+    pub transactions: Transactions,
+    /// Applies the rules (ACLs).
+    pub authorizer: Authorizer,
+    /// What clients have used of their quotas.
+    pub usage: Arc<Usage>,
+    /// The audit log.
+    pub audit: Arc<Audit>,
+    /// Limits the log lines about failed logins.
+    pub failed_logins: LogLimit,
+    /// The open client connections.
+    pub clients: Clients,
+    /// The cursors of GET in the text protocol.
+    pub queues: Queues,
+    /// Deleted topics, which consumers cannot create again.
+    pub deleted_topics: DeletedTopics,
+    /// Responses that wait for new partition leaders.
+    pub waiting_responses: WaitingResponses,
+    /// When this node first saw the current controller.
+    pub controller_age: ControllerAge,
+    /// Nodes without a listener that clients use here.
+    pub missing_listeners: MissingListeners,
+    /// Unsupported requests that were logged.
+    pub unsupported_requests: UnsupportedRequests,
+    /// Limits the log lines about rejected batches with acks=0.
+    pub acks_zero_errors: AcksZeroErrors,
+    /// Topics with a warning about timestamps in seconds.
+    pub seconds_warnings: SecondsWarnings,
+    /// The certificate for clients; `None` without TLS.
+    pub tls: Option<Arc<Acceptor>>,
+    /// Memory for requests in progress, in bytes.
+    pub request_budget: Arc<Semaphore>,
+    /// Ids for idempotent producers.
+    pub producer_ids: ProducerIds,
+    /// Searches by timestamp that can still start.
+    pub searches: Semaphore,
+    /// The identity provider of logins with a token.
+    pub provider: Arc<Provider>,
+    pub(crate) admin_requests: AdminRequests,
+    fetch_budget: Arc<Semaphore>,
+    request_bytes_max: usize,
+    /// Indexed by [`ListenerId`].
+    listeners: Vec<ClientListener>,
+    operators: OnceLock<Weak<dyn ServesOperators>>,
 }
 
 impl Deref for Frontend {

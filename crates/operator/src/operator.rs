@@ -10,31 +10,29 @@ use crate::{
     node_stats::StatsCache, operations::Operations,
 };
 
-walrus_types::thread_safe! {
-    /// A node that serves clients and operators.
-    #[derive(Debug)]
-    pub struct Operator {
-        /// Serves clients.
-        pub frontend: Arc<Frontend>,
-        /// The lag of consumer groups.
-        pub lags: Lags,
-        /// The partitions that open transactions hold back.
-        pub held: Held,
-        /// The last stats of the other nodes.
-        pub node_stats: StatsCache,
-        /// Plans and long-running operations.
-        pub operations: Operations,
-        /// Checks, restores and forks.
-        pub bucket_tasks: BucketTasks,
-        /// Changes of the cluster.
-        pub events: events::Log,
-        /// The tasks of the node, which end before it stops.
-        pub tasks: Tasks,
-        /// The port that the admin server listens on. The system may have chosen it.
-        pub(crate) admin_port: u16,
-        /// `None` without TLS.
-        certificates: Option<Certificates>,
-    }
+/// A node that serves clients and operators.
+#[derive(Debug)]
+pub struct Operator {
+    /// Serves clients.
+    pub frontend: Arc<Frontend>,
+    /// The lag of consumer groups.
+    pub lags: Lags,
+    /// The partitions that open transactions hold back.
+    pub held: Held,
+    /// The last stats of the other nodes.
+    pub node_stats: StatsCache,
+    /// Plans and long-running operations.
+    pub operations: Operations,
+    /// Checks, restores and forks.
+    pub bucket_tasks: BucketTasks,
+    /// Changes of the cluster.
+    pub events: events::Log,
+    /// The tasks of the node, which end before it stops.
+    pub tasks: Tasks,
+    /// The port that the admin server listens on. The system may have chosen it.
+    pub(crate) admin_port: u16,
+    /// `None` without TLS.
+    certificates: Option<Certificates>,
 }
 
 impl Deref for Operator {

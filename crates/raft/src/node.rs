@@ -33,22 +33,20 @@ use crate::{
 
 const WAL_FOLDER: &str = "wal";
 
-walrus_types::thread_safe! {
-    /// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is
-    /// like a crash: returned results are durable, everything else is open.
-    #[derive(Debug)]
-    pub struct MetadataNode {
-        raft: Raft<TypeConfig, Machine>,
-        log: LogStore,
-        views: watch::Receiver<Arc<Metadata>>,
-        signals: Signals,
-        proposer: Proposer,
-        stop: watch::Sender<bool>,
-        restarted: RestartGuard,
-        watcher: JoinHandle<()>,
-        /// Starts the election timers when [`RestartGuard`] permits it.
-        candidate: Option<JoinHandle<()>>,
-    }
+/// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is
+/// like a crash: returned results are durable, everything else is open.
+#[derive(Debug)]
+pub struct MetadataNode {
+    raft: Raft<TypeConfig, Machine>,
+    log: LogStore,
+    views: watch::Receiver<Arc<Metadata>>,
+    signals: Signals,
+    proposer: Proposer,
+    stop: watch::Sender<bool>,
+    restarted: RestartGuard,
+    watcher: JoinHandle<()>,
+    /// Starts the election timers when [`RestartGuard`] permits it.
+    candidate: Option<JoinHandle<()>>,
 }
 
 /// What a node without a metadata log does.

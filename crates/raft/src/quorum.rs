@@ -17,15 +17,13 @@ use crate::{
     types::{Snapshot, TypeConfig},
 };
 
-walrus_types::thread_safe! {
-    /// A handle on this node's part of the metadata quorum. Cheap to clone; it does not keep the
-    /// node running.
-    #[derive(Debug, Clone)]
-    pub struct Quorum {
-        pub(crate) raft: Raft<TypeConfig, Machine>,
-        pub(crate) proposer: Proposer,
-        pub(crate) restarted: RestartGuard,
-    }
+/// A handle on this node's part of the metadata quorum. Cheap to clone; it does not keep the
+/// node running.
+#[derive(Debug, Clone)]
+pub struct Quorum {
+    pub(crate) raft: Raft<TypeConfig, Machine>,
+    pub(crate) proposer: Proposer,
+    pub(crate) restarted: RestartGuard,
 }
 
 impl Quorum {

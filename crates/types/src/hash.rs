@@ -1,45 +1,31 @@
 //! XXH3, the hash in the digests of segments and in ids that are derived from names.
-//!
-//! The library's functions are generic, so each crate that calls them would compile them, at its own
-//! level of optimisation. Here that happens once.
 
 use std::fmt;
 
 use twox_hash::{XxHash3_64, XxHash3_128};
 
 /// The 64-bit hash of `bytes`.
-#[inline(never)]
 pub fn hash_64(bytes: &[u8]) -> u64 {
     XxHash3_64::oneshot(bytes)
 }
 
 /// The 128-bit hash of `bytes`.
-#[inline(never)]
 pub fn hash_128(bytes: &[u8]) -> u128 {
     XxHash3_128::oneshot(bytes)
 }
 
 /// Computes [`hash_128`] of bytes that arrive in pieces.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Hasher(Box<XxHash3_128>);
 
 impl Hasher {
-    #[inline(never)]
     pub fn write(&mut self, bytes: &[u8]) {
         self.0.write(bytes);
     }
 
     /// The hash of all bytes so far. More can follow.
-    #[inline(never)]
     pub fn finish(&self) -> u128 {
         self.0.finish_128()
-    }
-}
-
-impl Default for Hasher {
-    #[inline(never)]
-    fn default() -> Self {
-        Self(Box::default())
     }
 }
 

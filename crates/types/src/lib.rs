@@ -16,7 +16,6 @@ mod offset;
 pub mod planted;
 pub mod size;
 pub mod sorted;
-mod thread_safe;
 pub mod time;
 
 pub use ids::{

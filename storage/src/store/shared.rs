@@ -37,41 +37,39 @@ use crate::{
 /// Damage in further segments is noted when it is found again.
 const DAMAGED_MAX: usize = 1024;
 
-walrus_types::thread_safe! {
-    /// The shared state of a store.
-    pub(crate) struct Shared {
-        pub(crate) disk: Arc<dyn Disk>,
-        pub(crate) dir: PathBuf,
-        pub(crate) config: StoreConfig,
-        pub(crate) wal: Wal,
-        /// Entries go to the WAL through this queue.
-        pub(crate) direct: Arc<DirectQueue<Arc<Segment>>>,
-        pub(crate) files: OpenFiles,
-        pub(crate) buffers: ReadBuffers,
-        pub(crate) being_read: BeingRead<Arc<Segment>>,
-        pub(crate) read_ahead: Arc<ReadAhead>,
-        pub(crate) budget: Budget,
-        pub(crate) reserve: Reserve,
-        /// Topics that may use a part of the reserve.
-        pub(crate) internal: RwLock<HashSet<TopicId>>,
-        pub(crate) progress: Progress,
-        pub(super) controls: Controls,
-        /// Held by the writer while it writes a segment's files. A deletion takes it once after it
-        /// has marked the segments, to wait for the writer.
-        pub(crate) writing: Mutex<()>,
-        /// The same for direct writes.
-        pub(super) writing_directly: Mutex<()>,
-        pub(super) closed: AtomicBool,
-        /// The store has no threads: `driver.rs` takes every step.
-        pub(super) inline: bool,
-        failed: OnceLock<StoreFailed>,
-        pub(super) deletions: Deletions,
-        pub(super) retained: Retained,
-        /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
-        pub(super) damaged: Mutex<SortedSet<SegmentId>>,
-        /// The segments in use. A segment removes itself when its last handle is dropped.
-        segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
-    }
+/// The shared state of a store.
+pub(crate) struct Shared {
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) dir: PathBuf,
+    pub(crate) config: StoreConfig,
+    pub(crate) wal: Wal,
+    /// Entries go to the WAL through this queue.
+    pub(crate) direct: Arc<DirectQueue<Arc<Segment>>>,
+    pub(crate) files: OpenFiles,
+    pub(crate) buffers: ReadBuffers,
+    pub(crate) being_read: BeingRead<Arc<Segment>>,
+    pub(crate) read_ahead: Arc<ReadAhead>,
+    pub(crate) budget: Budget,
+    pub(crate) reserve: Reserve,
+    /// Topics that may use a part of the reserve.
+    pub(crate) internal: RwLock<HashSet<TopicId>>,
+    pub(crate) progress: Progress,
+    pub(super) controls: Controls,
+    /// Held by the writer while it writes a segment's files. A deletion takes it once after it
+    /// has marked the segments, to wait for the writer.
+    pub(crate) writing: Mutex<()>,
+    /// The same for direct writes.
+    pub(super) writing_directly: Mutex<()>,
+    pub(super) closed: AtomicBool,
+    /// The store has no threads: `driver.rs` takes every step.
+    pub(super) inline: bool,
+    failed: OnceLock<StoreFailed>,
+    pub(super) deletions: Deletions,
+    pub(super) retained: Retained,
+    /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
+    pub(super) damaged: Mutex<SortedSet<SegmentId>>,
+    /// The segments in use. A segment removes itself when its last handle is dropped.
+    segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }
 
 /// The parts that exist before the store does.

@@ -42,24 +42,22 @@ use super::{
 };
 use crate::watchers::Watchers;
 
-walrus_types::thread_safe! {
-    /// A partition that this broker leads.
-    #[derive(Debug)]
-    pub struct Partition {
-        id: TopicPartition,
-        me: ReplicaId,
-        /// The epoch of the first segment that this value has led.
-        pub(super) loaded_in: Epoch,
-        /// All its records come from the bucket of another cluster.
-        is_read_only: bool,
-        pub(super) core: Mutex<Core>,
-        /// Held while a roll is applied. Several tasks learn of each roll, and the first one
-        /// truncates the batches that the others would read.
-        pub(super) settling: tokio::sync::Mutex<()>,
-        /// A copy of the high watermark for readers without the lock.
-        high_watermark_seen: AtomicI64,
-        pub(super) context: Arc<LeaderContext>,
-    }
+/// A partition that this broker leads.
+#[derive(Debug)]
+pub struct Partition {
+    id: TopicPartition,
+    me: ReplicaId,
+    /// The epoch of the first segment that this value has led.
+    pub(super) loaded_in: Epoch,
+    /// All its records come from the bucket of another cluster.
+    is_read_only: bool,
+    pub(super) core: Mutex<Core>,
+    /// Held while a roll is applied. Several tasks learn of each roll, and the first one
+    /// truncates the batches that the others would read.
+    pub(super) settling: tokio::sync::Mutex<()>,
+    /// A copy of the high watermark for readers without the lock.
+    high_watermark_seen: AtomicI64,
+    pub(super) context: Arc<LeaderContext>,
 }
 
 /// The state behind the lock.

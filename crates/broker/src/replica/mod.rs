@@ -84,32 +84,30 @@ pub struct Parts {
     pub metrics: Metrics,
 }
 
-walrus_types::thread_safe! {
-    /// The segments that this broker stores for other leaders.
-    pub struct Replicas {
-        store: Store,
-        metadata: watch::Receiver<Arc<Metadata>>,
-        me: ReplicaId,
-        broker_epoch: BrokerEpoch,
-        sources: Arc<dyn Sources>,
-        unclean_stop: bool,
-        metrics: Metrics,
-        /// Locked for reading while an append is checked and stored, and for writing while a fence
-        /// is added. So the record of a fence follows everything that was accepted before it.
-        fences: RwLock<Fences>,
-        /// Held while a broker epoch is being fenced.
-        fencing: AsyncMutex<()>,
-        /// Segments that are in use, until they are sealed and complete.
-        slots: RwLock<SortedMap<SegmentId, Arc<Slot>>>,
-        own: OnceLock<Arc<dyn OwnLeadership>>,
-        archive: OnceLock<Arc<Archive>>,
-        /// Producer state for partitions that this broker will lead, as of the base of their open
-        /// segments.
-        next_tables: Mutex<SortedMap<TopicPartition, ProducerTable>>,
-        /// Copies of sealed segments that the controller requested.
-        repairs: RepairCopies,
-        jobs: Jobs,
-    }
+/// The segments that this broker stores for other leaders.
+pub struct Replicas {
+    store: Store,
+    metadata: watch::Receiver<Arc<Metadata>>,
+    me: ReplicaId,
+    broker_epoch: BrokerEpoch,
+    sources: Arc<dyn Sources>,
+    unclean_stop: bool,
+    metrics: Metrics,
+    /// Locked for reading while an append is checked and stored, and for writing while a fence
+    /// is added. So the record of a fence follows everything that was accepted before it.
+    fences: RwLock<Fences>,
+    /// Held while a broker epoch is being fenced.
+    fencing: AsyncMutex<()>,
+    /// Segments that are in use, until they are sealed and complete.
+    slots: RwLock<SortedMap<SegmentId, Arc<Slot>>>,
+    own: OnceLock<Arc<dyn OwnLeadership>>,
+    archive: OnceLock<Arc<Archive>>,
+    /// Producer state for partitions that this broker will lead, as of the base of their open
+    /// segments.
+    next_tables: Mutex<SortedMap<TopicPartition, ProducerTable>>,
+    /// Copies of sealed segments that the controller requested.
+    repairs: RepairCopies,
+    jobs: Jobs,
 }
 
 impl Replicas {
