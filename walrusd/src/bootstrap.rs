@@ -19,7 +19,10 @@
 //! with a cluster id has the metadata too, unless no other node ever saw the cluster. One without
 //! an id never creates the cluster that it was joining.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use futures::future::join_all;
 use tracing::{info, warn};
@@ -31,7 +34,7 @@ use walrus_broker::{
 use walrus_config::{ClusterConfig, HostPort};
 use walrus_metadata::FeatureLevel;
 use walrus_raft::{MetadataNode, RaftPeer, Start};
-use walrus_types::{ClusterId, NodeId, SortedMap};
+use walrus_types::{ClusterId, NodeId};
 
 /// The delay before the other nodes are asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -228,7 +231,7 @@ async fn knock(links: &Links, at: &HostPort, me: &RaftPeer) -> Result<Look, Boot
 /// the first of the list and all others respond and have none.
 async fn meet(links: &Links, peers: &[HostPort], me: &RaftPeer) -> Result<Look, BootstrapError> {
     let met = join_all(peers.iter().map(|at| greet(links, at))).await;
-    let mut clusters: SortedMap<ClusterId, &HostPort> = SortedMap::new();
+    let mut clusters: BTreeMap<ClusterId, &HostPort> = BTreeMap::new();
     let (mut silent, mut mine, mut level) = (Vec::new(), None, FeatureLevel::NEWEST);
     for (at, met) in peers.iter().zip(met) {
         match met? {

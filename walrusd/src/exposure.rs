@@ -55,8 +55,9 @@ fn exposed(config: &Config) -> Vec<(String, HostPort, &'static str)> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use walrus_config::Flags;
-    use walrus_types::SortedMap;
 
     use super::*;
 
@@ -64,7 +65,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
         let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-        Config::load(&flags, &SortedMap::new()).unwrap()
+        Config::load(&flags, &BTreeMap::new()).unwrap()
     }
 
     #[test]

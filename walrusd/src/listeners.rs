@@ -172,15 +172,16 @@ async fn resolve(at: &HostPort) -> io::Result<SocketAddr> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use walrus_config::Flags;
-    use walrus_types::SortedMap;
 
     use super::*;
 
     fn config(flags: Flags) -> Config {
         let port = |given: Option<String>| given.or(Some("0".into()));
         let flags = Flags { client_port: port(flags.client_port.clone()), ..flags };
-        Config::load(&flags, &SortedMap::new()).unwrap()
+        Config::load(&flags, &BTreeMap::new()).unwrap()
     }
 
     #[tokio::test]

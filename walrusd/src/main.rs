@@ -3,6 +3,7 @@
 //! Read next: `crates/config` for the settings, `lib.rs` for what runs.
 
 use std::{
+    collections::BTreeMap,
     io::{self, Write as _},
     process::ExitCode,
 };
@@ -10,7 +11,6 @@ use std::{
 use clap::Parser as _;
 use walrus_admin::printable_lines;
 use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
-use walrus_types::SortedMap;
 use walrusd::tools::{self, Verdict};
 
 /// The exit status of `walrusd storage` when it has found damage.
@@ -57,7 +57,7 @@ fn main() -> ExitCode {
 }
 
 fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCode) -> ExitCode {
-    let env: SortedMap<_, _> = std::env::vars_os().collect();
+    let env: BTreeMap<_, _> = std::env::vars_os().collect();
     match Config::load(flags, &env) {
         Ok(config) => then(config),
         Err(error) => {

@@ -18,7 +18,7 @@ mod findings;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{NodeId, sorted};
+use walrus_types::NodeId;
 
 use crate::{
     cluster::{ClusterStatus, SelfStatus},
@@ -158,7 +158,7 @@ impl Kind for ClusterHealth {
 pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
     let mut findings = findings::of(status, &checks);
     // A stable sort keeps the order within one severity.
-    sorted::sort_by_key(&mut findings, |finding| std::cmp::Reverse(finding.severity));
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let verdict = match findings.first().map(|worst| worst.severity) {
         Some(Severity::Critical) => Verdict::Failed,
         Some(Severity::Warning) => Verdict::Degraded,

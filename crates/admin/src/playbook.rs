@@ -4,7 +4,7 @@
 //! when it ends. The response contains [`PlaybookRun::stop`] if an operator wants the run to stop.
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{NodeId, TimestampMs, sorted};
+use walrus_types::{NodeId, TimestampMs};
 
 use crate::document::Kind;
 
@@ -241,7 +241,7 @@ impl PlaybookRun {
     pub fn within_limits(mut self) -> Self {
         let Self { name, runner, phase, report, findings, faults, stop, .. } = &mut self;
         findings.truncate(FINDINGS_MAX);
-        sorted::sort_by_key(faults, |fault| fault.id);
+        faults.sort_by_key(|fault| fault.id);
         faults.drain(..faults.len().saturating_sub(FAULTS_MAX));
         let texts = [name, runner, phase, report].into_iter().chain(findings);
         let of_faults = faults.iter_mut().flat_map(|fault| {

@@ -3,12 +3,12 @@
 //! The chain begins with the segments of a snapshot, goes on with objects that were uploaded after
 //! it, and ends with what the tails have of the next segment. It ends before the first gap.
 
+use std::collections::BTreeMap;
+
 use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
 };
-use walrus_types::{
-    ClusterId, Epoch, Offset, SegmentId, SortedMap, TopicPartition, planted, sorted,
-};
+use walrus_types::{ClusterId, Epoch, Offset, SegmentId, TopicPartition, planted};
 
 use crate::{
     names::{Object, ObjectName},
@@ -24,11 +24,11 @@ pub const PRODUCER_JUMP: i64 = 1_000_000_000_000;
 #[derive(Debug, Default)]
 pub struct Holdings {
     /// All objects of segments, with their sizes.
-    pub objects: SortedMap<ObjectName, u64>,
+    pub objects: BTreeMap<ObjectName, u64>,
     /// The footers of those that [`Holdings::unknown`] lists.
-    pub described: SortedMap<ObjectName, Archived>,
+    pub described: BTreeMap<ObjectName, Archived>,
     /// The pieces of each partition, with the number of their tail.
-    pub pieces: SortedMap<TopicPartition, Vec<(usize, Piece)>>,
+    pub pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
 }
 
 /// What a partition gets back.
@@ -145,7 +145,7 @@ fn tail(pieces: &[(usize, Piece)], base: Offset, after: Option<Epoch>) -> Vec<(u
     let segments = pieces.iter().map(|(_, piece)| piece.segment);
     let segment = segments.filter(|one| one.base == base && Some(one.epoch) > after).max();
     let mut of_it: Vec<_> = pieces.iter().filter(|(_, one)| Some(one.segment) == segment).collect();
-    sorted::sort_by_key(&mut of_it, |(_, piece)| piece.from);
+    of_it.sort_by_key(|(_, piece)| piece.from);
     let (mut taken, mut end) = (Vec::new(), base);
     for (number, piece) in of_it {
         if (piece.from..piece.to).contains(&end) {

@@ -4,8 +4,10 @@
 //! A restore to any time of the window must find its objects. So an object stays while a snapshot or
 //! the current metadata has its segment, and while it is younger than the window or than a snapshot.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_metadata::Metadata;
-use walrus_types::{SortedMap, SortedSet, TimestampMs, TopicId, planted};
+use walrus_types::{TimestampMs, TopicId, planted};
 
 use crate::names::{Object, ObjectName};
 
@@ -40,14 +42,14 @@ impl Window {
 
 /// The objects that may go, each with whether its topic was purged.
 #[derive(Debug, Default)]
-pub struct Sweep(SortedMap<ObjectName, bool>);
+pub struct Sweep(BTreeMap<ObjectName, bool>);
 
 impl Sweep {
     /// `oldest_snapshot` is the time of the oldest one in the bucket.
     pub fn new(
         objects: impl Iterator<Item = (ObjectName, TimestampMs)>,
         (window, oldest_snapshot): (Window, TimestampMs),
-        purged: &SortedSet<TopicId>,
+        purged: &BTreeSet<TopicId>,
     ) -> Self {
         let may_go = |(name, at): (ObjectName, TimestampMs)| {
             let is_purged = purged.contains(&name.segment.partition.topic);

@@ -10,6 +10,8 @@
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_backup::{
     follow,
     names::{Object, ObjectName},
@@ -25,13 +27,12 @@ use walrus_testing::{
     seeds::{self, Reached},
 };
 use walrus_types::{
-    BrokerEpoch, ClusterId, Epoch, ProducerId, SegmentId, SortedMap, SortedSet, TimestampMs,
-    chance::Chance,
+    BrokerEpoch, ClusterId, Epoch, ProducerId, SegmentId, TimestampMs, chance::Chance,
 };
 
 const WINDOW_MS: i64 = 96;
 
-type Objects = SortedMap<ObjectName, (TimestampMs, Archived)>;
+type Objects = BTreeMap<ObjectName, (TimestampMs, Archived)>;
 
 struct World {
     chance: Chance,
@@ -142,7 +143,7 @@ impl World {
         let Some((mut sweep, old)) = self.sweep.take() else {
             let written: Vec<_> = self.snapshots.iter().map(|(at, _)| *at).collect();
             let objects = self.objects.iter().map(|(name, (at, _))| (*name, *at));
-            let mut sweep = Sweep::new(objects, (window, written[0]), &SortedSet::new());
+            let mut sweep = Sweep::new(objects, (window, written[0]), &BTreeSet::new());
             for (_, snapshot) in &self.snapshots {
                 if sweep.needs_snapshots() {
                     sweep.keep_of_snapshot(snapshot);
@@ -216,7 +217,7 @@ fn empty(topics: Vec<AdoptedTopic>, read_only: Option<ReadOnly>) -> (Metadata, R
     let restore = Restore {
         bucket: Bucket { url: "file:///b".into(), folders, hold_until: None, read_only },
         topics,
-        configs: SortedMap::new(),
+        configs: BTreeMap::new(),
         security: Default::default(),
         quotas: new.quotas().clone(),
         next_producer: ProducerId(0),

@@ -1,11 +1,11 @@
 //! What the compaction of this broker has done, does now, and waits for.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use walrus_admin::compaction::{CompactionView, PENDING_MAX, PendingCompaction};
-use walrus_types::{SortedMap, TopicPartition, sorted};
+use walrus_types::TopicPartition;
 
 /// The first pause after a failed run; it doubles with each further one.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -23,7 +23,7 @@ struct State {
     read_bytes: u64,
     saved_bytes: u64,
     /// The partitions that this broker leads and that are due.
-    due: SortedMap<TopicPartition, Due>,
+    due: BTreeMap<TopicPartition, Due>,
     /// The partition of the current run, the bytes that it reads at most, and those so far.
     running: Option<(TopicPartition, u64, u64)>,
 }
@@ -124,7 +124,7 @@ impl Compactions {
         let state = self.0.lock();
         let progress = |id| state.running.filter(|(running, ..)| *running == id);
         let mut due: Vec<_> = state.due.iter().collect();
-        sorted::sort_by_key(&mut due, |(id, due)| (progress(**id).is_none(), due.since));
+        due.sort_by_key(|(id, due)| (progress(**id).is_none(), due.since));
         let pending = due.into_iter().take(PENDING_MAX).map(|(id, due)| PendingCompaction {
             topic: due.topic.to_string(),
             partition: id.partition,

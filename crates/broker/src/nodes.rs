@@ -3,10 +3,12 @@
 //! Loads and heartbeats may be out of date: that makes a placement worse, never wrong. Owns no
 //! state.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_controller::placement::{Availability, LeaderPolicy, Node, Nodes, Placed};
 use walrus_metadata::{Leader, Metadata, NodeState, Open, Partition, Placement};
 use walrus_replication::{OpenSegment, ReplicaId};
-use walrus_types::{NodeId, SortedMap, SortedSet, TimestampMs, TopicId};
+use walrus_types::{NodeId, TimestampMs, TopicId};
 
 /// Settings of a topic that matter to placement and seals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,12 +25,12 @@ pub struct TopicTerms {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeReports {
     /// Brokers without heartbeats, and for how many milliseconds.
-    pub silent: SortedMap<NodeId, u64>,
+    pub silent: BTreeMap<NodeId, u64>,
     /// Brokers that a broker cannot reach.
-    pub unreachable: SortedMap<NodeId, Vec<NodeId>>,
-    pub full_disks: SortedSet<NodeId>,
+    pub unreachable: BTreeMap<NodeId, Vec<NodeId>>,
+    pub full_disks: BTreeSet<NodeId>,
     /// Brokers with a slower disk than the others. Only the controller knows them.
-    pub slow_disks: SortedSet<NodeId>,
+    pub slow_disks: BTreeSet<NodeId>,
 }
 
 /// All brokers. Reads every partition: frequent callers count with [`held`] once and call
@@ -38,8 +40,8 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
 }
 
 /// Open segments per broker. Reads every partition.
-pub fn held(metadata: &Metadata) -> SortedMap<NodeId, u32> {
-    let mut held: SortedMap<NodeId, u32> = SortedMap::new();
+pub fn held(metadata: &Metadata) -> BTreeMap<NodeId, u32> {
+    let mut held: BTreeMap<NodeId, u32> = BTreeMap::new();
     for (_, partition) in metadata.partitions() {
         for member in partition.open().replicas.iter() {
             *held.entry(member.node).or_default() += 1;
@@ -51,11 +53,11 @@ pub fn held(metadata: &Metadata) -> SortedMap<NodeId, u32> {
 /// All brokers, with the given numbers of open segments.
 pub fn nodes_holding(
     metadata: &Metadata,
-    held: &SortedMap<NodeId, u32>,
+    held: &BTreeMap<NodeId, u32>,
     heard: &NodeReports,
     now: TimestampMs,
 ) -> Nodes {
-    let leases: SortedMap<Leader, u32> = metadata.leases().collect();
+    let leases: BTreeMap<Leader, u32> = metadata.leases().collect();
     let node = |(id, node): (&NodeId, &std::sync::Arc<walrus_metadata::Node>)| {
         let leader = Leader { node: *id, broker_epoch: node.broker_epoch };
         Node {
@@ -135,9 +137,9 @@ pub fn open_segment(open: &Open) -> OpenSegment {
 #[cfg(test)]
 mod tests {
     use walrus_metadata::{Command, NodeChange, SetNodeState};
+    use walrus_testing::metadata as fake;
 
     use super::*;
-    use walrus_testing::metadata as fake;
 
     #[test]
     fn a_node_is_seen_with_its_standing_its_loads_and_its_silence() {
@@ -146,10 +148,10 @@ mod tests {
         fake::apply(&mut metadata, &Command::SetNodeState(drain));
         fake::apply(&mut metadata, &fake::fence(3, 1));
         let heard = NodeReports {
-            silent: SortedMap::from([(NodeId(3), 700)]),
-            unreachable: SortedMap::from([(NodeId(1), vec![NodeId(3)])]),
-            full_disks: SortedSet::from([NodeId(2)]),
-            slow_disks: SortedSet::from([NodeId(1)]),
+            silent: BTreeMap::from([(NodeId(3), 700)]),
+            unreachable: BTreeMap::from([(NodeId(1), vec![NodeId(3)])]),
+            full_disks: BTreeSet::from([NodeId(2)]),
+            slow_disks: BTreeSet::from([NodeId(1)]),
         };
         let nodes = nodes(&metadata, &heard, fake::NOW);
         let seen: Vec<_> = nodes

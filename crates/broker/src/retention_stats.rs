@@ -5,7 +5,7 @@ use std::{collections::VecDeque, sync::Arc};
 use parking_lot::Mutex;
 use walrus_admin::gc::{DUE_MAX, DueSegment, NEXT_MAX, NextSegment, RetentionLook};
 use walrus_controller::retention;
-use walrus_types::{TopicPartition, UptimeMs, sorted};
+use walrus_types::{TopicPartition, UptimeMs};
 
 /// Retention checks over which the deletion rate is computed: ten minutes by default.
 const SAMPLES_MAX: usize = 60;
@@ -97,7 +97,7 @@ impl RetentionPass {
 
     fn keep_soonest(&mut self) {
         let last = |lacking: Option<u64>| lacking.unwrap_or(u64::MAX);
-        sorted::sort_by_key(&mut self.0.next, |one| {
+        self.0.next.sort_by_key(|one| {
             let at = one.at_ms.map_or(i64::MAX, |at| at.0);
             (at, last(one.lacking_bytes), last(one.lacking_segments))
         });
@@ -105,7 +105,7 @@ impl RetentionPass {
     }
 
     fn keep_largest(&mut self) {
-        sorted::sort_by_key(&mut self.0.due, |one| std::cmp::Reverse(one.bytes));
+        self.0.due.sort_by_key(|one| std::cmp::Reverse(one.bytes));
         self.0.due.truncate(DUE_MAX);
     }
 

@@ -1,16 +1,18 @@
 //! What the scrubber of this broker has checked, and the damage that it could not heal.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use parking_lot::Mutex;
 use walrus_admin::scrub::{DAMAGED_LISTED_MAX, DamagedSegment, ScrubView};
-use walrus_types::{SegmentId, SortedMap, SortedSet};
+use walrus_types::SegmentId;
 
 /// Further damaged segments are logged, and found again in the next period.
 const DAMAGED_MAX: usize = 1024;
 
 #[derive(Debug, Default)]
 pub struct Scrubs {
-    found: Mutex<(ScrubView, SortedMap<SegmentId, DamagedSegment>)>,
-    suspects: Mutex<SortedSet<SegmentId>>,
+    found: Mutex<(ScrubView, BTreeMap<SegmentId, DamagedSegment>)>,
+    suspects: Mutex<BTreeSet<SegmentId>>,
 }
 
 impl Scrubs {
@@ -34,7 +36,7 @@ impl Scrubs {
         }
     }
 
-    pub fn take_suspects(&self) -> SortedSet<SegmentId> {
+    pub fn take_suspects(&self) -> BTreeSet<SegmentId> {
         std::mem::take(&mut self.suspects.lock())
     }
 

@@ -5,6 +5,7 @@
 
 use std::{
     any::Any,
+    collections::BTreeMap,
     marker::PhantomData,
     pin::Pin,
     sync::{
@@ -21,7 +22,6 @@ use tokio::{
     sync::watch,
     task::{AbortHandle, JoinError, JoinHandle, JoinSet},
 };
-use walrus_types::SortedMap;
 
 /// An aborted task ends at its next await, which all of them reach soon.
 const BROKEN_OFF_MAX: Duration = Duration::from_secs(2);
@@ -67,7 +67,7 @@ pub struct Tasks(Arc<Scope>);
 #[derive(Debug)]
 struct Scope {
     next: AtomicU64,
-    running: Mutex<SortedMap<u64, Running>>,
+    running: Mutex<BTreeMap<u64, Running>>,
     /// Running tasks; [`Tasks::stop`] waits for zero.
     count: watch::Sender<usize>,
     stopping: watch::Sender<bool>,

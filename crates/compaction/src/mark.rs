@@ -4,15 +4,13 @@
 //! two keys of which one would delete the other.
 
 use std::{
+    collections::BTreeMap,
     hash::{BuildHasher as _, Hasher as _, RandomState},
     ops::Range,
 };
 
 use walrus_types::{
-    Offset, ProducerId, SortedMap,
-    batch::{self, BatchHeader},
-    limits::INFLATED_BYTES_MAX,
-    planted,
+    Offset, ProducerId, batch, batch::BatchHeader, limits::INFLATED_BYTES_MAX, planted,
 };
 use walrus_wire::records::Records;
 
@@ -59,7 +57,7 @@ pub struct Marking {
     sorter: Sorter,
     segments: Vec<Counted>,
     /// The aborted transactions of the current segment: the marker by producer and first offset.
-    aborted: SortedMap<(ProducerId, Offset), Offset>,
+    aborted: BTreeMap<(ProducerId, Offset), Offset>,
 }
 
 impl Marking {
@@ -73,7 +71,7 @@ impl Marking {
             hashers: [RandomState::new(), RandomState::new()],
             sorter: Sorter::new(memory_bytes, new_scratch),
             segments: Vec::new(),
-            aborted: SortedMap::new(),
+            aborted: BTreeMap::new(),
         }
     }
 
@@ -115,7 +113,7 @@ impl Marking {
 
     fn is_aborted(&self, header: &BatchHeader) -> bool {
         let (producer, at) = (header.producer_id, header.base_offset);
-        let latest = self.aborted.range((producer, Offset::ZERO)..=(producer, at)).next_back();
+        let latest = self.aborted.range((producer, Offset(i64::MIN))..=(producer, at)).next_back();
         header.is_transactional()
             && latest.is_some_and(|(_, marker)| at < *marker)
             && !planted::is("aborted-record-kept")

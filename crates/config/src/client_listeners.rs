@@ -5,10 +5,9 @@
 //! one. The flags `--client-host`, `--client-port` and `--client-advertise` define the listener
 //! [`CLIENT`].
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{collections::BTreeMap, fmt, path::Path, sync::Arc};
 
 use serde_json::Value;
-use walrus_types::SortedMap;
 
 use super::{
     HostPort, Login, Logins, NotAnAddress, Problem, Source, Tls,
@@ -199,7 +198,7 @@ pub(super) fn of_file(
         given: None,
         why,
     };
-    let (mut entries, mut problems) = (SortedMap::<String, Entry>::new(), Vec::new());
+    let (mut entries, mut problems) = (BTreeMap::<String, Entry>::new(), Vec::new());
     for YamlValue { key, value, line } in leaves {
         let (name, field) = key.rsplit_once('.').unwrap_or((&key, ""));
         let entry = entries.entry(name.to_owned()).or_default();

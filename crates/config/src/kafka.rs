@@ -87,7 +87,7 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::SortedSet;
+    use std::collections::BTreeSet;
 
     use super::*;
     use crate::Flags;
@@ -103,7 +103,7 @@ mod tests {
             node_id: Some("n4".into()),
             ..Flags::default()
         };
-        let config = Config::load(&flags, &walrus_types::SortedMap::new()).unwrap();
+        let config = Config::load(&flags, &std::collections::BTreeMap::new()).unwrap();
         for (name, value, default, from_flag) in [
             ("node.id", Some("4"), Some("1"), true),
             ("num.partitions", Some("1"), Some("1"), false),
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn each_key_flag_variable_and_kafka_name_belongs_to_one_setting() {
         let config = Config::default();
-        let (mut keys, mut names) = (SortedSet::new(), SortedSet::new());
+        let (mut keys, mut names) = (BTreeSet::new(), BTreeSet::new());
         for listed in config.listed() {
             assert!(keys.insert(listed.key), "{} twice", listed.key);
             for name in [listed.flag, listed.env].into_iter().flatten() {

@@ -1,12 +1,12 @@
 //! Settings that change while the node runs: SIGHUP reloads them.
 
 use std::{
+    collections::BTreeMap,
     sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
 use serde_json::Value;
-use walrus_types::SortedMap;
 
 use super::{ClientConfig, Config, NodeConfig, load::Listed};
 
@@ -66,7 +66,7 @@ impl Live {
 
 /// The settings that a running node uses.
 #[derive(Debug)]
-pub struct CurrentSettings(SortedMap<&'static str, Value>);
+pub struct CurrentSettings(BTreeMap<&'static str, Value>);
 
 /// What a reload of the settings changes, each as `key: old -> new`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -88,7 +88,7 @@ impl CurrentSettings {
         self.compare(&values(&read.listed()))
     }
 
-    fn compare(&mut self, read: &SortedMap<&'static str, Value>) -> Changes {
+    fn compare(&mut self, read: &BTreeMap<&'static str, Value>) -> Changes {
         let mut changes = Changes::default();
         for (key, new) in read {
             let Some(old) = self.0.get_mut(key).filter(|old| *old != new) else { continue };
@@ -104,7 +104,7 @@ impl CurrentSettings {
     }
 }
 
-fn values(listed: &[Listed]) -> SortedMap<&'static str, Value> {
+fn values(listed: &[Listed]) -> BTreeMap<&'static str, Value> {
     listed.iter().map(|one| (one.key, one.value.clone())).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Loads the configuration: defaults, then the file, then environment variables, then flags.
 
 use std::{
+    collections::BTreeMap,
     ffi::{OsStr, OsString},
     path::Path,
     sync::Arc,
@@ -8,7 +9,6 @@ use std::{
 
 use serde_json::Value;
 use walrus_admin::settings;
-use walrus_types::SortedMap;
 
 use super::{
     AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
@@ -69,7 +69,7 @@ pub struct Config {
     pub warnings: Vec<String>,
     /// Values that SIGHUP changes; clones share them.
     pub live: Arc<Live>,
-    sources: SortedMap<&'static str, Source>,
+    sources: BTreeMap<&'static str, Source>,
     given: Arc<LoadInputs>,
 }
 
@@ -78,7 +78,7 @@ pub struct Config {
 struct LoadInputs {
     flags: Flags,
     /// Only variables that belong to a setting.
-    env: SortedMap<OsString, OsString>,
+    env: BTreeMap<OsString, OsString>,
 }
 
 /// One setting with its description and value, for every kind of output.
@@ -124,7 +124,7 @@ impl Config {
     /// # Errors
     /// All invalid settings with their places. The process then exits with
     /// [`ConfigError::exit_code`].
-    pub fn load(flags: &Flags, env: &SortedMap<OsString, OsString>) -> Result<Self, ConfigError> {
+    pub fn load(flags: &Flags, env: &BTreeMap<OsString, OsString>) -> Result<Self, ConfigError> {
         let mut config = Self::default();
         let mut problems = Vec::new();
         if let Some(path) = &flags.config {

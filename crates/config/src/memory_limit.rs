@@ -106,7 +106,7 @@ impl Config {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::SortedMap;
+    use std::collections::BTreeMap;
 
     use super::{super::Flags, *};
 
@@ -115,7 +115,7 @@ mod tests {
         let path = folder.path().join("w.yaml");
         fs::write(&path, file).unwrap();
         let flags = Flags { config: Some(path), ..Flags::default() };
-        let mut config = Config::load(&flags, &SortedMap::new()).unwrap();
+        let mut config = Config::load(&flags, &BTreeMap::new()).unwrap();
         config.fit(Some(limit * MIB));
         config.check().unwrap();
         config

@@ -3,7 +3,6 @@
 use std::{fmt, path::PathBuf, str::FromStr};
 
 use serde_json::Value;
-
 use walrus_security::PrincipalRules;
 
 use super::{
@@ -320,7 +319,7 @@ fn rights<'a>(
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::SortedMap;
+    use std::collections::BTreeMap;
 
     use super::*;
     use crate::{Config, Flags};
@@ -343,7 +342,7 @@ mod tests {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(file.path(), format!("security: {given}\n")).unwrap();
             let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-            let config = Config::load(&flags, &SortedMap::new()).unwrap();
+            let config = Config::load(&flags, &BTreeMap::new()).unwrap();
             assert_eq!((config.security.tls(), config.rules()), (tls, rules), "{given}");
         }
     }
@@ -362,7 +361,7 @@ mod tests {
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(file.path(), given).unwrap();
             let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-            let why = Config::load(&flags, &SortedMap::new()).err().map(|why| why.to_string());
+            let why = Config::load(&flags, &BTreeMap::new()).err().map(|why| why.to_string());
             assert_eq!(why.is_some(), expected.is_some(), "{given}: {why:?}");
             assert!(why.unwrap_or_default().contains(expected.unwrap_or("")), "{given}");
         }

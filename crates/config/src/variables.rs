@@ -1,9 +1,11 @@
 //! Settings from environment variables, and warnings about unknown `WALRUS_` variables.
 
-use std::ffi::{OsStr, OsString};
+use std::{
+    collections::BTreeMap,
+    ffi::{OsStr, OsString},
+};
 
 use walrus_admin::settings;
-use walrus_types::SortedMap;
 
 use super::{Config, Problem, Source};
 
@@ -22,12 +24,12 @@ impl Config {
     /// Stores the settings of `env`, and warns about unknown variables.
     pub(super) fn put_env(
         &mut self,
-        env: &SortedMap<OsString, OsString>,
+        env: &BTreeMap<OsString, OsString>,
         problems: &mut Vec<Problem>,
     ) {
         let named =
             self.settings().into_iter().filter_map(|setting| Some((setting.env?, setting.key)));
-        let named: SortedMap<&'static str, &'static str> = named.collect();
+        let named: BTreeMap<&'static str, &'static str> = named.collect();
         for (&name, &key) in &named {
             let Some(given) = env.get(OsStr::new(name)) else { continue };
             let source = Source::Env(name);

@@ -4,12 +4,11 @@
 //! deserializer that fails at the wanted key: the error has the position. This works for every YAML
 //! style, and is fast enough for a file of a few dozen keys.
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{collections::BTreeSet, fmt, path::Path, sync::Arc};
 
 use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, Visitor};
 use serde_yaml::Value;
 use walrus_admin::settings;
-use walrus_types::SortedSet;
 
 use super::{ConfigError, Source, client_listeners::LISTENERS};
 
@@ -47,7 +46,7 @@ pub(super) fn leaves(path: &Arc<Path>, text: &str) -> Result<Vec<YamlValue>, Con
             ));
         }
     };
-    let (mut leaves, mut seen) = (Vec::new(), SortedSet::new());
+    let (mut leaves, mut seen) = (Vec::new(), BTreeSet::new());
     for (section, value) in sections {
         let section = name(section);
         let entries: Vec<(Vec<String>, &Value)> = match value {

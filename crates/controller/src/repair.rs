@@ -16,8 +16,10 @@
 //! share of disks and network. `walrus-background` has the copies made, and the metadata checks
 //! each change of a replica set.
 
+use std::collections::BTreeMap;
+
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::{NodeId, SegmentId, SortedMap, sorted};
+use walrus_types::{NodeId, SegmentId};
 
 use crate::placement::{Availability, Node, Nodes};
 
@@ -174,21 +176,16 @@ struct Failed {
 #[derive(Debug)]
 pub struct Repairs {
     limits: Limits,
-    making: SortedMap<SegmentId, Making>,
+    making: BTreeMap<SegmentId, Making>,
     /// When a node's previous copies are finished at its average rate.
-    paid_at: SortedMap<NodeId, UptimeMs>,
-    failed: SortedMap<SegmentId, Failed>,
+    paid_at: BTreeMap<NodeId, UptimeMs>,
+    failed: BTreeMap<SegmentId, Failed>,
 }
 
 impl Repairs {
     #[must_use]
     pub const fn new(limits: Limits) -> Self {
-        Self {
-            limits,
-            making: SortedMap::new(),
-            paid_at: SortedMap::new(),
-            failed: SortedMap::new(),
-        }
+        Self { limits, making: BTreeMap::new(), paid_at: BTreeMap::new(), failed: BTreeMap::new() }
     }
 
     /// Number of copies in progress.
@@ -220,7 +217,7 @@ impl Repairs {
                 (left, !short.is_internal, short.segment, short)
             })
             .collect();
-        sorted::sort_by_key(&mut order, |(left, other, segment, _)| (*left, *other, *segment));
+        order.sort_by_key(|(left, other, segment, _)| (*left, *other, *segment));
         let mut wanted = Vec::new();
         for (_, _, _, short) in order {
             if !self.has_room(nodes, now) {
@@ -278,7 +275,7 @@ impl Repairs {
         let to = ReplicaId { node: target.id, storage: target.storage };
         let mut sources: Vec<ReplicaId> =
             short.replicas.iter().filter(|replica| can_give(nodes, **replica)).copied().collect();
-        sorted::sort_by_key(&mut sources, |source| {
+        sources.sort_by_key(|source| {
             let paid_at = self.paid_at.get(&source.node).copied().unwrap_or(UptimeMs(0));
             (!has_room(source.node), !nodes.linked(source.node, to.node), paid_at)
         });

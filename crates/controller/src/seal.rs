@@ -33,20 +33,18 @@
 mod effects;
 mod segment;
 
-use std::cmp::Reverse;
-
-use walrus_replication::{Held, UptimeMs, Writer};
-use walrus_types::{
-    NodeId, Offset, SegmentId, SortedMap, SortedSet, limits::CHANGES_PER_COMMAND_MAX, sorted,
-    sorted::Entry,
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
 };
 
 pub use effects::{
     Blocked, Effect, Outcome, Problem, Report, SealDecision, UnsafePlan, UnsafeRefusal,
     UnsealedSegment,
 };
-
 use segment::SegmentSeal;
+use walrus_replication::{Held, UptimeMs, Writer};
+use walrus_types::{NodeId, Offset, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 
 /// If fewer than `w` replicas are reachable for this time, the seal continues with those.
 pub const NARROW_AFTER_MS: u64 = 500;
@@ -79,10 +77,10 @@ pub const BLOCKED_AFTER_MS: u64 = 2_000;
 #[derive(Debug, Clone)]
 pub struct ForcedSeal {
     fenced: Writer,
-    segments: SortedMap<SegmentId, SegmentSeal>,
+    segments: BTreeMap<SegmentId, SegmentSeal>,
     /// Busiest first. May still contain finished ones.
     order: Vec<SegmentId>,
-    asked: SortedMap<NodeId, Asked>,
+    asked: BTreeMap<NodeId, Asked>,
     is_done: bool,
 }
 
@@ -106,9 +104,9 @@ impl ForcedSeal {
     ) -> (Self, Vec<Effect>) {
         let mut seal = Self {
             fenced,
-            segments: SortedMap::new(),
+            segments: BTreeMap::new(),
             order: Vec::new(),
-            asked: SortedMap::new(),
+            asked: BTreeMap::new(),
             is_done: false,
         };
         let effects = seal.add(unsealed_segments, now);
@@ -121,7 +119,7 @@ impl ForcedSeal {
     /// # Panics
     /// As [`ForcedSeal::begin`].
     pub fn add(&mut self, unsealed_segments: Vec<UnsealedSegment>, now: UptimeMs) -> Vec<Effect> {
-        let mut nodes = SortedSet::new();
+        let mut nodes = BTreeSet::new();
         for unsealed in unsealed_segments {
             if let Entry::Vacant(place) = self.segments.entry(unsealed.id) {
                 nodes.extend(unsealed.replicas.iter().map(|replica| replica.node));
@@ -130,7 +128,7 @@ impl ForcedSeal {
         }
         let segments = &self.segments;
         self.order = segments.keys().copied().collect();
-        sorted::sort_by_key(&mut self.order, |id| (Reverse(segments[id].unsealed().hotness), *id));
+        self.order.sort_by_key(|id| (Reverse(segments[id].unsealed().hotness), *id));
         self.is_done = false;
         let mut effects = self.ask(&nodes, now);
         self.finish(&mut effects);
@@ -181,7 +179,7 @@ impl ForcedSeal {
         if let Some(segment) = self.segments.get_mut(&id) {
             segment.copied(to, result, now);
         }
-        self.step(Some(&SortedSet::from([id])), now)
+        self.step(Some(&BTreeSet::from([id])), now)
     }
 
     /// The result of a proposal. Every segment of it must be reported eventually. Segments that the
@@ -203,7 +201,7 @@ impl ForcedSeal {
     /// `node` is reachable again and gets its request at once.
     pub fn reached(&mut self, node: NodeId, now: UptimeMs) -> Vec<Effect> {
         self.asked.remove(&node);
-        self.ask(&SortedSet::from([node]), now)
+        self.ask(&BTreeSet::from([node]), now)
     }
 
     /// Repeats what is due.
@@ -253,11 +251,11 @@ impl ForcedSeal {
         if let Some(segment) = self.segments.get_mut(&id) {
             segment.go_on_by_hand();
         }
-        Ok(self.step(Some(&SortedSet::from([id])), now))
+        Ok(self.step(Some(&BTreeSet::from([id])), now))
     }
 
     /// Advances all segments, or those in `only`, as far as possible.
-    fn step(&mut self, only: Option<&SortedSet<SegmentId>>, now: UptimeMs) -> Vec<Effect> {
+    fn step(&mut self, only: Option<&BTreeSet<SegmentId>>, now: UptimeMs) -> Vec<Effect> {
         let (mut effects, mut ready) = (Vec::new(), Vec::new());
         for id in self.order.iter().filter(|id| only.is_none_or(|only| only.contains(id))) {
             if let Some(segment) = self.segments.get_mut(id) {
@@ -272,7 +270,7 @@ impl ForcedSeal {
     }
 
     /// Sends fence requests to `nodes` for the segments that need their reports.
-    fn ask(&mut self, nodes: &SortedSet<NodeId>, now: UptimeMs) -> Vec<Effect> {
+    fn ask(&mut self, nodes: &BTreeSet<NodeId>, now: UptimeMs) -> Vec<Effect> {
         let mut effects = Vec::new();
         for &node in nodes {
             let waiting = |id: &&SegmentId| {

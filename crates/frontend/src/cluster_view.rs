@@ -1,7 +1,7 @@
 //! The cluster as Kafka clients see it: brokers, their addresses, and the controller.
 
 use walrus_metadata::{Address, Metadata, Node, NodeState};
-use walrus_types::{BrokerEpoch, NodeId, StorageId, sorted};
+use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
 /// The address of a broker for one client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub fn endpoints(
         })
         .collect();
     all.push(own);
-    sorted::sort_by_key(&mut all, |endpoint| endpoint.id);
+    all.sort_by_key(|endpoint| endpoint.id);
     all
 }
 

@@ -15,16 +15,18 @@
 //! A producer that requests metadata on a connection without records repeats it on another one. A
 //! consumer that starts after the deletion looks like a producer, and creates the topic.
 
+use std::collections::BTreeMap;
+
 use parking_lot::Mutex;
 use tracing::info;
-use walrus_types::{SortedMap, UptimeMs};
+use walrus_types::UptimeMs;
 
 /// Most deletions that are remembered. Further ones replace the oldest.
 const NAMES_MAX: usize = 10_000;
 
 /// The times at which topics were deleted, since the start of this node.
 #[derive(Debug, Default)]
-pub struct DeletedTopics(Mutex<SortedMap<String, Deletion>>);
+pub struct DeletedTopics(Mutex<BTreeMap<String, Deletion>>);
 
 #[derive(Debug, Clone, Copy)]
 struct Deletion {

@@ -1,7 +1,9 @@
 //! Logs what repeats once a minute, and counts the rest.
 
+use std::collections::BTreeMap;
+
 use parking_lot::Mutex;
-use walrus_types::{SortedMap, UptimeMs};
+use walrus_types::UptimeMs;
 
 /// The time between two log lines about the same thing.
 const AGAIN_MS: u64 = 60_000;
@@ -10,7 +12,7 @@ const REMEMBERED_MAX: usize = 1_000;
 
 /// When something was logged last, and how often it has happened since.
 #[derive(Debug, Default)]
-pub struct LogLimit(Mutex<SortedMap<String, (UptimeMs, u64)>>);
+pub struct LogLimit(Mutex<BTreeMap<String, (UptimeMs, u64)>>);
 
 impl LogLimit {
     /// Counts `what`. Returns how often it happened since it was logged last, including now, if it

@@ -2,18 +2,20 @@
 //!
 //! A node publishes its listeners a moment after it registered. So the warning waits for a while.
 
+use std::collections::BTreeMap;
+
 use parking_lot::Mutex;
 use tracing::warn;
-use walrus_types::{BrokerEpoch, NodeId, SortedMap, UptimeMs};
+use walrus_types::{BrokerEpoch, NodeId, UptimeMs};
 
 /// How long a node may lack a listener before the warning.
 const GRACE_MS: u64 = 5_000;
 
 /// Nodes without a listener, by the name of the listener.
 #[derive(Debug, Default)]
-pub struct MissingListeners(Mutex<SortedMap<String, Nodes>>);
+pub struct MissingListeners(Mutex<BTreeMap<String, Nodes>>);
 
-type Nodes = SortedMap<(NodeId, BrokerEpoch), MissingSince>;
+type Nodes = BTreeMap<(NodeId, BrokerEpoch), MissingSince>;
 
 #[derive(Debug, Clone, Copy)]
 struct MissingSince {

@@ -43,12 +43,13 @@ impl ProducerIds {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
+    use std::{
+        collections::BTreeSet,
+        sync::{
+            Arc,
+            atomic::{AtomicI64, Ordering},
+        },
     };
-
-    use walrus_types::SortedSet;
 
     use super::*;
 
@@ -71,7 +72,7 @@ mod tests {
                 })
             })
             .collect();
-        let mut given = SortedSet::new();
+        let mut given = BTreeSet::new();
         for request in requests {
             assert!(given.insert(request.await.unwrap()), "an id was given twice");
         }

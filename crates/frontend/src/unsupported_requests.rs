@@ -1,8 +1,9 @@
 //! Logs requests with an unsupported API key, once for each client software and key.
 
+use std::collections::BTreeSet;
+
 use parking_lot::Mutex;
 use tracing::warn;
-use walrus_types::SortedSet;
 
 use crate::net::client::Client;
 
@@ -12,7 +13,7 @@ const REMEMBERED_MAX: usize = 1_000;
 /// The unsupported requests that were logged.
 #[derive(Debug, Default)]
 pub struct UnsupportedRequests {
-    logged: Mutex<SortedSet<(String, i16, i16)>>,
+    logged: Mutex<BTreeSet<(String, i16, i16)>>,
 }
 
 impl UnsupportedRequests {

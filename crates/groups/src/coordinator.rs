@@ -5,8 +5,10 @@
 //! or when the outcome of an append cannot be known, it calls [`Coordinator::resign`] and loads a
 //! new coordinator from the log. And it calls [`Coordinator::tick`] at [`Coordinator::deadline`].
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_types::{
-    SortedMap, SortedSet, UptimeMs,
+    UptimeMs,
     marker::{Marker, Producer},
 };
 
@@ -32,9 +34,9 @@ use crate::{
 pub struct Coordinator {
     limits: GroupLimits,
     topics: Box<dyn Topics>,
-    groups: SortedMap<String, Group>,
+    groups: BTreeMap<String, Group>,
     /// When to call [`Group::tick`] for each group: no later than its deadline.
-    timers: SortedSet<(UptimeMs, String)>,
+    timers: BTreeSet<(UptimeMs, String)>,
     in_flight: InFlight,
     offsets: usize,
     in_transactions: GroupsInTransactions,
@@ -43,13 +45,13 @@ pub struct Coordinator {
 impl Coordinator {
     pub(crate) fn restored(
         limits: GroupLimits,
-        (groups, in_transactions): (SortedMap<String, Group>, GroupsInTransactions),
+        (groups, in_transactions): (BTreeMap<String, Group>, GroupsInTransactions),
         at: At,
         out: &mut Vec<Effect>,
     ) -> Self {
         let offsets = groups.values().map(|group| group.offsets.len()).sum();
         let ids: Vec<String> = groups.keys().cloned().collect();
-        let (timers, in_flight) = (SortedSet::new(), InFlight::default());
+        let (timers, in_flight) = (BTreeSet::new(), InFlight::default());
         let mut coordinator = Self {
             limits,
             topics: Box::new(()),
@@ -466,7 +468,7 @@ impl Coordinator {
 
     /// The partitions for which an open transaction has an offset of the group.
     #[must_use]
-    pub fn unstable(&self, group: &str) -> SortedSet<(&str, i32)> {
+    pub fn unstable(&self, group: &str) -> BTreeSet<(&str, i32)> {
         let pending = self.groups.get(group).into_iter().flat_map(|group| group.offsets.pending());
         let all = pending.map(|(named, ..)| named).chain(self.in_flight.pending_of(group));
         all.map(|(topic, partition)| (topic.as_str(), *partition)).collect()

@@ -1,7 +1,9 @@
 //! What the caller has to do: append records, and send responses to clients.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use walrus_types::{SortedSet, TopicPartition};
+use walrus_types::TopicPartition;
 
 use crate::{
     errors::{GroupError, OffsetError},
@@ -69,7 +71,7 @@ pub struct Reconciled {
     /// When to send the next heartbeat.
     pub interval_ms: u32,
     /// The partitions that the member may read; `None` if it knows them.
-    pub assignment: Option<SortedSet<TopicPartition>>,
+    pub assignment: Option<BTreeSet<TopicPartition>>,
 }
 
 /// The member belongs to the next generation.

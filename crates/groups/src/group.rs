@@ -22,10 +22,10 @@ mod rebalance;
 mod replace;
 mod sync;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use walrus_types::{SortedMap, SortedSet, TimestampMs, UptimeMs};
+use walrus_types::{TimestampMs, UptimeMs};
 
 use crate::{
     consumer::Consumers,
@@ -90,14 +90,14 @@ pub(crate) struct Group {
     pub(crate) generation: i32,
     pub(crate) protocol: Option<String>,
     leader: Option<String>,
-    pub(crate) members: SortedMap<String, Member>,
+    pub(crate) members: BTreeMap<String, Member>,
     /// The member ids of static members, by instance id.
-    instances: SortedMap<String, String>,
+    instances: BTreeMap<String, String>,
     pending: VecDeque<PendingMember>,
     /// Members of this generation that have not sent a SyncGroup.
-    unsynced: SortedSet<String>,
+    unsynced: BTreeSet<String>,
     /// The topics to which the members are subscribed; `None` if their metadata cannot be read.
-    subscribed: Option<SortedSet<String>>,
+    subscribed: Option<BTreeSet<String>>,
     /// Set if the group uses the consumer protocol. Then it has no `members`.
     pub(crate) consumers: Option<Box<Consumers>>,
     pub(crate) offsets: Offsets,
@@ -119,10 +119,10 @@ impl Group {
             generation: 0,
             protocol: None,
             leader: None,
-            members: SortedMap::new(),
-            instances: SortedMap::new(),
+            members: BTreeMap::new(),
+            instances: BTreeMap::new(),
             pending: VecDeque::new(),
-            unsynced: SortedSet::new(),
+            unsynced: BTreeSet::new(),
             subscribed: None,
             consumers: None,
             offsets: Offsets::default(),
@@ -267,15 +267,15 @@ impl Group {
     }
 
     /// The topics to which the members of the generation are subscribed.
-    fn subscription(&self) -> Option<SortedSet<String>> {
+    fn subscription(&self) -> Option<BTreeSet<String>> {
         if self.members.is_empty() {
-            return Some(SortedSet::new());
+            return Some(BTreeSet::new());
         }
         let protocol = self.protocol.as_deref()?;
         if self.protocol_type.as_deref() != Some(CONSUMER) {
             return None;
         }
-        let mut all = SortedSet::new();
+        let mut all = BTreeSet::new();
         for member in self.members.values() {
             all.extend(subscription::topics(&member.metadata(protocol))?);
         }
@@ -286,7 +286,7 @@ impl Group {
     fn value(
         &self,
         wall: TimestampMs,
-        assignments: Option<&SortedMap<String, Bytes>>,
+        assignments: Option<&BTreeMap<String, Bytes>>,
     ) -> GroupValue {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         GroupValue {

@@ -4,11 +4,11 @@
 //! The log keeps the order of appends, so outcomes arrive in the order of the queue. A client that
 //! waits too long gets a timeout error, but its change stays in the queue.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use walrus_types::{
-    ProducerId, SortedMap, SortedSet, UptimeMs,
+    ProducerId, UptimeMs,
     marker::{Ending, Producer},
 };
 
@@ -27,13 +27,13 @@ use crate::{
 #[derive(Debug)]
 pub(crate) enum Change {
     /// The assignments of a generation take effect.
-    Assigned { value: GroupValue, assignments: SortedMap<String, Bytes> },
+    Assigned { value: GroupValue, assignments: BTreeMap<String, Bytes> },
     /// A static member gets a new member id within the same generation.
     Replaced(Box<Replacement>),
     /// The group has lost its last member, or has become a classic one. No client waits for this.
     Emptied { value: GroupValue },
     /// Members of a group with the consumer protocol have changed already. The response follows.
-    Consumers { response: Option<(Waiter, Answer)>, members: SortedSet<String> },
+    Consumers { response: Option<(Waiter, Answer)>, members: BTreeSet<String> },
     /// A transaction ends, in all groups.
     Ended { waiter: Option<Waiter>, producer: ProducerId, ending: Ending },
     /// Offsets are committed, or become part of a transaction.

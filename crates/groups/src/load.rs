@@ -1,6 +1,8 @@
 //! Builds a coordinator from the records of its partition.
 
-use walrus_types::{SortedMap, TimestampMs};
+use std::collections::BTreeMap;
+
+use walrus_types::TimestampMs;
 
 use crate::{
     consumer::Consumers,
@@ -16,7 +18,7 @@ use crate::{
 /// The state after the records that were read so far.
 #[derive(Debug, Default)]
 pub struct Loader {
-    groups: SortedMap<String, Loaded>,
+    groups: BTreeMap<String, Loaded>,
     in_transactions: GroupsInTransactions,
 }
 

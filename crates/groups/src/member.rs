@@ -1,7 +1,9 @@
 //! A member of a group.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use walrus_types::{SortedMap, UptimeMs};
+use walrus_types::UptimeMs;
 
 use crate::{
     effects::Waiter, limits::NEW_MEMBER_MS, protocol::Protocol, records::MemberValue,
@@ -109,7 +111,7 @@ impl Member {
     pub(crate) fn value(
         &self,
         protocol: &str,
-        assignments: Option<&SortedMap<String, Bytes>>,
+        assignments: Option<&BTreeMap<String, Bytes>>,
     ) -> MemberValue {
         let assignment = match assignments {
             Some(all) => all.get(&self.id).cloned().unwrap_or_default(),

@@ -1,7 +1,9 @@
 //! The committed offsets of a group, and those that wait for the end of a transaction.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_types::{
-    ProducerId, SortedMap, SortedSet, TimestampMs,
+    ProducerId, TimestampMs,
     marker::{Ending, Producer},
 };
 
@@ -28,7 +30,7 @@ pub type IsGone<'a> = &'a dyn Fn(&str, i32) -> bool;
 pub(crate) type NamedPartition = (String, i32);
 
 /// The groups for which each producer has offsets in its open transaction.
-pub(crate) type GroupsInTransactions = SortedMap<ProducerId, SortedSet<String>>;
+pub(crate) type GroupsInTransactions = BTreeMap<ProducerId, BTreeSet<String>>;
 
 /// The order of the log decides: a pending offset is dropped when a later one is committed.
 /// Records that only repeat the state, as those of a snapshot do, change nothing.
@@ -36,10 +38,10 @@ pub(crate) type GroupsInTransactions = SortedMap<ProducerId, SortedSet<String>>;
 /// Invariant: `count` is the number of committed offsets; no map has an empty entry.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
-    topics: SortedMap<String, SortedMap<i32, CommittedOffset>>,
+    topics: BTreeMap<String, BTreeMap<i32, CommittedOffset>>,
     count: usize,
     /// The offsets of open transactions, oldest first.
-    pending: SortedMap<NamedPartition, Vec<(Producer, CommittedOffset)>>,
+    pending: BTreeMap<NamedPartition, Vec<(Producer, CommittedOffset)>>,
 }
 
 impl Offsets {

@@ -1,7 +1,9 @@
 //! The requests of clients, as the coordinator uses them.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use walrus_types::{SortedSet, TimestampMs, TopicPartition, UptimeMs};
+use walrus_types::{TimestampMs, TopicPartition, UptimeMs};
 
 use crate::{
     assignor::Assignor,
@@ -132,16 +134,16 @@ pub struct Heartbeat {
     pub client_id: String,
     pub client_host: String,
     pub rebalance_timeout_ms: Option<i32>,
-    pub topics: Option<SortedSet<String>>,
+    pub topics: Option<BTreeSet<String>>,
     /// A valid regular expression; an empty one removes the last.
     pub pattern: Option<String>,
     pub assignor: Option<Assignor>,
     /// The partitions that the member reads.
-    pub has: Option<SortedSet<TopicPartition>>,
+    pub has: Option<BTreeSet<TopicPartition>>,
 }
 
 /// Finds the names of the topics that a regular expression matches.
-pub type Matching<'a> = &'a (dyn Fn(&str) -> SortedSet<String> + std::marker::Sync);
+pub type Matching<'a> = &'a (dyn Fn(&str) -> BTreeSet<String> + std::marker::Sync);
 
 impl Heartbeat {
     /// Checks what does not depend on the group.
@@ -158,7 +160,7 @@ impl Heartbeat {
             return Err(GroupError::TooLarge);
         }
         let is_sound = match self.epoch {
-            0 => self.is_full() && self.has.as_ref().is_some_and(SortedSet::is_empty),
+            0 => self.is_full() && self.has.as_ref().is_some_and(BTreeSet::is_empty),
             -2 => self.instance.is_some(),
             epoch => epoch >= -1,
         };

@@ -9,23 +9,23 @@
 //! Source: Kafka's `ConsumerProtocolSubscription` and `ConsumerProtocolAssignment`; all versions
 //! begin with these fields.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::{BufMut as _, Bytes};
-use walrus_types::{SortedSet, fields::put_text};
+use walrus_types::fields::put_text;
 
 /// The protocol type of consumers.
 pub(crate) const CONSUMER: &str = "consumer";
 
 /// The topics of a subscription; `None` if the bytes are not one. Uses no more memory than a small
 /// multiple of the bytes.
-pub(crate) fn topics(metadata: &[u8]) -> Option<SortedSet<String>> {
+pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
     topics_and_rest(metadata).map(|(topics, _)| topics)
 }
 
-fn topics_and_rest(metadata: &[u8]) -> Option<(SortedSet<String>, &[u8])> {
+fn topics_and_rest(metadata: &[u8]) -> Option<(BTreeSet<String>, &[u8])> {
     let (count, mut rest) = count(metadata)?;
-    let mut topics = SortedSet::new();
+    let mut topics = BTreeSet::new();
     for _ in 0..count {
         let (topic, after) = topic(rest)?;
         topics.insert(topic.to_owned());
@@ -46,7 +46,7 @@ pub(crate) fn owned(metadata: &[u8]) -> Vec<(Arc<str>, i32)> {
 
 /// A subscription of version 0, without user data.
 pub(crate) fn metadata<'a>(topics: impl Iterator<Item = &'a String>) -> Bytes {
-    let topics: SortedSet<&String> = topics.collect();
+    let topics: BTreeSet<&String> = topics.collect();
     encode(topics.len(), |out| topics.iter().for_each(|topic| put_text(out, topic)))
 }
 
@@ -115,14 +115,14 @@ mod tests {
     #[test]
     fn topics_are_read_and_what_is_no_subscription_is_none() {
         let two = b"\0\x01\0\0\0\x02\0\x01a\0\x02bcrest";
-        let expected = SortedSet::from(["a".to_owned(), "bc".to_owned()]);
+        let expected = BTreeSet::from(["a".to_owned(), "bc".to_owned()]);
         assert_eq!(topics(two), Some(expected));
         for cut in 0..two.len() - 4 {
             assert_eq!(topics(&two[..cut]), None, "cut at {cut}");
         }
         assert_eq!(topics(b"\xff\xff\0\0\0\0"), None, "a negative version");
         assert_eq!(topics(b"\0\0\x7f\xff\xff\xff"), None, "a count that nothing follows");
-        assert_eq!(topics(b"\0\0\0\0\0\0"), Some(SortedSet::new()));
+        assert_eq!(topics(b"\0\0\0\0\0\0"), Some(BTreeSet::new()));
     }
 
     #[test]

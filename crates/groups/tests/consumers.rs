@@ -6,14 +6,14 @@
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use walrus_groups::{
     Answer, AppendId, At, Coordinator, Effect, GroupError, GroupLimits, Heartbeat, Loader, Outcome,
     TopicShape, Topics, Waiter, records::Record,
 };
 use walrus_testing::seeds::{self, Reached};
-use walrus_types::{SortedSet, TimestampMs, TopicId, TopicPartition, UptimeMs, chance::Chance};
+use walrus_types::{TimestampMs, TopicId, TopicPartition, UptimeMs, chance::Chance};
 
 const PARTITIONS: usize = 12;
 
@@ -34,8 +34,8 @@ struct Member {
     id: u64,
     epoch: i32,
     /// An assignment that it has not carried out and acknowledged yet.
-    given: Option<SortedSet<TopicPartition>>,
-    reads: SortedSet<TopicPartition>,
+    given: Option<BTreeSet<TopicPartition>>,
+    reads: BTreeSet<TopicPartition>,
     waits_for: Option<Waiter>,
     /// Whether its last request has succeeded, so that the next one may leave out what is unchanged.
     is_known: bool,
@@ -103,7 +103,7 @@ impl World {
         self.carry_out(out);
         let read: Vec<_> = self.members.iter().flat_map(|member| &member.reads).collect();
         assert_eq!(
-            read.iter().collect::<SortedSet<_>>().len(),
+            read.iter().collect::<BTreeSet<_>>().len(),
             read.len(),
             "two members read one partition"
         );
@@ -115,7 +115,7 @@ impl World {
             return;
         }
         if member.is_leaving {
-            (member.epoch, member.given, member.reads) = (-1, None, SortedSet::new());
+            (member.epoch, member.given, member.reads) = (-1, None, BTreeSet::new());
         }
         let given = member.given.take_if(|_| self.chance.one_in(3));
         let has_changed = given.map(|given| member.reads = given).is_some();
@@ -130,7 +130,7 @@ impl World {
         };
         member.waits_for = Some(Waiter(self.now));
         self.coordinator.consumer_heartbeat(
-            (&request, &|_| SortedSet::new()),
+            (&request, &|_| BTreeSet::new()),
             Waiter(self.now),
             at(self.now),
             out,

@@ -4,14 +4,13 @@
 //! it. Every cluster writes to a folder of its own, and a restored one also reads those of the
 //! clusters before it. `docs/internals/bucket.md` has the rules.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
-    ClusterId, Epoch, NodeId, Offset, ProducerId, SegmentId, SortedMap, TimestampMs, TopicId,
-    TopicPartition,
+    ClusterId, Epoch, NodeId, Offset, ProducerId, SegmentId, TimestampMs, TopicId, TopicPartition,
 };
 
 use crate::{
@@ -112,7 +111,7 @@ pub struct Followed {
 pub struct Restore {
     pub bucket: Bucket,
     pub topics: Vec<AdoptedTopic>,
-    pub configs: SortedMap<String, String>,
+    pub configs: BTreeMap<String, String>,
     pub security: Security,
     pub quotas: Quotas,
     pub next_producer: ProducerId,

@@ -23,10 +23,9 @@
 //!    before that level is finalised. New fields of a snapshot follow its image, see `snapshot.rs`.
 //! 4. Do not change what is written at an older level, and keep a test with such bytes.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::SortedMap;
 
 use crate::encoding::DecodeError;
 
@@ -50,7 +49,7 @@ impl FeatureLevel {
     }
 
     /// The finalised level in the configs of a cluster.
-    pub(crate) fn of(configs: &SortedMap<String, String>) -> Self {
+    pub(crate) fn of(configs: &BTreeMap<String, String>) -> Self {
         let level = configs.get(CONFIG).and_then(|level| level.parse().ok());
         level.map_or(Self::FIRST, Self).max(Self::FIRST)
     }

@@ -44,8 +44,10 @@ impl Node {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use uuid::Uuid;
-    use walrus_types::{SortedMap, StorageId};
+    use walrus_types::StorageId;
 
     use super::*;
     use crate::node::{Addresses, Fences, NodeState};
@@ -65,7 +67,7 @@ mod tests {
             state: NodeState::Active,
             rack: None,
             addresses,
-            configs: SortedMap::from([(LISTENERS_CONFIG.to_owned(), text)]),
+            configs: BTreeMap::from([(LISTENERS_CONFIG.to_owned(), text)]),
             drains: false,
             fences: Fences::default(),
         };

@@ -1,12 +1,12 @@
 //! The state and its simple queries.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
-    ClusterId, Epoch, NodeId, OperationId, PartitionIndex, ProducerId, SortedMap, StorageId,
-    TopicId, TopicPartition, sorted,
+    ClusterId, Epoch, NodeId, OperationId, PartitionIndex, ProducerId, StorageId, TopicId,
+    TopicPartition,
 };
 
 use crate::{
@@ -43,7 +43,7 @@ pub struct Metadata {
     pub(crate) tombstones: Map<Arc<str>, Epoch>,
     /// The first leader epoch for a new topic whose name has no tombstone.
     pub(crate) epoch_floor: Epoch,
-    pub(crate) cluster_configs: Arc<SortedMap<String, String>>,
+    pub(crate) cluster_configs: Arc<BTreeMap<String, String>>,
     pub(crate) features: Features,
     /// Users, rules and tokens.
     pub(crate) security: Arc<Security>,
@@ -154,7 +154,7 @@ impl Metadata {
     }
 
     /// The configs that apply to all nodes.
-    pub fn cluster_configs(&self) -> &SortedMap<String, String> {
+    pub fn cluster_configs(&self) -> &BTreeMap<String, String> {
         &self.cluster_configs
     }
 
@@ -232,7 +232,7 @@ impl Metadata {
 
     /// Computes `leases` from the chains.
     pub(crate) fn count_leases(&self) -> Map<Leader, u32> {
-        let mut counted: SortedMap<Leader, u32> = SortedMap::new();
+        let mut counted: BTreeMap<Leader, u32> = BTreeMap::new();
         for (_, partition) in self.partitions() {
             *counted.entry(partition.open.leader).or_default() += 1;
         }
@@ -288,7 +288,7 @@ impl Metadata {
 
     fn verify_nodes(&self) -> Result<(), &'static str> {
         let mut storages: Vec<StorageId> = self.nodes.iter().map(|(_, n)| n.storage).collect();
-        sorted::sort(&mut storages);
+        storages.sort();
         if storages.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err("two nodes have the same storage");
         }

@@ -1,8 +1,9 @@
 //! What the metadata records about a node.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 pub use walrus_types::ReplicaId;
-use walrus_types::SortedMap;
 use walrus_types::{BrokerEpoch, NodeId, StorageId, TimestampMs};
 
 use crate::limits::{FENCE_FORGOTTEN_AFTER_MS, LEASES_WAIT_MS_MAX, LEASES_WAIT_MS_MIN};
@@ -62,7 +63,7 @@ pub struct Node {
     pub rack: Option<String>,
     pub addresses: Addresses,
     /// The configs that are set for this node.
-    pub configs: SortedMap<String, String>,
+    pub configs: BTreeMap<String, String>,
     /// An operator drains the node. This outlasts restarts: a fenced node comes back draining.
     pub drains: bool,
     pub fences: Fences,

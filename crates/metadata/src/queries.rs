@@ -8,9 +8,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{
-    NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition, sorted,
-};
+use walrus_types::{NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, TopicPartition};
 
 use crate::{
     bucket::Inherited,
@@ -91,7 +89,7 @@ impl Metadata {
             removing.extend(over.map(|replica| replica.node));
         }
         for list in [&mut adding, &mut removing] {
-            sorted::sort(list);
+            list.sort();
             list.dedup();
         }
         let Open { replicas, .. } = &partition.open;

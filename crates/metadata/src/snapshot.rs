@@ -14,14 +14,14 @@
 //! It stores each list of replicas once, because thousands of segments share the same one. A sealed
 //! segment takes about 30 bytes, and 16 more with its digest.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_quotas::Quotas;
 use walrus_security::Security;
 use walrus_types::{
-    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, SortedMap,
-    StorageId, TimestampMs, TopicId, TopicPartition, batch,
+    ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, StorageId,
+    TimestampMs, TopicId, TopicPartition, batch,
 };
 
 use crate::{
@@ -84,7 +84,7 @@ struct Image {
     next_producer: ProducerId,
     nodes: Vec<(NodeId, Node)>,
     spent: Vec<(StorageId, NodeId)>,
-    cluster_configs: SortedMap<String, String>,
+    cluster_configs: BTreeMap<String, String>,
     tombstones: Vec<(String, Epoch)>,
     replicas: Vec<Vec<ReplicaId>>,
     topics: Vec<TopicImage>,
@@ -97,7 +97,7 @@ struct TopicImage {
     name: String,
     replicas_target: u8,
     first_epoch: Epoch,
-    configs: SortedMap<String, String>,
+    configs: BTreeMap<String, String>,
     partitions: Vec<PartitionImage>,
 }
 
@@ -238,7 +238,7 @@ fn optional<T: DeserializeOwned + Default>(bytes: &[u8]) -> Result<(T, &[u8]), D
 #[derive(Default)]
 struct ReplicaTable {
     lists: Vec<Vec<ReplicaId>>,
-    numbers: SortedMap<Arc<[ReplicaId]>, u32>,
+    numbers: BTreeMap<Arc<[ReplicaId]>, u32>,
     /// The last list and its number: neighbouring segments mostly have the same one.
     last: Option<(Arc<[ReplicaId]>, u32)>,
 }

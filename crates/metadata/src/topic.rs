@@ -1,8 +1,8 @@
 //! A topic with its partitions and configs.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_types::{Epoch, PartitionIndex, SortedMap, TopicId};
+use walrus_types::{Epoch, PartitionIndex, TopicId};
 
 use crate::{map::Map, partition::Partition};
 
@@ -17,7 +17,7 @@ pub struct Topic {
     /// topics of the same name, because clients remember the greatest epoch of a partition by the
     /// topic's name.
     pub first_epoch: Epoch,
-    pub(crate) configs: Arc<SortedMap<String, String>>,
+    pub(crate) configs: Arc<BTreeMap<String, String>>,
     pub(crate) partitions: Map<PartitionIndex, Arc<Partition>>,
 }
 
@@ -32,7 +32,7 @@ impl Topic {
     }
 
     /// The configs that are set for this topic. Defaults are not included.
-    pub fn configs(&self) -> &SortedMap<String, String> {
+    pub fn configs(&self) -> &BTreeMap<String, String> {
         &self.configs
     }
 

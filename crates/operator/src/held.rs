@@ -2,9 +2,11 @@
 //!
 //! Ages are measured here, because producers choose the timestamps of their records.
 
+use std::collections::BTreeMap;
+
 use parking_lot::Mutex;
 use walrus_admin::transaction::{HANGING_MAX, HangingTransaction, TransactionsView};
-use walrus_types::{Offset, SortedMap, TopicPartition, UptimeMs, marker::Producer};
+use walrus_types::{Offset, TopicPartition, UptimeMs, marker::Producer};
 
 use crate::operator::Operator;
 
@@ -32,7 +34,7 @@ struct Entry {
 
 /// Has one entry at most for each partition that the node leads.
 #[derive(Debug, Default)]
-pub struct Held(Mutex<SortedMap<TopicPartition, Entry>>);
+pub struct Held(Mutex<BTreeMap<TopicPartition, Entry>>);
 
 /// Notes the oldest open transaction of each partition that this node leads and has loaded.
 pub fn look(operator: &Operator) {

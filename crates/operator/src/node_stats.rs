@@ -14,7 +14,7 @@ use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,
 };
-use walrus_types::{UptimeMs, sorted};
+use walrus_types::UptimeMs;
 
 pub use self::cache::{Cached, StatsCache};
 use crate::{held, operator::Operator};
@@ -96,7 +96,7 @@ fn busiest(operator: &Operator, now: UptimeMs) -> Vec<Busy> {
         Some((busy.per_second(), led.id().topic, busy))
     });
     let mut written: Vec<_> = written.collect();
-    sorted::sort_by(&mut written, |(one, ..), (other, ..)| other.total_cmp(one));
+    written.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
     written.truncate(BUSIEST_MAX);
     let metadata = operator.metadata();
     let named = written.into_iter().filter_map(|(_, topic, busy)| {

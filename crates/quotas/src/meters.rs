@@ -4,9 +4,9 @@
 //! until then. Time without use is saved up to a limit, so that a short burst does not wait. A
 //! debt has a limit too, so that a large burst does not stop a client for minutes.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use walrus_types::{SortedMap, UptimeMs};
+use walrus_types::UptimeMs;
 
 use crate::table::{Applied, Entity, Kind, Rate};
 
@@ -26,7 +26,7 @@ struct Meter {
 
 #[derive(Debug, Default)]
 pub struct Meters {
-    meters: SortedMap<(Kind, Entity), Meter>,
+    meters: BTreeMap<(Kind, Entity), Meter>,
     swept_at: UptimeMs,
 }
 

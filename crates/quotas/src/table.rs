@@ -1,9 +1,8 @@
 //! The quotas of a cluster, and which of them applies to a client.
 
-use std::{fmt, net::IpAddr};
+use std::{collections::BTreeMap, fmt, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::SortedMap;
 
 /// Users, client ids, addresses and pairs that have quotas.
 pub const ENTITIES_MAX: usize = 50_000;
@@ -213,7 +212,7 @@ pub struct Applied {
 
 /// All quotas of a cluster. Invariant: every entity has at least one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Quotas(SortedMap<Entity, SortedMap<Kind, Rate>>);
+pub struct Quotas(BTreeMap<Entity, BTreeMap<Kind, Rate>>);
 
 impl Quotas {
     /// # Errors
@@ -241,7 +240,7 @@ impl Quotas {
         self.0.is_empty()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&Entity, &SortedMap<Kind, Rate>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&Entity, &BTreeMap<Kind, Rate>)> {
         self.0.iter()
     }
 

@@ -1,8 +1,10 @@
 //! openraft's metrics as JSON, with its own names but with node ids instead of storage ids.
 
+use std::collections::BTreeMap;
+
 use openraft::RaftMetrics;
 use serde_json::{Map, Value};
-use walrus_types::{NodeId, SortedMap};
+use walrus_types::NodeId;
 
 use crate::types::TypeConfig;
 
@@ -15,7 +17,7 @@ pub(crate) fn to_json(metrics: &RaftMetrics<TypeConfig>) -> Value {
     }
 }
 
-fn translate(value: Value, names: &SortedMap<String, NodeId>) -> Value {
+fn translate(value: Value, names: &BTreeMap<String, NodeId>) -> Value {
     match value {
         Value::String(text) => match names.get(&text) {
             Some(node) => node.0.into(),

@@ -18,7 +18,6 @@ use std::{
 
 use bytes::Bytes;
 use walrus_storage::disk::Disk;
-use walrus_types::sorted;
 
 use crate::{
     file::{self, FileError, Kind},
@@ -76,7 +75,7 @@ impl Snapshots {
             name.strip_prefix(PREFIX).is_some_and(|rest| rest.bytes().all(|b| b.is_ascii_digit()))
         };
         let mut names: Vec<String> = names.filter(is_snapshot).collect();
-        sorted::sort(&mut names);
+        names.sort();
         Ok(names)
     }
 }

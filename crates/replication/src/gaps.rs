@@ -13,10 +13,9 @@
 //! So the broker refuses the following batches for the same reason until the producer sends the
 //! refused one again.
 
-use walrus_types::{
-    ProducerEpoch, ProducerId, Sequence, SortedMap, UptimeMs, batch::BatchHeader, planted,
-    sorted::Entry,
-};
+use std::collections::{BTreeMap, btree_map::Entry};
+
+use walrus_types::{ProducerEpoch, ProducerId, Sequence, UptimeMs, batch::BatchHeader, planted};
 
 use crate::{AppendFailure, Stored};
 
@@ -29,7 +28,7 @@ const REFUSED_MAX: usize = 10_000;
 /// Per partition and producer, the first refused batch that was not sent again yet.
 #[derive(Debug)]
 pub struct Gaps<K> {
-    refused: SortedMap<(K, ProducerId), Refused>,
+    refused: BTreeMap<(K, ProducerId), Refused>,
 }
 
 #[derive(Debug)]
@@ -42,7 +41,7 @@ struct Refused {
 
 impl<K> Default for Gaps<K> {
     fn default() -> Self {
-        Self { refused: SortedMap::new() }
+        Self { refused: BTreeMap::new() }
     }
 }
 

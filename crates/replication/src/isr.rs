@@ -15,10 +15,10 @@
 //! controller publishes nothing until all live leaders have reported; until then nodes show the
 //! lists of the previous controller.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{BrokerEpoch, Epoch, NodeId, SortedMap, TopicPartition, sorted};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, TopicPartition};
 
 use crate::roll::UptimeMs;
 
@@ -91,7 +91,7 @@ impl OwnOutOfSync {
     /// Replaces the list after a check. The order of `behind` does not matter.
     pub fn update(&mut self, mut behind: Vec<OutOfSync>, now: UptimeMs) {
         self.looked_at = Some(now);
-        sorted::sort_by_key(&mut behind, |behind| (behind.partition, behind.epoch));
+        behind.sort_by_key(|behind| (behind.partition, behind.epoch));
         behind.truncate(OUT_OF_SYNC_MAX);
         if behind != self.list {
             self.list = behind;
@@ -123,7 +123,7 @@ struct Reported {
 /// The reports that a controller received, and the list that it publishes.
 #[derive(Debug, Clone)]
 pub struct Board {
-    reports: SortedMap<NodeId, Reported>,
+    reports: BTreeMap<NodeId, Reported>,
     edition: Edition,
     /// Whether the edition contains all reports.
     is_current: bool,
@@ -137,7 +137,7 @@ impl Board {
     pub const fn begin(term: u64, now: UptimeMs) -> Self {
         let next_at = UptimeMs(now.0.saturating_add(WHOLE_AFTER_MS));
         let edition = Edition { term, number: 0 };
-        Self { reports: SortedMap::new(), edition, is_current: false, next_at }
+        Self { reports: BTreeMap::new(), edition, is_current: false, next_at }
     }
 
     /// Adds the report of a node. Outdated reports, and those of an earlier broker epoch, are
@@ -188,7 +188,7 @@ impl Board {
 #[derive(Debug, Clone, Default)]
 pub struct Shown {
     edition: Edition,
-    behind: Arc<SortedMap<(TopicPartition, Epoch), Vec<NodeId>>>,
+    behind: Arc<BTreeMap<(TopicPartition, Epoch), Vec<NodeId>>>,
 }
 
 impl Shown {

@@ -12,8 +12,10 @@
 //! Only time counts in which the node waits for the connection after it has sent the refusal. A node
 //! that is slow, or that pauses for a quota, still has such batches in its socket.
 
+use std::collections::BTreeMap;
+
 use walrus_types::{
-    ProducerId, SortedMap, TimestampMs, UptimeMs,
+    ProducerId, TimestampMs, UptimeMs,
     batch::{BatchHeader, Codec, HEADER_BYTES, crc32c},
 };
 
@@ -64,7 +66,7 @@ fn first_record(records: &[u8]) -> &[u8] {
 /// The refusals of one connection that its producer may not have received, by partition.
 #[derive(Debug)]
 pub struct Pipeline<K> {
-    refused: SortedMap<K, Refused>,
+    refused: BTreeMap<K, Refused>,
     /// The last request whose response is sent.
     answered: u64,
 }
@@ -100,7 +102,7 @@ impl Listened {
 
 impl<K> Default for Pipeline<K> {
     fn default() -> Self {
-        Self { refused: SortedMap::new(), answered: 0 }
+        Self { refused: BTreeMap::new(), answered: 0 }
     }
 }
 

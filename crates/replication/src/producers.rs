@@ -14,13 +14,14 @@ mod format;
 mod transactions;
 mod window;
 
-use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, Sequence, SortedMap, TimestampMs, batch::BatchHeader,
-    limits::PRODUCERS_PER_PARTITION_MAX,
-};
+use std::collections::BTreeMap;
 
 pub use format::DecodeError;
 pub use transactions::{Aborted, LastMarker, OpenTransaction, Transactions};
+use walrus_types::{
+    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, batch::BatchHeader,
+    limits::PRODUCERS_PER_PARTITION_MAX,
+};
 pub use window::Remembered;
 use window::Window;
 
@@ -66,7 +67,7 @@ pub enum SequenceError {
 /// [`PRODUCERS_PER_PARTITION_MAX`] producers. Without producers it uses no heap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerTable {
-    producers: SortedMap<ProducerId, Window>,
+    producers: BTreeMap<ProducerId, Window>,
     transactions: Transactions,
     /// The log end: all batches below it were added.
     end: Offset,
@@ -86,7 +87,7 @@ impl ProducerTable {
     /// An empty table for a log of which everything before `end` is committed.
     #[must_use]
     pub const fn starting_at(end: Offset) -> Self {
-        let producers = SortedMap::new();
+        let producers = BTreeMap::new();
         let transactions = Transactions::none();
         Self { producers, transactions, end, high_watermark: end, clock: TimestampMs::NONE }
     }

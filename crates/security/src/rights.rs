@@ -4,9 +4,11 @@
 //! denial wins over a matching permission; without either, the request is denied, unless no rule of
 //! anybody protects the resource and the cluster is set to allow that.
 
-use std::{net::IpAddr, sync::Arc};
-
-use walrus_types::{SortedMap, SortedSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    sync::Arc,
+};
 
 use crate::rule::{ANYONE, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD};
 
@@ -40,21 +42,21 @@ pub struct Decision {
 /// The rules in an index. It is built once for each version of the rules, and never changes.
 #[derive(Debug, Default)]
 pub struct Rights {
-    super_users: SortedSet<String>,
+    super_users: BTreeSet<String>,
     allows_unprotected: bool,
-    rules: SortedMap<ResourceType, Index>,
+    rules: BTreeMap<ResourceType, Index>,
 }
 
 /// The rules for one name or prefix, by principal.
-type Entries = SortedMap<String, Vec<Entry>>;
+type Entries = BTreeMap<String, Vec<Entry>>;
 
 #[derive(Debug, Default)]
 struct Index {
-    literal: SortedMap<String, Entries>,
+    literal: BTreeMap<String, Entries>,
     wildcard: Entries,
-    prefixed: SortedMap<String, Entries>,
+    prefixed: BTreeMap<String, Entries>,
     /// The lengths of the prefixes: only these beginnings of a name can be in `prefixed`.
-    lengths: SortedSet<usize>,
+    lengths: BTreeSet<usize>,
 }
 
 #[derive(Debug)]
@@ -107,7 +109,7 @@ impl Rights {
         allows_unprotected: bool,
     ) -> Self {
         let super_users = super_users.into_iter().collect();
-        let mut rights = Self { super_users, allows_unprotected, rules: SortedMap::new() };
+        let mut rights = Self { super_users, allows_unprotected, rules: BTreeMap::new() };
         for rule in rules {
             let host = match rule.host.as_str() {
                 WILDCARD => None,

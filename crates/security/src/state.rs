@@ -1,9 +1,13 @@
 //! The users, rules and tokens of a cluster: a part of the metadata.
 
-use std::{fmt, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    net::IpAddr,
+};
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{SortedMap, SortedSet, TimestampMs};
+use walrus_types::TimestampMs;
 
 use crate::{
     limits::{NAME_BYTES_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
@@ -108,7 +112,7 @@ pub struct UnknownRole;
 /// with a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct User {
-    pub credentials: SortedMap<Mechanism, Credential>,
+    pub credentials: BTreeMap<Mechanism, Credential>,
     pub role: Option<Role>,
 }
 
@@ -184,21 +188,21 @@ pub enum Refusal {
 /// All users, rules and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Security {
-    users: SortedMap<String, User>,
-    rules: SortedSet<Rule>,
-    tokens: SortedMap<String, Token>,
+    users: BTreeMap<String, User>,
+    rules: BTreeSet<Rule>,
+    tokens: BTreeMap<String, Token>,
 }
 
 impl Security {
-    pub fn users(&self) -> &SortedMap<String, User> {
+    pub fn users(&self) -> &BTreeMap<String, User> {
         &self.users
     }
 
-    pub fn rules(&self) -> &SortedSet<Rule> {
+    pub fn rules(&self) -> &BTreeSet<Rule> {
         &self.rules
     }
 
-    pub fn tokens(&self) -> &SortedMap<String, Token> {
+    pub fn tokens(&self) -> &BTreeMap<String, Token> {
         &self.tokens
     }
 

@@ -3,15 +3,14 @@
 #![expect(clippy::print_stdout, reason = "seeds and the counts of events are printed")]
 
 use std::{
+    collections::BTreeMap,
     panic::catch_unwind,
     time::{Duration, Instant},
 };
 
-use walrus_types::SortedMap;
-
 /// How often each event of a simulation has happened.
 #[derive(Debug, Default)]
-pub struct Reached(SortedMap<&'static str, u64>);
+pub struct Reached(BTreeMap<&'static str, u64>);
 
 impl Reached {
     pub fn count(&mut self, event: &'static str) {

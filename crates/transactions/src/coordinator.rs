@@ -5,10 +5,10 @@
 //! appends and markers when they are committed. And it calls [`Coordinator::tick`] at
 //! [`Coordinator::deadline`].
 
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 
 use walrus_types::{
-    ProducerId, SortedMap, SortedSet, TimestampMs, UptimeMs,
+    ProducerId, TimestampMs, UptimeMs,
     marker::{Ending, Producer},
     planted,
 };
@@ -81,8 +81,8 @@ struct Entry {
 pub struct Coordinator {
     timeout_ms_max: u32,
     host: Host,
-    ids: SortedMap<String, Entry>,
-    deadlines: SortedSet<(UptimeMs, String)>,
+    ids: BTreeMap<String, Entry>,
+    deadlines: BTreeSet<(UptimeMs, String)>,
     next_append: u64,
     /// Appends that are not committed yet, with the markers that follow them.
     in_flight: VecDeque<(AppendId, Option<Markers>)>,
@@ -90,7 +90,7 @@ pub struct Coordinator {
 
 /// The state after the records that were read so far.
 #[derive(Debug, Default)]
-pub struct Loader(SortedMap<String, Transaction>);
+pub struct Loader(BTreeMap<String, Transaction>);
 
 impl Loader {
     /// Applies the next record of the log.
@@ -113,8 +113,8 @@ impl Loader {
         let mut coordinator = Coordinator {
             timeout_ms_max,
             host: Host { process, loaded_at: at.now },
-            ids: SortedMap::new(),
-            deadlines: SortedSet::new(),
+            ids: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
             next_append: 0,
             in_flight: VecDeque::new(),
         };

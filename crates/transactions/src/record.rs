@@ -12,8 +12,10 @@
 //! Versions 0 and 1 are read, 1 is written. A record without a value deletes the id. Source:
 //! `TransactionLogKey` and `TransactionLogValue`.
 
+use std::collections::BTreeSet;
+
 use walrus_types::{
-    ProducerEpoch, ProducerId, SortedSet, TimestampMs,
+    ProducerEpoch, ProducerId, TimestampMs,
     fields::{DecodeError, Reader, Writer, put_text},
     marker::Producer,
 };
@@ -102,7 +104,7 @@ fn decode_value(value: &[u8]) -> Result<Transaction, DecodeError> {
     let timeout_ms = u32::try_from(rest.i32()?).unwrap_or(0);
     let [state] = rest.fixed()?;
     let state = *State::ALL.get(usize::from(state)).ok_or(rest.cut())?;
-    let mut partitions = SortedSet::new();
+    let mut partitions = BTreeSet::new();
     rest.array(|rest| {
         let topic = rest.text()?;
         partitions.extend(rest.array(Reader::i32)?.into_iter().map(|index| (topic.clone(), index)));

@@ -2,8 +2,10 @@
 //!
 //! Each rule returns the next state and changes nothing, so a refusal leaves no trace.
 
+use std::collections::BTreeSet;
+
 use walrus_types::{
-    ProducerEpoch, ProducerId, SortedSet, TimestampMs,
+    ProducerEpoch, ProducerId, TimestampMs,
     marker::{Ending, Producer},
     planted,
 };
@@ -86,7 +88,7 @@ pub struct Transaction {
     pub next_id: Option<ProducerId>,
     pub timeout_ms: u32,
     pub state: State,
-    pub partitions: SortedSet<NamedPartition>,
+    pub partitions: BTreeSet<NamedPartition>,
     pub updated_at: TimestampMs,
     /// When the last transaction began. It rises with each one, so it is also its number.
     pub started_at: TimestampMs,
@@ -107,7 +109,7 @@ impl Transaction {
             next_id: None,
             timeout_ms,
             state: State::Empty,
-            partitions: SortedSet::new(),
+            partitions: BTreeSet::new(),
             updated_at: TimestampMs::NONE,
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,
@@ -255,7 +257,7 @@ impl Transaction {
             producer: self.next_producer(),
             next_id: None,
             state: State::Complete(ending),
-            partitions: SortedSet::new(),
+            partitions: BTreeSet::new(),
             ..*self
         }
     }

@@ -3,7 +3,7 @@
 //! Owns no I/O, no clock and no state. Where to read next: [`batch`] draws the one byte format that
 //! crosses all layers, [`limits`] names every bound, [`planted`] lists the bugs that tests plant,
 //! [`chance`] is their seeded random generator, [`time`] formats timestamps and recognises
-//! impossible ones, [`sorted`] has the ordered map and set, [`hash`] the hash of digests.
+//! impossible ones, [`hash`] the hash of digests.
 
 pub mod batch;
 pub mod chance;
@@ -15,7 +15,6 @@ pub mod marker;
 mod offset;
 pub mod planted;
 pub mod size;
-pub mod sorted;
 pub mod time;
 
 pub use ids::{
@@ -23,4 +22,3 @@ pub use ids::{
     RevisedEpoch, SegmentId, StorageId, TopicId, TopicPartition,
 };
 pub use offset::{Epoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, UptimeMs};
-pub use sorted::{SortedMap, SortedSet};

@@ -21,7 +21,6 @@ use rustix::{
     fs::{FallocateFlags, IFlags, fallocate, fdatasync, ioctl_getflags, ioctl_setflags, statvfs},
     io::{Errno, ReadWriteFlags, preadv2, pwritev2},
 };
-use walrus_types::sorted;
 
 use super::{
     ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, OpenMode,
@@ -71,7 +70,7 @@ impl Disk for RealDisk {
                 entries.push(DirEntry { name, is_dir });
             }
         }
-        sorted::sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
+        entries.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(entries)
     }
 

@@ -12,13 +12,14 @@
 mod writer;
 
 use std::{
+    collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SortedMap, chance::Chance, sorted};
+use walrus_types::chance::Chance;
 
 use self::writer::SimWriter;
 use super::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode, sim_file::SimFile};
@@ -54,11 +55,11 @@ struct State {
     writes: u64,
     bytes_written: u64,
     syncs: u64,
-    dirs: SortedMap<PathBuf, ()>,
+    dirs: BTreeMap<PathBuf, ()>,
     /// The files that the running system sees.
-    names: SortedMap<PathBuf, usize>,
+    names: BTreeMap<PathBuf, usize>,
     /// The files that certainly exist after a power cut.
-    names_durable: SortedMap<PathBuf, usize>,
+    names_durable: BTreeMap<PathBuf, usize>,
     /// Creations, renames and removals that were not synced, oldest first.
     changes: Vec<Change>,
     files: Vec<SimFile>,
@@ -81,7 +82,7 @@ impl Change {
         }
     }
 
-    fn apply(self, names: &mut SortedMap<PathBuf, usize>) {
+    fn apply(self, names: &mut BTreeMap<PathBuf, usize>) {
         match self {
             Self::Link(path, file) => drop(names.insert(path, file)),
             Self::Unlink(path) => drop(names.remove(&path)),
@@ -103,9 +104,9 @@ impl SimDisk {
             writes: 0,
             bytes_written: 0,
             syncs: 0,
-            dirs: SortedMap::new(),
-            names: SortedMap::new(),
-            names_durable: SortedMap::new(),
+            dirs: BTreeMap::new(),
+            names: BTreeMap::new(),
+            names_durable: BTreeMap::new(),
             changes: Vec::new(),
             files: Vec::new(),
         };
@@ -269,7 +270,7 @@ impl Disk for SimDisk {
             .map(|name| DirEntry { name, is_dir: false })
             .chain(dirs.map(|name| DirEntry { name, is_dir: true }))
             .collect();
-        sorted::sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
+        entries.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(entries)
     }
 

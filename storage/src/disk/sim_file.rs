@@ -2,9 +2,9 @@
 //!
 //! After a power cut a sector that was not flushed is old, new, or new up to some byte.
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
-use walrus_types::{SortedSet, chance::Chance};
+use walrus_types::chance::Chance;
 
 /// The unit that a power cut loses, keeps or tears.
 const SECTOR_BYTES: u64 = 512;
@@ -17,7 +17,7 @@ pub(super) struct SimFile {
     /// The flushed bytes.
     durable: Vec<u8>,
     /// Sectors that were written and not flushed.
-    unflushed: SortedSet<u64>,
+    unflushed: BTreeSet<u64>,
 }
 
 impl SimFile {
@@ -110,7 +110,7 @@ impl SimFile {
             let kept = range.start..range.start + written;
             found[kept.clone()].copy_from_slice(&self.bytes[kept]);
         }
-        Self { bytes: found.clone(), durable: found, unflushed: SortedSet::new() }
+        Self { bytes: found.clone(), durable: found, unflushed: BTreeSet::new() }
     }
 
     /// The range of a sector; the last one may be short.
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn a_sector_that_was_not_flushed_is_lost_kept_or_torn() {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for seed in 0..200 {
             for sector in cut(seed).chunks(512) {
                 let new = sector.iter().take_while(|byte| **byte == 2).count();

@@ -4,6 +4,7 @@
 //! changes take as much memory as the part of the WAL that is replayed.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -11,7 +12,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SortedMap, SortedSet};
 
 use super::{
     ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode,
@@ -30,10 +30,10 @@ pub struct UntouchedDisk {
 #[derive(Debug, Default)]
 struct Names {
     /// Files that were opened for writing; `None` for a removed one.
-    files: SortedMap<PathBuf, Option<Arc<Mutex<Changes>>>>,
-    made_dirs: SortedSet<PathBuf>,
+    files: BTreeMap<PathBuf, Option<Arc<Mutex<Changes>>>>,
+    made_dirs: BTreeSet<PathBuf>,
     /// What the disk below has in these folders is hidden.
-    removed_dirs: SortedSet<PathBuf>,
+    removed_dirs: BTreeSet<PathBuf>,
 }
 
 /// How a file differs from the one below.
@@ -43,7 +43,7 @@ struct Changes {
     source: Option<PathBuf>,
     source_bytes: u64,
     bytes: u64,
-    pages: SortedMap<u64, Vec<u8>>,
+    pages: BTreeMap<u64, Vec<u8>>,
 }
 
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl UntouchedDisk {
         let changes = match below.and_then(|file| file.len_bytes()) {
             Ok(bytes) => {
                 let source = Some(path.to_path_buf());
-                Changes { source, source_bytes: bytes, bytes, pages: SortedMap::new() }
+                Changes { source, source_bytes: bytes, bytes, pages: BTreeMap::new() }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound && mode == OpenMode::Create => {
                 names.made_dirs.extend(path.ancestors().skip(1).map(PathBuf::from));
@@ -117,7 +117,7 @@ impl Disk for UntouchedDisk {
             let path = dir.join(&entry.name);
             !names.files.contains_key(&path) && !names.removed_dirs.contains(&path)
         };
-        let mut entries: SortedMap<String, bool> =
+        let mut entries: BTreeMap<String, bool> =
             below.into_iter().filter(is_there).map(|entry| (entry.name, entry.is_dir)).collect();
         let inside = |path: &&PathBuf| path.starts_with(dir);
         let from = dir.to_path_buf()..;

@@ -37,7 +37,7 @@ use std::{collections::HashMap, fs::File, sync::Arc};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use uuid::Uuid;
-use walrus_types::{TopicId, hash::hash_128, sorted};
+use walrus_types::{TopicId, hash::hash_128};
 
 use self::{builder::Options, topic::Topic};
 pub use self::{
@@ -142,7 +142,7 @@ impl Walrus {
     /// What could not be made durable.
     pub fn close(self) -> Result<(), WalrusError> {
         let mut topics: Vec<_> = self.topics.into_inner().into_iter().collect();
-        sorted::sort_by(&mut topics, |(one, _), (other, _)| one.cmp(other));
+        topics.sort_by(|(one, _), (other, _)| one.cmp(other));
         for (_, topic) in topics {
             topic.save_cursor_if_moved()?;
         }

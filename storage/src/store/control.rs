@@ -19,6 +19,7 @@
 //! a replay of older groups does not replace it.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -26,7 +27,7 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use walrus_types::{SortedMap, batch::crc32c};
+use walrus_types::batch::crc32c;
 
 use super::{
     entry,
@@ -90,8 +91,8 @@ pub(crate) struct Controls {
 #[derive(Debug, Default)]
 struct Records {
     /// The newest value of each key, durable or not.
-    newest: SortedMap<u32, Bytes>,
-    durable: SortedMap<u32, Durable>,
+    newest: BTreeMap<u32, Bytes>,
+    durable: BTreeMap<u32, Durable>,
     /// A record became durable since the last save.
     changed: bool,
     saves: u64,
@@ -101,7 +102,7 @@ struct Records {
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     number: u64,
-    pub(super) records: SortedMap<u32, Durable>,
+    pub(super) records: BTreeMap<u32, Durable>,
 }
 
 impl Controls {
@@ -259,7 +260,7 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
     Ok(Some(bytes))
 }
 
-fn encode(number: u64, records: &SortedMap<u32, Durable>) -> Vec<u8> {
+fn encode(number: u64, records: &BTreeMap<u32, Durable>) -> Vec<u8> {
     assert!(records.len() <= CONTROLS_MAX, "{} control records", records.len());
     let count = u32::try_from(records.len()).expect("there are at most CONTROLS_MAX");
     let mut bytes = Vec::new();
@@ -289,7 +290,7 @@ fn decode(bytes: &[u8]) -> Option<Saved> {
     }
     let number = u64::from_le_bytes(header[8..16].try_into().ok()?);
     let count = u32::from_le_bytes(header[16..20].try_into().ok()?);
-    let mut records = SortedMap::new();
+    let mut records = BTreeMap::new();
     for _ in 0..count {
         let (record, after) = rest.split_first_chunk::<RECORD_BYTES>()?;
         let key = u32::from_le_bytes(record[..4].try_into().ok()?);
@@ -319,7 +320,7 @@ mod tests {
             let number_of = |disk: &SimDisk| load(disk, dir).map(|saved| saved.number);
             let save_of = |number: u64| {
                 let value = Bytes::from(vec![1; 700 * in_memory(number)]);
-                encode(number, &SortedMap::from([(7, (value, Lsn(number)))]))
+                encode(number, &BTreeMap::from([(7, (value, Lsn(number)))]))
             };
             save(&disk, dir, &save_of(1)).unwrap();
             for (number, sync_fails_at) in [(2, first), (3, second)] {
@@ -338,7 +339,7 @@ mod tests {
 
     #[test]
     fn a_save_is_read_back_whole_or_not_at_all() {
-        let mut records = SortedMap::new();
+        let mut records = BTreeMap::new();
         records.insert(7, (Bytes::from_static(b"incarnation 3"), Lsn(40)));
         records.insert(9, (Bytes::new(), Lsn(2)));
         let good = encode(5, &records);

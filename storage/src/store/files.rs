@@ -1,14 +1,14 @@
 //! The open log files. Their number is limited; the least recently used one is closed first.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     io,
     path::PathBuf,
     sync::{Arc, Weak},
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SegmentId, SortedMap};
+use walrus_types::SegmentId;
 
 use super::segment::path::{self, FileKind};
 use crate::disk::{Disk, DiskFile, OpenMode};
@@ -26,7 +26,7 @@ pub(crate) struct OpenFiles {
 struct Open {
     files: HashMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
     /// The last use of each, as a number that increases with every use.
-    used: SortedMap<u64, SegmentId>,
+    used: BTreeMap<u64, SegmentId>,
     uses: u64,
 }
 

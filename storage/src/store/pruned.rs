@@ -1,6 +1,7 @@
 //! The status of deletions: what was freed, what is still in use, and what could not be deleted.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc, Weak,
         atomic::{AtomicU64, Ordering},
@@ -9,7 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_types::{SegmentId, SortedMap};
+use walrus_types::SegmentId;
 
 use super::{
     removal::Removal,
@@ -69,7 +70,7 @@ pub(crate) struct Deletions {
     segments: AtomicU64,
     bytes: AtomicU64,
     pruned: Mutex<Vec<Pruned>>,
-    leftovers: Mutex<SortedMap<Removal, (Instant, String)>>,
+    leftovers: Mutex<BTreeMap<Removal, (Instant, String)>>,
 }
 
 /// A segment that was marked as pruned.

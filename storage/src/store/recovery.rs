@@ -10,13 +10,14 @@
 //! offsets, and reads of them fail. The store starts all the same.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use bytes::Bytes;
-use walrus_types::{Offset, SegmentId, SortedMap, batch::BatchHeader};
+use walrus_types::{Offset, SegmentId, batch::BatchHeader};
 
 use super::{
     StoreConfig,
@@ -61,10 +62,10 @@ pub(super) struct Replay<'a> {
     dir: &'a Path,
     config: &'a StoreConfig,
     files: &'a OpenFiles,
-    segments: SortedMap<SegmentId, Recovering>,
+    segments: BTreeMap<SegmentId, Recovering>,
     controls: Saved,
     /// The newest state of each segment that has one in the WAL.
-    states: SortedMap<SegmentId, Bytes>,
+    states: BTreeMap<SegmentId, Bytes>,
     unsynced: Unsynced,
     last: Lsn,
     /// The last group that has truncated or deleted something.
@@ -122,9 +123,9 @@ impl<'a> Replay<'a> {
             dir,
             config,
             files,
-            segments: SortedMap::new(),
+            segments: BTreeMap::new(),
             controls,
-            states: SortedMap::new(),
+            states: BTreeMap::new(),
             unsynced: Unsynced::default(),
             last: Lsn::ZERO,
             last_removal: Lsn::ZERO,
@@ -449,7 +450,7 @@ pub(super) struct Finished {
     pub(super) recovered: Vec<Recovered>,
     pub(super) controls: Saved,
     /// The newest state of each segment that has one in the WAL.
-    pub(super) states: SortedMap<SegmentId, Bytes>,
+    pub(super) states: BTreeMap<SegmentId, Bytes>,
     pub(super) unsynced: Unsynced,
     pub(super) last: Lsn,
     pub(super) last_removal: Lsn,

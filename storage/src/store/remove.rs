@@ -8,7 +8,7 @@ use std::{
     time::Instant,
 };
 
-use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition, sorted};
+use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
 
 use super::{
     Store, entry,
@@ -148,7 +148,7 @@ impl Store {
     /// The error of the disk. A topic without a directory has no partitions and is no error.
     pub fn partitions_on_disk(&self, topic: TopicId) -> io::Result<Vec<TopicPartition>> {
         let mut partitions = self.shared().partitions_of(topic)?;
-        sorted::sort(&mut partitions);
+        partitions.sort();
         Ok(partitions)
     }
 
@@ -159,7 +159,7 @@ impl Store {
     /// The error of the disk. A partition without a directory has no segments and is no error.
     pub fn segments_on_disk(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
         let mut segments = self.shared().logs_on_disk(partition)?;
-        sorted::sort(&mut segments);
+        segments.sort();
         Ok(segments)
     }
 }

@@ -7,13 +7,14 @@
 //! versions that do not know it leave it alone. [`RetainedLimit`] limits how long files stay.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use parking_lot::Mutex;
-use walrus_types::{Epoch, Offset, SegmentId, SortedMap, TimestampMs, TopicPartition};
+use walrus_types::{Epoch, Offset, SegmentId, TimestampMs, TopicPartition};
 
 use super::segment::path::{self, FileKind};
 use crate::disk::{Disk, OpenMode};
@@ -32,7 +33,7 @@ struct RetainedSegment {
 }
 
 /// The files with their lengths, the oldest first.
-type RetainedSegments = SortedMap<RetainedSegment, u64>;
+type RetainedSegments = BTreeMap<RetainedSegment, u64>;
 
 /// The number and size of the files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

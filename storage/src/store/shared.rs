@@ -1,7 +1,7 @@
 //! The state that the store, its segments and its threads share.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     fmt, io,
     path::{Path, PathBuf},
     sync::{
@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use walrus_types::{SegmentId, SortedSet, TopicId, sorted};
+use walrus_types::{SegmentId, TopicId};
 
 use super::{
     StoreConfig,
@@ -67,7 +67,7 @@ pub(crate) struct Shared {
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
     /// Segments in which a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
-    pub(super) damaged: Mutex<SortedSet<SegmentId>>,
+    pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
     /// The segments in use. A segment removes itself when its last handle is dropped.
     segments: Mutex<HashMap<SegmentId, Weak<Segment>>>,
 }
@@ -145,7 +145,7 @@ impl Shared {
             let segments = self.segments.lock();
             segments.iter().filter(|(id, _)| which(id)).filter_map(|(_, s)| s.upgrade()).collect()
         };
-        sorted::sort_by_key(&mut found, |segment| segment.id());
+        found.sort_by_key(|segment| segment.id());
         found
     }
 

@@ -1,12 +1,13 @@
 //! Files and directories that were changed and not flushed yet.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use walrus_types::{SegmentId, SortedMap, SortedSet};
+use walrus_types::SegmentId;
 
 use super::{
     files::OpenFiles,
@@ -25,8 +26,8 @@ const FILES_AT_ONCE: usize = 512;
 pub(super) struct Unsynced {
     /// `None` for a file that was closed because too many were open; it is opened again for the
     /// flush.
-    files: SortedMap<PathBuf, Option<Arc<dyn DiskFile>>>,
-    dirs: SortedSet<PathBuf>,
+    files: BTreeMap<PathBuf, Option<Arc<dyn DiskFile>>>,
+    dirs: BTreeSet<PathBuf>,
     open: usize,
 }
 

@@ -17,13 +17,12 @@
 //! The result for `core.rs` is a [`Start`].
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     io,
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
-use walrus_types::SortedMap;
 
 use super::{
     Cut, Damage, Lsn, Replayed, ReplayedBody, WalOpenError,
@@ -75,12 +74,12 @@ pub(crate) struct Unconfirmed {
 #[derive(Debug, Default)]
 struct Survey {
     /// The first group of each turn, if the file still begins with it.
-    firsts: SortedMap<u64, Lsn>,
+    firsts: BTreeMap<u64, Lsn>,
     /// The greatest turn in `firsts`.
     newest: u64,
     run_max: u32,
     /// The last group that was found of each run.
-    runs: SortedMap<u32, Lsn>,
+    runs: BTreeMap<u32, Lsn>,
     /// The last group that any header records as durable.
     durable: Lsn,
     released: Lsn,

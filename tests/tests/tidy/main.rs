@@ -6,7 +6,6 @@
 
 mod imports;
 mod links;
-mod maps;
 mod sizes;
 mod sources;
 mod words;

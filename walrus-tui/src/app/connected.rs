@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 
 use walrus_admin::connection::Client;
-use walrus_types::sorted;
 
 use super::lists::passes;
 
@@ -13,11 +12,11 @@ pub(super) fn rows(all: &[Client], filter: &str, order: usize) -> Vec<(usize, us
     let mut rows: Vec<(usize, usize)> = kept.map(|(at, _)| (at, 0)).collect();
     let of = |row: &(usize, usize)| &all[row.0];
     match order {
-        1 => sorted::sort_by(&mut rows, |one, other| of(one).client_id.cmp(&of(other).client_id)),
-        2 => sorted::sort_by_key(&mut rows, |row| Reverse(of(row).requests)),
-        3 => sorted::sort_by_key(&mut rows, |row| Reverse(of(row).bytes_in)),
-        4 => sorted::sort_by_key(&mut rows, |row| Reverse(of(row).bytes_out)),
-        5 => sorted::sort_by_key(&mut rows, |row| Reverse(of(row).idle_ms)),
+        1 => rows.sort_by(|one, other| of(one).client_id.cmp(&of(other).client_id)),
+        2 => rows.sort_by_key(|row| Reverse(of(row).requests)),
+        3 => rows.sort_by_key(|row| Reverse(of(row).bytes_in)),
+        4 => rows.sort_by_key(|row| Reverse(of(row).bytes_out)),
+        5 => rows.sort_by_key(|row| Reverse(of(row).idle_ms)),
         _ => {}
     }
     rows

@@ -8,7 +8,7 @@ use walrus_admin::{
     gc::{DueSegment, GcView, HeldSegment, Leftover, NextSegment},
     snapshot::{NodeEntry, Snapshot},
 };
-use walrus_types::{Epoch, PartitionIndex, sorted};
+use walrus_types::{Epoch, PartitionIndex};
 
 use super::lists::passes;
 use crate::model::PartitionName;
@@ -125,9 +125,9 @@ pub(super) fn rows(snapshot: &Snapshot, filter: &str, order: usize) -> Vec<(usiz
         found.extend(kept.map(|(index, entry)| ((at, index), entry)));
     }
     match order {
-        1 => sorted::sort_by_key(&mut found, |(_, entry)| Reverse(entry.bytes())),
+        1 => found.sort_by_key(|(_, entry)| Reverse(entry.bytes())),
         2 => {}
-        _ => sorted::sort_by_key(&mut found, |(_, entry)| entry.urgency()),
+        _ => found.sort_by_key(|(_, entry)| entry.urgency()),
     }
     found.into_iter().map(|(row, _)| row).collect()
 }

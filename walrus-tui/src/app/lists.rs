@@ -10,7 +10,7 @@ use walrus_admin::{
     playbook::PlaybookRun,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
 };
-use walrus_types::{NodeId, OperationId, sorted};
+use walrus_types::{NodeId, OperationId};
 
 use super::{connected, deletions, window::Window};
 use crate::{
@@ -279,13 +279,11 @@ fn nodes(model: &Model, filter: &str, order: usize) -> Vec<(usize, usize)> {
     let leases = model.figures.leases(snapshot);
     let rate = |row: &(usize, usize)| model.rates.of(leases[row.0].0).unwrap_or_default();
     match order {
-        1 => sorted::sort_by_key(&mut rows, |row| Reverse(leases[row.0].1)),
-        2 => sorted::sort_by(&mut rows, |one, other| {
-            rate(other).bytes_in.total_cmp(&rate(one).bytes_in)
-        }),
+        1 => rows.sort_by_key(|row| Reverse(leases[row.0].1)),
+        2 => rows.sort_by(|one, other| rate(other).bytes_in.total_cmp(&rate(one).bytes_in)),
         3 => {
             let cores = |row: &(usize, usize)| rate(row).cores.unwrap_or(0.0);
-            sorted::sort_by(&mut rows, |one, other| cores(other).total_cmp(&cores(one)));
+            rows.sort_by(|one, other| cores(other).total_cmp(&cores(one)));
         }
         _ => {}
     }
@@ -300,9 +298,9 @@ fn groups(model: &Model, filter: &str, order: usize) -> Vec<(usize, usize)> {
     let mut rows: Vec<(usize, usize)> = kept.map(|(at, _)| (at, 0)).collect();
     let risk = |group: &GroupSummary| group.risk.as_ref().map_or(u64::MAX, |risk| risk.in_ms);
     match order {
-        1 => sorted::sort_by_key(&mut rows, |row| Reverse(items[row.0].lag_records)),
-        2 => sorted::sort_by_key(&mut rows, |row| Reverse(items[row.0].lag_ms)),
-        3 => sorted::sort_by_key(&mut rows, |row| risk(&items[row.0])),
+        1 => rows.sort_by_key(|row| Reverse(items[row.0].lag_records)),
+        2 => rows.sort_by_key(|row| Reverse(items[row.0].lag_ms)),
+        3 => rows.sort_by_key(|row| risk(&items[row.0])),
         _ => {}
     }
     rows

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use walrus_admin::snapshot::{Busy, Snapshot};
-use walrus_types::{Epoch, NodeId, sorted};
+use walrus_types::{Epoch, NodeId};
 
 use crate::data::PartitionName;
 
@@ -35,7 +35,7 @@ impl Loads {
             }
             let told = busiest.iter().map(|busy| load(busy, before, vitals.uptime_ms));
             let mut loads: Vec<Load> = told.collect();
-            sorted::sort_by(&mut loads, |one, other| other.bytes_per_s.total_cmp(&one.bytes_per_s));
+            loads.sort_by(|one, other| other.bytes_per_s.total_cmp(&one.bytes_per_s));
             self.0.insert(node, (vitals.uptime_ms, loads));
         }
         self.0.retain(|node, _| {

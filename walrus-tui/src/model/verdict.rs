@@ -1,7 +1,7 @@
 //! The verdict on the cluster's health, with its reasons.
 
 use walrus_admin::node::NodeState;
-use walrus_types::{UptimeMs, sorted};
+use walrus_types::UptimeMs;
 
 use super::{Link, Model, change::Level, figures::Figures};
 
@@ -94,6 +94,6 @@ fn judged(mut facts: Vec<Fact>) -> Verdict {
             text: "all nodes run, all partitions have leaders and replicas".to_owned(),
         });
     }
-    sorted::sort_by_key(&mut facts, |fact| std::cmp::Reverse(fact.level));
+    facts.sort_by_key(|fact| std::cmp::Reverse(fact.level));
     Verdict { level: facts[0].level, facts }
 }

@@ -2,7 +2,7 @@
 //! leader, and below it a line per replica.
 
 use walrus_admin::{partition::Segment, snapshot::Snapshot};
-use walrus_types::{NodeId, sorted};
+use walrus_types::NodeId;
 
 use super::paint::Canvas;
 
@@ -59,7 +59,7 @@ pub fn draw(
     let skipped = segments.len() - shares.len();
     let mut nodes: Vec<NodeId> =
         segments.iter().flat_map(|segment| segment.members.iter().copied()).collect();
-    sorted::sort(&mut nodes);
+    nodes.sort();
     nodes.dedup();
     canvas.put(0, 1, "led", theme.dim());
     for (row, node) in nodes.iter().enumerate() {

@@ -8,6 +8,7 @@
 //! | none, if the port needs no TLS | administrator, as before there were logins |
 
 use std::{
+    collections::BTreeMap,
     net::{IpAddr, SocketAddr},
     sync::{Arc, Weak},
     time::{Duration, Instant},
@@ -24,7 +25,6 @@ use walrus_config::Tls;
 use walrus_frontend::login::{self, Identity};
 use walrus_metadata::security::{Role, Security, user};
 use walrus_operator::Operator;
-use walrus_types::SortedMap;
 
 use super::{listener::Bounded, sources::Sources};
 
@@ -103,7 +103,7 @@ fn no_role(principal: &str) -> ApiError {
 
 /// Passwords that were right a moment ago, by the digest of the header.
 #[derive(Debug, Default)]
-pub(super) struct Remembered(Mutex<SortedMap<[u8; 32], Known>>);
+pub(super) struct Remembered(Mutex<BTreeMap<[u8; 32], Known>>);
 
 /// When the password was checked, with the users of that moment.
 type Known = (Instant, Arc<Security>, Who);

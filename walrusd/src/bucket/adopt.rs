@@ -2,6 +2,7 @@
 //! partition become one more segment in this cluster's folder.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io::Write as _,
     os::unix::fs::FileExt as _,
@@ -23,9 +24,7 @@ use walrus_bucket::Part;
 use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
 use walrus_operator::bucket_tasks::Task;
 use walrus_replication::ProducerTable;
-use walrus_types::{
-    Offset, SegmentId, SortedMap, SortedSet, TopicId, TopicPartition, batch, time::believed,
-};
+use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
 use super::survey::{Planned, Survey, each, usable};
 
@@ -60,7 +59,7 @@ struct Adopter<'a> {
     survey: &'a Survey,
     file: Arc<File>,
     /// Where each tail begins in the file.
-    positions: SortedMap<usize, u64>,
+    positions: BTreeMap<usize, u64>,
 }
 
 impl<'a> Adopter<'a> {
@@ -80,7 +79,7 @@ impl<'a> Adopter<'a> {
             .await?,
         );
         let pieces = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.tail);
-        let numbers: SortedSet<usize> = pieces.map(|(number, _)| *number).collect();
+        let numbers: BTreeSet<usize> = pieces.map(|(number, _)| *number).collect();
         task.step("downloading tails", numbers.len());
         let get = |number: usize| {
             let tail = &survey.tails[number];
@@ -90,7 +89,7 @@ impl<'a> Adopter<'a> {
                 .map(move |read| (number, read))
         };
         let mut downloads = stream::iter(numbers).map(get).buffered(DOWNLOADS_MAX).boxed();
-        let (mut positions, mut end) = (SortedMap::new(), 0);
+        let (mut positions, mut end) = (BTreeMap::new(), 0);
         while let Some((number, read)) = downloads.next().await {
             let (bytes, file) = (read?, Arc::clone(&file));
             positions.insert(number, end);

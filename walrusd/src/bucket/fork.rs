@@ -1,7 +1,7 @@
 //! Creates a topic that shares the objects of another one, which may be deleted; and purges the
 //! objects of deleted topics.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin::Code;
 use walrus_background::backup::{self, common::propose, contents};
@@ -12,7 +12,7 @@ use walrus_broker::{
 };
 use walrus_metadata::{BucketChange, Metadata, Topic};
 use walrus_operator::bucket_tasks::{Failed, Task};
-use walrus_types::{SortedSet, TimestampMs, TopicId};
+use walrus_types::{TimestampMs, TopicId};
 
 use super::{
     adopt::adopt,
@@ -81,7 +81,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
 }
 
 pub(super) async fn purge(broker: &Arc<Broker>, task: &Task, name: &str) -> Result<(), Failed> {
-    let (bucket, mut ids) = (broker.archive.bucket()?, SortedSet::new());
+    let (bucket, mut ids) = (broker.archive.bucket()?, BTreeSet::new());
     let collect = |snapshot: &Metadata| {
         ids.extend(snapshot.topic_named(name).map(|topic| topic.id));
         false

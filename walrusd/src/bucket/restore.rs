@@ -4,7 +4,7 @@
 //! change leaves claims and objects, with which the next attempt goes on. A read-only cluster takes
 //! no claim and no tails.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin::{Code, event::Severity};
 use walrus_background::backup::{common::propose, contents, placed};
@@ -24,7 +24,7 @@ use walrus_operator::{
     Operator,
     bucket_tasks::{Failed, Task},
 };
-use walrus_types::{ClusterId, Epoch, ProducerId, SortedSet, TimestampMs, time::Span};
+use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 
 use super::{
     adopt::adopt,
@@ -156,7 +156,7 @@ async fn last_sign_of_life(
 
 /// Without a damaged object the plan may take others, which are then read too.
 async fn discard_damaged(task: &Task, survey: &mut Survey) -> Result<(), ArchiveError> {
-    let mut read = SortedSet::new();
+    let mut read = BTreeSet::new();
     loop {
         let planned = survey.plan();
         let sealed = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.sealed);

@@ -1,9 +1,10 @@
 //! What the bucket has, and what a loss of all nodes would cost.
 
+use std::collections::BTreeMap;
+
 use walrus_admin::bucket::{BucketStatus, Exposed, NodeBucket};
 use walrus_metadata::NodeState;
 use walrus_operator::Operator;
-use walrus_types::SortedMap;
 
 /// Looks at all segments, and takes the stats of other nodes from the cache.
 pub(crate) fn of(operator: &Operator) -> BucketStatus {
@@ -28,7 +29,7 @@ pub(crate) fn of(operator: &Operator) -> BucketStatus {
             }
         }
     }
-    let mut oldest = SortedMap::<String, u64>::new();
+    let mut oldest = BTreeMap::<String, u64>::new();
     for (node, _) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
         let view = if *node == operator.identity.node {
             operator.archive.view()

@@ -1,6 +1,6 @@
 //! Finds out what the bucket has beyond a snapshot, and plans what each partition gets back.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
 use walrus_admin::{
@@ -17,7 +17,7 @@ use walrus_broker::archive::{ArchiveError, read_end};
 use walrus_bucket::{Bucket, BucketError, Listed};
 use walrus_metadata::{Metadata, Topic};
 use walrus_operator::bucket_tasks::{Failed, Task};
-use walrus_types::{ClusterId, SortedMap, TimestampMs, TopicPartition, time::Utc};
+use walrus_types::{ClusterId, TimestampMs, TopicPartition, time::Utc};
 
 /// Concurrent requests of a task.
 pub(super) const AT_ONCE: usize = 16;
@@ -86,7 +86,7 @@ pub(super) struct Survey {
     pub(super) tails: Vec<Listed>,
     topics: Vec<Arc<Topic>>,
     snapshot_ms: TimestampMs,
-    written: SortedMap<ObjectName, TimestampMs>,
+    written: BTreeMap<ObjectName, TimestampMs>,
 }
 
 /// A topic with the plans of its partitions.
@@ -110,7 +110,7 @@ impl Survey {
         let topics =
             snapshot.topics().filter(|topic| is_wanted(topic) && !purged.contains(&topic.id));
         let topics: Vec<_> = topics.cloned().collect();
-        let (mut holdings, mut written) = (Holdings::default(), SortedMap::new());
+        let (mut holdings, mut written) = (Holdings::default(), BTreeMap::new());
         let read = tails
             .iter()
             .map(|tail| async move { usable(task, contents::pieces(bucket, tail).await) }.boxed());

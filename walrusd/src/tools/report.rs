@@ -1,6 +1,6 @@
 //! `walrusd storage inspect` and `verify`: what a data directory has, and what is damaged in it.
 
-use std::{fmt, ops::Range, path::PathBuf};
+use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf};
 
 use anyhow::Result;
 use serde::Serialize;
@@ -10,7 +10,7 @@ use walrus_storage::{
     segment::{ReadError, SideFile},
     store::{Store, StoreOpened},
 };
-use walrus_types::{NodeId, Offset, SegmentId, SortedSet, StorageId};
+use walrus_types::{NodeId, Offset, SegmentId, StorageId};
 
 use super::{Progress, Verdict, folder::Folder, size};
 
@@ -137,7 +137,7 @@ impl Report {
         metadata: &Metadata,
         opened: &StoreOpened,
     ) -> Result<()> {
-        let mut ids = SortedSet::new();
+        let mut ids = BTreeSet::new();
         for topic in store.topics_on_disk()? {
             for partition in store.partitions_on_disk(topic)? {
                 ids.extend(store.segments_on_disk(partition)?);

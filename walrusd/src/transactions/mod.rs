@@ -5,7 +5,7 @@
 
 mod requests;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
@@ -18,13 +18,12 @@ use walrus_admin::{
 };
 use walrus_broker::{TRANSACTIONS_TOPIC, rpc::NodeRequest};
 use walrus_metadata::NodeState;
+use walrus_operator::{Operator, held};
 use walrus_transactions::State;
-use walrus_types::{NodeId, Offset, SortedMap, TimestampMs, TopicPartition, marker::Ending};
+use walrus_types::{NodeId, Offset, TimestampMs, TopicPartition, marker::Ending};
 
 pub use self::requests::answer_other_node;
 use self::requests::{Request, answer};
-use walrus_operator::{Operator, held};
-
 use crate::ask::{self, ANSWER_MAX};
 
 /// How often a node looks at the open transactions of the partitions that it leads.
@@ -75,8 +74,8 @@ async fn look(operator: &Arc<Operator>) {
 }
 
 /// The nodes that lead partitions of `__transaction_state`, each with these partitions.
-fn coordinators(operator: &Operator) -> SortedMap<NodeId, Vec<i32>> {
-    let mut nodes = SortedMap::<_, Vec<_>>::new();
+fn coordinators(operator: &Operator) -> BTreeMap<NodeId, Vec<i32>> {
+    let mut nodes = BTreeMap::<_, Vec<_>>::new();
     if let Some(topic) = operator.metadata().topic_named(TRANSACTIONS_TOPIC) {
         for (index, chain) in topic.partitions() {
             nodes.entry(chain.open().leader.node).or_default().push(index.0);

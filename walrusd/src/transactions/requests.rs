@@ -1,6 +1,6 @@
 //! What a coordinator or a partition's leader does for the node that an operator has asked.
 
-use std::{fmt::Display, sync::Arc};
+use std::{collections::BTreeSet, fmt::Display, sync::Arc};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use walrus_frontend::transactions::write_here;
 use walrus_operator::{Operator, held};
 use walrus_transactions::{State, Transaction};
 use walrus_types::{
-    Offset, PartitionIndex, SortedSet, TimestampMs, TopicPartition,
+    Offset, PartitionIndex, TimestampMs, TopicPartition,
     marker::{Ending, Marker},
 };
 
@@ -31,7 +31,7 @@ pub(super) enum Request {
     /// The response is a [`HangingTransaction`].
     AbortHanging { partition: TopicPartition, first: Offset },
     /// The open transactions of these producer ids. The response is an `Open`.
-    Open(SortedSet<i64>),
+    Open(BTreeSet<i64>),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -144,7 +144,7 @@ fn status(
     }
 }
 
-async fn open(operator: &Arc<Operator>, producers: &SortedSet<i64>) -> Result<Open, ApiError> {
+async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Open, ApiError> {
     let (mut open, metadata) = (Open::default(), operator.metadata());
     for shard in operator.transactions.all(operator).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {

@@ -4,9 +4,9 @@
 //! The states come from a node's metadata or from snapshots. A snapshot lacks some details (a fence
 //! between two states, single segments, topic ids, settings), and then the events lack them too.
 
-use std::{cmp::Ordering, sync::Arc};
+use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
-use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, SortedMap, TimestampMs};
+use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use super::{Event, EventKind, Seen, Severity};
 use crate::{
@@ -147,8 +147,8 @@ pub fn topic(
 pub fn settings(
     seen: Seen,
     (subject, node, topic): (&str, Option<NodeId>, Option<&str>),
-    before: &SortedMap<String, String>,
-    now: &SortedMap<String, String>,
+    before: &BTreeMap<String, String>,
+    now: &BTreeMap<String, String>,
     out: &mut Vec<Event>,
 ) {
     let mut changed = Vec::new();

@@ -1,8 +1,6 @@
 //! Drops events that a client already received from another node.
 
-use std::collections::VecDeque;
-
-use walrus_types::SortedSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use super::Event;
 
@@ -13,7 +11,7 @@ const REPEATS_MAX: usize = 4_000;
 /// repeats with it.
 #[derive(Debug, Clone, Default)]
 pub struct Repeats {
-    known: SortedSet<String>,
+    known: BTreeSet<String>,
     order: VecDeque<String>,
 }
 

@@ -1,6 +1,6 @@
 //! What all that write to the bucket share.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -11,7 +11,7 @@ use walrus_broker::{
 };
 use walrus_bucket::Bucket;
 use walrus_metadata::{BucketChange, Command, Reply};
-use walrus_types::{Offset, SegmentId, SortedMap, TopicPartition, planted};
+use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
 /// The longest time for which a broker trusts that its cluster has the highest claim.
 const CLAIM_MS_MAX: u64 = 60_000;
@@ -29,7 +29,7 @@ pub(super) struct Sent {
 pub(super) struct Backup<'a> {
     pub(super) broker: &'a Arc<Broker>,
     /// For the partitions that this broker leads.
-    pub(super) sent: Mutex<SortedMap<TopicPartition, Sent>>,
+    pub(super) sent: Mutex<BTreeMap<TopicPartition, Sent>>,
     claim_seen: Mutex<Option<Instant>>,
 }
 

@@ -1,5 +1,7 @@
 //! Lists and reads what a folder of the bucket has.
 
+use std::collections::BTreeSet;
+
 use walrus_backup::{
     footer::{self, Damage},
     names::{Area, ObjectName, last_part},
@@ -11,7 +13,7 @@ use walrus_broker::{
 };
 use walrus_bucket::{Bucket, Listed, Part};
 use walrus_metadata::{Metadata, SnapshotError};
-use walrus_types::{ClusterId, SortedSet, TopicId};
+use walrus_types::{ClusterId, TopicId};
 
 /// The snapshots of a folder, oldest first.
 ///
@@ -55,8 +57,8 @@ pub async fn objects(
 pub async fn purged(
     bucket: &Bucket,
     folders: &[ClusterId],
-) -> Result<SortedSet<TopicId>, ArchiveError> {
-    let mut topics = SortedSet::new();
+) -> Result<BTreeSet<TopicId>, ArchiveError> {
+    let mut topics = BTreeSet::new();
     for folder in folders {
         let all = bucket.list(&Area::Purged.of(*folder)).await?;
         topics.extend(all.iter().filter_map(|one| TopicId::parse(last_part(&one.name))));

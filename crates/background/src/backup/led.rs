@@ -1,7 +1,7 @@
 //! What a leader does for the bucket: it seals old segments, drops replicas that local retention
 //! does not keep, and measures how old the records are that the bucket lacks.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::time::sleep;
 use tracing::debug;
@@ -11,7 +11,7 @@ use walrus_broker::{Broker, TopicView, partition::Partition, tasks};
 use walrus_controller::retention::{self, Keep};
 use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
 use walrus_replication::RollReason;
-use walrus_types::{SegmentId, SortedMap, TimestampMs, TopicPartition, sorted};
+use walrus_types::{SegmentId, TimestampMs, TopicPartition};
 
 use super::common::{Backup, Sent, propose};
 use crate::controller::monitor;
@@ -25,7 +25,7 @@ const DROPS_MAX: usize = 1_000;
 /// The results of one look at all partitions.
 #[derive(Default)]
 struct Look {
-    exposures: SortedMap<TopicPartition, Exposure>,
+    exposures: BTreeMap<TopicPartition, Exposure>,
     drops: Vec<SegmentId>,
     prunes: Vec<Prune>,
     /// Partitions whose open segment is of an earlier broker epoch. Loading one seals that segment.
@@ -33,7 +33,7 @@ struct Look {
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
-    let (broker, mut exposures, mut is_first) = (backup.broker, SortedMap::new(), true);
+    let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
     loop {
         let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
         let look = tasks::spawn_blocking(move || look(&looks, exposures, &sent, is_first));
@@ -61,8 +61,8 @@ pub(super) async fn run(backup: &Backup<'_>) {
 /// May block on the disk.
 fn look(
     broker: &Broker,
-    mut exposures: SortedMap<TopicPartition, Exposure>,
-    sent: &SortedMap<TopicPartition, Sent>,
+    mut exposures: BTreeMap<TopicPartition, Exposure>,
+    sent: &BTreeMap<TopicPartition, Sent>,
     is_first: bool,
 ) -> Look {
     broker.archive.reader.set_disk_full(broker.store.disk_full());
@@ -114,7 +114,7 @@ fn look(
         exposed
             .extend(age_ms.map(|age_ms| Exposed { topic: topic.topic.name.to_string(), age_ms }));
     }
-    sorted::sort_by_key(&mut exposed, |one| std::cmp::Reverse(one.age_ms));
+    exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
     exposed.truncate(EXPOSED_MAX);
     broker.archive.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
     look.drops.truncate(DROPS_MAX);

@@ -1,7 +1,7 @@
 //! The controller deletes from the bucket what no restore needs: old snapshots, objects of deleted
 //! segments, and tails whose segments were uploaded. It checks its claim before each deletion.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use tracing::info;
@@ -14,7 +14,7 @@ use walrus_broker::{
     archive::{ArchiveError, claims},
 };
 use walrus_bucket::{Bucket, Listed};
-use walrus_types::{ClusterId, SortedSet, TopicId, planted};
+use walrus_types::{ClusterId, TopicId, planted};
 
 use super::{common::Backup, contents};
 
@@ -46,7 +46,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
 /// The store has failed; the next sweep goes on if the topics were marked.
 pub async fn purge(
     broker: &Arc<Broker>,
-    topics: &SortedSet<TopicId>,
+    topics: &BTreeSet<TopicId>,
 ) -> Result<usize, ArchiveError> {
     let (bucket, me) = (broker.archive.bucket()?, broker.identity.cluster);
     check_claim(&bucket, me, me).await?;
@@ -102,7 +102,7 @@ struct Sweeper<'a> {
     window: Window,
     /// Of this cluster, oldest first.
     snapshots: Vec<Listed>,
-    purged: SortedSet<TopicId>,
+    purged: BTreeSet<TopicId>,
 }
 
 impl Sweeper<'_> {

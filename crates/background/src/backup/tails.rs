@@ -12,7 +12,7 @@ use walrus_backup::{
 };
 use walrus_broker::{Broker, archive::ArchiveError, tasks};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, ReadError, Segment};
-use walrus_types::{NodeId, Offset, sorted};
+use walrus_types::{NodeId, Offset};
 
 use super::common::{Backup, Sent};
 
@@ -74,7 +74,7 @@ fn unsent(backup: &Backup<'_>) -> Vec<Unsent> {
             all.push(Unsent { segment, sent, high_watermark: marks.high_watermark, bytes });
         }
     }
-    sorted::sort_by_key(&mut all, |one| one.bytes);
+    all.sort_by_key(|one| one.bytes);
     let mut total = 0;
     all.retain(|one| {
         total += one.bytes;

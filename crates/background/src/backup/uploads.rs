@@ -2,7 +2,7 @@
 //!
 //! A crash before the record leaves an object that nothing names. The next attempt writes it again.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, stream};
 use tokio::{
@@ -16,7 +16,7 @@ use walrus_broker::{
 };
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
-use walrus_types::{Offset, SegmentId, SortedMap, planted, sorted};
+use walrus_types::{Offset, SegmentId, planted};
 
 use super::{
     common::{Backup, blocking, propose},
@@ -43,7 +43,7 @@ struct Waiting {
 
 pub(super) async fn run(backup: &Backup<'_>) {
     let (broker, tick) = (backup.broker, backup.tick());
-    let mut waiting: SortedMap<SegmentId, Waiting> = SortedMap::new();
+    let mut waiting: BTreeMap<SegmentId, Waiting> = BTreeMap::new();
     let (pace, mut pause) = (Mutex::new(Pace::new(AUTOMATIC_RATE_MIN)), tick);
     let mut stored = (Instant::now(), stored_bytes(broker));
     loop {
@@ -103,7 +103,7 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
             }
         }
     }
-    sorted::sort(&mut due);
+    due.sort();
     due.into_iter().take(DUE_MAX).map(|(turn, _, _, id)| (turn, id)).collect()
 }
 
@@ -111,7 +111,7 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
 async fn upload_all(
     backup: &Backup<'_>,
     pass: Vec<SegmentId>,
-    (pace, waiting): (&Mutex<Pace>, &mut SortedMap<SegmentId, Waiting>),
+    (pace, waiting): (&Mutex<Pace>, &mut BTreeMap<SegmentId, Waiting>),
 ) -> Result<(), ArchiveError> {
     // Also without work: an idle node must notice a takeover.
     backup.owned().await?;

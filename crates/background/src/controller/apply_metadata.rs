@@ -3,7 +3,7 @@
 //! The metadata decides which segments exist; other files on disk are deleted. Changes that this
 //! broker missed while it was down are found by [`sweep`] after the start.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use tracing::{debug, info, warn};
 use walrus_broker::{
@@ -17,7 +17,7 @@ use walrus_metadata::{
 };
 use walrus_replication::RollReason;
 use walrus_storage::store::{Leftover, Removal, RemoveError};
-use walrus_types::{NodeId, SegmentId, SortedSet, TopicPartition};
+use walrus_types::{NodeId, SegmentId, TopicPartition};
 
 use crate::gc;
 
@@ -338,7 +338,7 @@ fn sweep_topic(broker: &Broker, metadata: &Metadata, topic: &Topic) -> Result<()
     for (index, chain) in topic.partitions() {
         let id = TopicPartition { topic: topic.id, partition: *index };
         let kept = kept(metadata, topic, chain, me(broker)).into_iter();
-        let kept: SortedSet<SegmentId> = kept.map(|key| key.of(id)).collect();
+        let kept: BTreeSet<SegmentId> = kept.map(|key| key.of(id)).collect();
         let newest = chain.open().key.epoch;
         let on_disk = broker.store.segments_on_disk(id);
         let unread = |source| RemoveError::Io { what: topic.name.to_string(), source };

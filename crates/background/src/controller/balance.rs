@@ -3,7 +3,10 @@
 //! `walrus-controller` decides. [`Balance`] remembers requests whose effect is not visible yet, so
 //! that none is sent twice. Few rolls per second serve the balance: producers come first.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_broker::{
     controller::messages::{Order, Orders},
@@ -12,7 +15,7 @@ use walrus_broker::{
 use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
 use walrus_metadata::{Metadata, Partition, Reason, Topic};
 use walrus_replication::{ReplicaId, RollReason, UptimeMs};
-use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicPartition};
+use walrus_types::{Epoch, NodeId, TopicPartition};
 
 use crate::controller::rolls::hotness;
 
@@ -26,7 +29,7 @@ const IDLE_MS: u64 = 5_000;
 /// Requested rolls, and the last check.
 #[derive(Debug, Default)]
 pub struct Balance {
-    ordered: SortedMap<TopicPartition, Ordered>,
+    ordered: BTreeMap<TopicPartition, Ordered>,
     /// Metadata index and time of the last check.
     looked: Option<(u64, UptimeMs)>,
 }
@@ -50,10 +53,10 @@ impl Balance {
     pub fn look(
         &mut self,
         metadata: &Metadata,
-        (nodes, unsequenced): (&Nodes, &SortedSet<TopicPartition>),
+        (nodes, unsequenced): (&Nodes, &BTreeSet<TopicPartition>),
         terms: impl Fn(&Arc<Topic>) -> TopicTerms,
         now: UptimeMs,
-    ) -> SortedMap<NodeId, Orders> {
+    ) -> BTreeMap<NodeId, Orders> {
         self.looked = Some((metadata.applied(), now));
         self.ordered.retain(|id, ordered| {
             let chain = metadata.partition(*id);
@@ -111,8 +114,8 @@ impl Balance {
         moves: Vec<Move>,
         metadata: &Metadata,
         at: UptimeMs,
-    ) -> SortedMap<NodeId, Orders> {
-        let mut orders: SortedMap<NodeId, Orders> = SortedMap::new();
+    ) -> BTreeMap<NodeId, Orders> {
+        let mut orders: BTreeMap<NodeId, Orders> = BTreeMap::new();
         for Move { partition, epoch, placed, cause } in moves {
             let Some(chain) = metadata.partition(partition) else { continue };
             let leader = chain.open().leader.node;
@@ -175,9 +178,9 @@ mod tests {
     use super::*;
     use crate::controller::fake;
 
-    fn look(balance: &mut Balance, metadata: &Metadata, now: u64) -> SortedMap<NodeId, Orders> {
+    fn look(balance: &mut Balance, metadata: &Metadata, now: u64) -> BTreeMap<NodeId, Orders> {
         if !balance.is_due(metadata, UptimeMs(now)) {
-            return SortedMap::new();
+            return BTreeMap::new();
         }
         let nodes = nodes::nodes(metadata, &nodes::NodeReports::default(), fake::NOW);
         let terms = |_: &Arc<Topic>| TopicTerms {
@@ -187,7 +190,7 @@ mod tests {
         };
         balance.look(
             metadata,
-            (&nodes, &SortedSet::from([fake::partition(0)])),
+            (&nodes, &BTreeSet::from([fake::partition(0)])),
             terms,
             UptimeMs(now),
         )
@@ -223,7 +226,7 @@ mod tests {
         obey(&mut metadata, orders);
         let leases: Vec<u32> = (1..=3).map(|node| metadata.leases_of(NodeId(node))).collect();
         assert_eq!(leases, [3, 3, 3]);
-        assert_eq!(look(&mut balance, &metadata, 1000), SortedMap::new());
+        assert_eq!(look(&mut balance, &metadata, 1000), BTreeMap::new());
     }
 
     #[test]
@@ -232,7 +235,7 @@ mod tests {
         let mut balance = Balance::default();
         let first = look(&mut balance, &metadata, 0);
         for now in [1000, 6000] {
-            assert_eq!(look(&mut balance, &metadata, now), SortedMap::new());
+            assert_eq!(look(&mut balance, &metadata, now), BTreeMap::new());
         }
         balance.lost(&first[&NodeId(1)]);
         assert_eq!(look(&mut balance, &metadata, 6001), first);

@@ -2,7 +2,7 @@
 //! the clock.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -23,7 +23,7 @@ use walrus_metadata::{Address, Command, Digest, Metadata, Reply, Roll, SegmentKe
 use walrus_raft::{LeaderAndTerm, MembershipError, ProposeError, RaftId};
 use walrus_replication::{Held, ReplicaId, UptimeMs, isr::Published};
 pub(crate) use walrus_testing::metadata::*;
-use walrus_types::{NodeId, Offset, SegmentId, SortedMap, SortedSet, TimestampMs};
+use walrus_types::{NodeId, Offset, SegmentId, TimestampMs};
 
 use crate::controller::cluster::{Cluster, Copying, Fencing, MembershipChange};
 
@@ -58,13 +58,13 @@ pub(crate) struct Log {
     pub(crate) answered: Vec<(u64, u64)>,
     pub(crate) probes: Vec<i32>,
     /// Brokers that neither answer nor listen.
-    pub(crate) down: SortedSet<i32>,
+    pub(crate) down: BTreeSet<i32>,
     /// Brokers that never answer.
-    pub(crate) hangs: SortedSet<i32>,
+    pub(crate) hangs: BTreeSet<i32>,
     /// Brokers that answer heartbeats without being the controller.
-    pub(crate) no_controller: SortedSet<i32>,
+    pub(crate) no_controller: BTreeSet<i32>,
     /// Log end offsets by broker and partition; 5 if not given.
-    pub(crate) ends: SortedMap<(i32, i32), i64>,
+    pub(crate) ends: BTreeMap<(i32, i32), i64>,
     /// Outcomes of the next proposals; later ones are applied.
     pub(crate) fates: VecDeque<Fate>,
     /// A command with more rolls is refused as too large.

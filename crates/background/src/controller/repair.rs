@@ -9,7 +9,7 @@
 //! A controller inherits nothing from the previous one: the metadata shows which replicas are
 //! missing, and a target continues a copy that it had begun.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
@@ -28,7 +28,7 @@ use walrus_metadata::{
     SetReplicas,
 };
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::{SegmentId, SortedSet};
+use walrus_types::SegmentId;
 
 use crate::controller::cluster::Cluster;
 
@@ -182,7 +182,7 @@ fn key(segment: SegmentId) -> SegmentKey {
 /// The brokers as input for copies: a fenced broker that was draining still drains.
 pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Nodes {
     let seen = state.nodes(metadata, &held(metadata), (cluster.uptime(), cluster.now()));
-    let drains: SortedSet<_> = metadata
+    let drains: BTreeSet<_> = metadata
         .nodes()
         .iter()
         .filter(|(_, node)| node.drains && node.state == NodeState::Fenced)

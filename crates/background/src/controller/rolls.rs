@@ -135,10 +135,12 @@ pub fn outcome(metadata: &Metadata, id: SegmentId, decided: Option<&Roll>) -> Op
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use walrus_broker::nodes;
     use walrus_controller::placement::LeaderPolicy;
     use walrus_metadata::{Command, Reply};
-    use walrus_types::{Epoch, SortedMap};
+    use walrus_types::Epoch;
 
     use super::*;
     use crate::controller::fake;
@@ -205,13 +207,13 @@ mod tests {
     fn the_leases_of_a_fenced_node_go_to_all_that_are_left() {
         let metadata = fenced(3, 40);
         let mut nodes = nodes::nodes(&metadata, &nodes::NodeReports::default(), fake::NOW);
-        let mut led: SortedMap<NodeId, u32> = SortedMap::new();
+        let mut led: BTreeMap<NodeId, u32> = BTreeMap::new();
         for partition in 0..40 {
             let decision = decision(&metadata, partition, 7, &[2, 3]);
             let roll = forced(&metadata, &mut nodes, (&decision, None), terms, fake::NOW).unwrap();
             *led.entry(roll.next.leader.node).or_default() += 1;
         }
-        assert_eq!(led, SortedMap::from([(NodeId(2), 20), (NodeId(3), 20)]));
+        assert_eq!(led, BTreeMap::from([(NodeId(2), 20), (NodeId(3), 20)]));
     }
 
     #[test]

@@ -4,7 +4,11 @@
 //! [`ForcedSeal`] decides. Everything in progress ends with the [`Seal`]; the next controller
 //! starts again, and replicas keep their fences and copied records.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     sync::Semaphore,
@@ -28,7 +32,7 @@ use walrus_controller::{
 use walrus_metadata::{Command, Leader, Metadata, Reply, Roll, RollRefusal};
 use walrus_raft::ProposeError;
 use walrus_replication::{Held, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, SegmentId, SortedMap, SortedSet};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId};
 
 use crate::controller::{
     cluster::{Cluster, Copying, Fencing},
@@ -67,20 +71,20 @@ pub(super) struct Seal<C> {
     index: u64,
     begun: UptimeMs,
     /// Segments that are still open.
-    left: SortedSet<SegmentId>,
+    left: BTreeSet<SegmentId>,
     /// Brokers with a fence request in progress.
-    asked: SortedSet<NodeId>,
+    asked: BTreeSet<NodeId>,
     under_way: JoinSet<Event>,
     copies: Arc<Semaphore>,
     /// Broker epochs of the brokers in service, at the last check.
-    broker_epochs: SortedMap<NodeId, BrokerEpoch>,
+    broker_epochs: BTreeMap<NodeId, BrokerEpoch>,
     /// Input of placement, and its age.
     placing: Option<(UptimeMs, Nodes)>,
     /// The metadata index up to which seals by others were looked up.
     searched: u64,
     told: Option<UptimeMs>,
     /// Segments that an operator sealed unsafely.
-    by_hand: SortedMap<SegmentId, ByHand>,
+    by_hand: BTreeMap<SegmentId, ByHand>,
 }
 
 impl<C: Cluster> Seal<C> {
@@ -93,7 +97,7 @@ impl<C: Cluster> Seal<C> {
         unsealed: Vec<UnsealedSegment>,
     ) -> Self {
         let begun = cluster.uptime();
-        let left: SortedSet<SegmentId> =
+        let left: BTreeSet<SegmentId> =
             unsealed.iter().map(|unsealed_segment| unsealed_segment.id).collect();
         info!(
             node = %leader.node, broker_epoch = %leader.broker_epoch, segments = left.len(),
@@ -109,14 +113,14 @@ impl<C: Cluster> Seal<C> {
             index: metadata.applied(),
             begun,
             left,
-            asked: SortedSet::new(),
+            asked: BTreeSet::new(),
             under_way: JoinSet::new(),
             copies: Arc::new(Semaphore::new(COPIES_MAX)),
             broker_epochs: broker_epochs(metadata),
             placing: None,
             searched: metadata.applied(),
             told: None,
-            by_hand: SortedMap::new(),
+            by_hand: BTreeMap::new(),
         };
         seal.carry_out(effects);
         seal
@@ -386,7 +390,7 @@ impl<C: Cluster> Seal<C> {
 }
 
 /// The broker epochs of the brokers in service.
-fn broker_epochs(metadata: &Metadata) -> SortedMap<NodeId, BrokerEpoch> {
+fn broker_epochs(metadata: &Metadata) -> BTreeMap<NodeId, BrokerEpoch> {
     let serving = metadata.nodes().iter().filter(|(_, node)| node.state.serves());
     serving.map(|(id, node)| (*id, node.broker_epoch)).collect()
 }

@@ -14,7 +14,7 @@
 
 mod disks;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use tokio::{
     sync::watch,
@@ -32,7 +32,7 @@ use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
 use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
 use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
 use walrus_replication::UptimeMs;
-use walrus_types::{BrokerEpoch, NodeId, SegmentId, SortedSet, StorageId, TopicPartition};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
 
 use crate::controller::{
     balance::Balance,
@@ -204,15 +204,15 @@ struct ControllerTerm<C> {
     state: Arc<ControllerState>,
     seen: Vec<Seen>,
     under_way: JoinSet<Event>,
-    fencing: SortedSet<(NodeId, BrokerEpoch)>,
-    probing: SortedSet<(NodeId, BrokerEpoch)>,
-    sealing: SortedSet<Leader>,
+    fencing: BTreeSet<(NodeId, BrokerEpoch)>,
+    probing: BTreeSet<(NodeId, BrokerEpoch)>,
+    sealing: BTreeSet<Leader>,
     /// The next check of the metadata quorum; `None` while a change is in progress.
     membership_at: Option<UptimeMs>,
     balance: Balance,
     balance_at: UptimeMs,
     /// Brokers with full or slow disks, at the last check.
-    troubled: SortedSet<NodeId>,
+    troubled: BTreeSet<NodeId>,
     repair: Repair,
     repair_at: UptimeMs,
 }
@@ -226,13 +226,13 @@ impl<C: Cluster> ControllerTerm<C> {
             state,
             seen: Vec::new(),
             under_way: JoinSet::new(),
-            fencing: SortedSet::new(),
-            probing: SortedSet::new(),
-            sealing: SortedSet::new(),
+            fencing: BTreeSet::new(),
+            probing: BTreeSet::new(),
+            sealing: BTreeSet::new(),
             membership_at: Some(now),
             balance: Balance::default(),
             balance_at: UptimeMs(now.0 + BALANCE_EACH_MS),
-            troubled: SortedSet::new(),
+            troubled: BTreeSet::new(),
             repair: Repair::default(),
             repair_at: UptimeMs(now.0 + REPAIR_EACH_MS),
         }

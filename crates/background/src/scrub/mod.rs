@@ -5,7 +5,11 @@
 
 mod due;
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::{Instant, sleep};
 use tracing::{debug, error, warn};
@@ -14,7 +18,7 @@ use walrus_broker::{
     Broker, node_events,
     replica::{Pace, Scrubbed},
 };
-use walrus_types::{SegmentId, SortedSet, TimestampMs};
+use walrus_types::{SegmentId, TimestampMs};
 
 /// How soon damage that a read has found is healed.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -33,7 +37,7 @@ pub async fn run(broker: Arc<Broker>) {
         pace: Pace::new(u64::from(settings.mib_per_second) << 20),
         due: VecDeque::new(),
         searched: (broker.clock.now(), Instant::now()),
-        suspects: SortedSet::new(),
+        suspects: BTreeSet::new(),
         retry: (Instant::now(), RETRY.0),
     };
     if settings.at_start {
@@ -51,7 +55,7 @@ struct Scrubber<'a> {
     /// Segments with their sizes; at most those that this broker has.
     due: VecDeque<(SegmentId, u64)>,
     searched: (TimestampMs, Instant),
-    suspects: SortedSet<SegmentId>,
+    suspects: BTreeSet<SegmentId>,
     /// The last attempt to heal known damage, and the pause after it.
     retry: (Instant, Duration),
 }

@@ -1,7 +1,11 @@
 //! Values that are loaded once and kept up to a size. Readers of one value share its download, which
 //! goes on when they give up: otherwise nothing would ever arrive from a slow store.
 
-use std::{collections::HashMap, fmt, hash::Hash};
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    hash::Hash,
+};
 
 use futures::{
     FutureExt as _,
@@ -9,7 +13,6 @@ use futures::{
 };
 use parking_lot::Mutex;
 use tokio::{task::AbortHandle, time::Instant};
-use walrus_types::SortedMap;
 
 use super::ArchiveError;
 
@@ -37,7 +40,7 @@ struct Slot<V> {
 /// Invariants: `by_use` has the `used` of each slot; `bytes` is their sum.
 struct Slots<K, V> {
     all: HashMap<K, Slot<V>>,
-    by_use: SortedMap<u64, K>,
+    by_use: BTreeMap<u64, K>,
     bytes: u64,
     uses: u64,
 }
@@ -65,7 +68,7 @@ pub(super) struct Wanted<V> {
 
 impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
     pub(super) fn new(bytes_max: u64) -> Self {
-        let slots = Slots { all: HashMap::new(), by_use: SortedMap::new(), bytes: 0, uses: 0 };
+        let slots = Slots { all: HashMap::new(), by_use: BTreeMap::new(), bytes: 0, uses: 0 };
         Self { slots: Mutex::new(slots), bytes_max }
     }
 
@@ -119,7 +122,7 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
 
     pub(super) fn clear(&self) {
         let mut slots = self.slots.lock();
-        (slots.bytes, slots.by_use) = (0, SortedMap::new());
+        (slots.bytes, slots.by_use) = (0, BTreeMap::new());
         let all = std::mem::take(&mut slots.all);
         drop((slots, all));
     }

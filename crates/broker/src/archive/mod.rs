@@ -9,6 +9,7 @@ mod error;
 mod read;
 
 use std::{
+    collections::BTreeMap,
     path::PathBuf,
     sync::{Arc, atomic::Ordering},
 };
@@ -19,7 +20,7 @@ use walrus_admin::bucket::BucketView;
 use walrus_bucket::{Access, Bucket, Counts, Url};
 use walrus_config::Config;
 use walrus_metadata::Metadata;
-use walrus_types::{Offset, SortedMap, TopicPartition, planted};
+use walrus_types::{Offset, TopicPartition, planted};
 
 pub use self::{
     error::ArchiveError,
@@ -36,10 +37,10 @@ pub struct Archive {
     pub reader: Reader,
     view: Mutex<BucketView>,
     /// Why each kind of write has failed, until it succeeds again.
-    problems: Mutex<SortedMap<&'static str, String>>,
+    problems: Mutex<BTreeMap<&'static str, String>>,
     /// For partitions of `__consumer_offsets`: where a rewritten state begins and ends. The log
     /// before it is deleted when the bucket has it.
-    pub rewritten: Mutex<SortedMap<TopicPartition, (Offset, Offset)>>,
+    pub rewritten: Mutex<BTreeMap<TopicPartition, (Offset, Offset)>>,
 }
 
 impl Archive {

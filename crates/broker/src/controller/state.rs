@@ -7,6 +7,7 @@ mod disks;
 mod unsequenced;
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -30,9 +31,7 @@ use walrus_replication::{
     UptimeMs,
     isr::{Board, LagReport, OutOfSync, OwnOutOfSync, Published, Shown},
 };
-use walrus_types::{
-    BrokerEpoch, NodeId, SegmentId, SortedMap, SortedSet, TimestampMs, TopicPartition,
-};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs, TopicPartition};
 
 use super::messages::{BeatReply, BeatRequest};
 use crate::{
@@ -58,13 +57,13 @@ pub struct ControllerState {
     /// Brokers whose connection to this one ended, with their newest broker epoch. Every broker
     /// keeps them: a new controller then knows which brokers may have failed together with the
     /// previous one.
-    ended: Mutex<SortedMap<NodeId, BrokerEpoch>>,
+    ended: Mutex<BTreeMap<NodeId, BrokerEpoch>>,
     /// Notified when `ended` grows.
     bell: Notify,
     /// Segments that cannot be sealed without missing replicas, with the plan of an unsafe seal.
-    blocked: Mutex<SortedMap<SegmentId, UnsafePlan>>,
+    blocked: Mutex<BTreeMap<SegmentId, UnsafePlan>>,
     /// Plans that an operator confirmed, until the seal takes them.
-    agreed: Mutex<SortedMap<SegmentId, Agreed>>,
+    agreed: Mutex<BTreeMap<SegmentId, Agreed>>,
     /// Whether this broker is about to stop.
     leaves: AtomicBool,
     /// The controller's term, and when it next gets the partitions with producers without
@@ -93,7 +92,7 @@ struct ActiveTerm {
     watch: Watch,
     board: Board,
     /// The partitions with producers without idempotence, as each leader last reported them.
-    unsequenced: SortedMap<NodeId, Vec<TopicPartition>>,
+    unsequenced: BTreeMap<NodeId, Vec<TopicPartition>>,
     /// Leases may be extended until then: a majority of voters has answered, so no other controller
     /// exists before. An absolute time, so that a process that was suspended does not rely on an
     /// old answer.
@@ -244,7 +243,7 @@ impl ControllerState {
         let silent = reply.silent.iter().copied().collect();
         let unreachable = reply.unreachable.iter().cloned().collect();
         let full_disks = reply.full_disks.iter().copied().collect();
-        let slow_disks = SortedSet::new();
+        let slow_disks = BTreeSet::new();
         *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks };
         self.report_to(reply.term);
         let Lag { own, shown } = &mut *self.lag.lock();
@@ -277,7 +276,7 @@ impl ControllerState {
             None => watch,
         };
         let board = Board::begin(term, now);
-        let (unsequenced, quorum_until) = (SortedMap::new(), UptimeMs(0));
+        let (unsequenced, quorum_until) = (BTreeMap::new(), UptimeMs(0));
         *self.active.lock() = Some(ActiveTerm { term, watch, board, unsequenced, quorum_until });
     }
 
@@ -368,7 +367,7 @@ impl ControllerState {
     pub fn nodes(
         &self,
         metadata: &Metadata,
-        held: &SortedMap<NodeId, u32>,
+        held: &BTreeMap<NodeId, u32>,
         (uptime, now): (UptimeMs, TimestampMs),
     ) -> Nodes {
         let active = self.active.lock();
@@ -383,7 +382,7 @@ impl ControllerState {
     }
 
     /// Takes the confirmed plans for these segments.
-    pub fn take_agreed(&self, of: &SortedSet<SegmentId>) -> Vec<Agreed> {
+    pub fn take_agreed(&self, of: &BTreeSet<SegmentId>) -> Vec<Agreed> {
         let mut agreed = self.agreed.lock();
         of.iter().filter_map(|id| agreed.remove(id)).collect()
     }

@@ -5,6 +5,7 @@
 //! goes to the log, to the metrics and to the health check.
 
 use std::{
+    collections::BTreeMap,
     fmt,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
@@ -12,7 +13,7 @@ use std::{
 use parking_lot::Mutex;
 use tracing::{error, info};
 use walrus_admin::partition::{FAILING_LISTED_MAX, FailingPartition};
-use walrus_types::{Offset, SortedMap, TopicPartition, UptimeMs};
+use walrus_types::{Offset, TopicPartition, UptimeMs};
 
 use super::read::FetchFailure;
 use crate::broker::Broker;
@@ -67,14 +68,14 @@ impl Failure {
 
 #[derive(Debug, Default)]
 pub(crate) struct Failures {
-    all: Mutex<SortedMap<Key, Failure>>,
+    all: Mutex<BTreeMap<Key, Failure>>,
     /// Whether there are any. Usually not, and then a success takes no lock.
     any: AtomicBool,
 }
 
 impl Failures {
     /// Runs `work` on the failures that are not forgotten.
-    fn with<T>(&self, now: UptimeMs, work: impl FnOnce(&mut SortedMap<Key, Failure>) -> T) -> T {
+    fn with<T>(&self, now: UptimeMs, work: impl FnOnce(&mut BTreeMap<Key, Failure>) -> T) -> T {
         let mut all = self.all.lock();
         all.retain(|_, failure| now.since(failure.last) < FORGOTTEN_AFTER_MS);
         let result = work(&mut all);

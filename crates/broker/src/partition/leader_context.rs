@@ -2,7 +2,7 @@
 //! replication streams, the lease.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -10,7 +10,7 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle, time::Instant};
 use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, SortedMap, limits, sorted};
+use walrus_types::{BrokerEpoch, NodeId, limits};
 
 use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
 use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams, tasks};
@@ -77,7 +77,7 @@ impl Missed {
         let is_long = |since: UptimeMs| now.since(since) >= UNREACHED_AFTER_MS;
         let long = self.0.iter().filter(|(_, (_, since))| is_long(*since));
         let mut unreached: Vec<NodeId> = long.map(|(node, _)| *node).collect();
-        sorted::sort(&mut unreached);
+        unreached.sort();
         unreached
     }
 }
@@ -165,7 +165,7 @@ impl ScheduledTicks {
     }
 
     async fn run(mut self, clock: Clock) {
-        let mut due: SortedMap<(UptimeMs, u64), Weak<Partition>> = SortedMap::new();
+        let mut due: BTreeMap<(UptimeMs, u64), Weak<Partition>> = BTreeMap::new();
         let mut number = 0;
         loop {
             let now = clock.uptime();

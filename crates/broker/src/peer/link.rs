@@ -2,7 +2,7 @@
 //! needed.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     io,
     os::fd::{AsFd as _, OwnedFd},
     sync::{
@@ -25,7 +25,7 @@ use tracing::debug;
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
 use walrus_tls::WriteHalf;
-use walrus_types::{BrokerEpoch, ClusterId, NodeId, SortedMap, StorageId};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
 use super::{
     frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, PeerReader, QUEUE_MAX, Subject},
@@ -56,7 +56,7 @@ pub struct Links {
     /// The feature level that other brokers must support.
     needs: AtomicU16,
     /// The last identity of each broker, from either end of a connection. [`LINKS_MAX`] at most.
-    met: Mutex<SortedMap<NodeId, PeerIdentity>>,
+    met: Mutex<BTreeMap<NodeId, PeerIdentity>>,
     /// `None`: connections are not encrypted.
     tls: Option<Arc<PeerTls>>,
     /// For tasks that open connections.

@@ -1,11 +1,10 @@
 //! Detects clients that connect to the peer port by mistake. The log names each client once, with
 //! the correct setting; the client itself only sees that the connection is closed.
 
-use std::net::SocketAddr;
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use parking_lot::Mutex;
 use tracing::warn;
-use walrus_types::SortedSet;
 use walrus_wire::text::{Protocol, sniff};
 
 /// Bytes to inspect: the first request of a Kafka client has its client id there.
@@ -15,7 +14,7 @@ const REMEMBERED_MAX: usize = 1_000;
 
 /// The clients that were logged.
 #[derive(Debug, Default)]
-pub(super) struct MisdirectedClients(Mutex<SortedSet<(std::net::IpAddr, String)>>);
+pub(super) struct MisdirectedClients(Mutex<BTreeSet<(std::net::IpAddr, String)>>);
 
 impl MisdirectedClients {
     /// Whether these first bytes come from a client. Logs each client once.

@@ -17,6 +17,7 @@
 mod queue;
 
 use std::{
+    collections::BTreeMap,
     io,
     os::fd::OwnedFd,
     sync::{Arc, Weak},
@@ -32,7 +33,7 @@ use tokio::{
 use tracing::{debug, warn};
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{NodeId, SortedMap, StorageId};
+use walrus_types::{NodeId, StorageId};
 
 use self::queue::Queue;
 use super::{
@@ -81,7 +82,7 @@ pub struct ReplicationStreams {
     links: Arc<Links>,
     /// The brokers and the receiver of events; streams start when both are set.
     setting: Mutex<Setting>,
-    streams: RwLock<SortedMap<NodeId, Arc<ReplicationStream>>>,
+    streams: RwLock<BTreeMap<NodeId, Arc<ReplicationStream>>>,
     tasks: Tasks,
 }
 

@@ -13,11 +13,7 @@ use walrus_metadata::Metadata;
 use walrus_raft::Lane;
 use walrus_replication::{FenceAnswer, Refusal, ReplicaId};
 use walrus_storage::segment::CHUNK_BYTES_MAX;
-use walrus_types::{
-    NodeId, Offset, SegmentId,
-    batch::{self, BatchHeader},
-    sorted,
-};
+use walrus_types::{NodeId, Offset, SegmentId, batch, batch::BatchHeader};
 
 use super::{
     Replicas,
@@ -179,7 +175,7 @@ impl Replicas {
         let mut others: Vec<_> = sealed.replicas.iter().collect();
         others.retain(|member| member.node != self.me.node);
         // The former leader usually has all of it.
-        sorted::sort_by_key(&mut others, |member| member.node != sealed.leader);
+        others.sort_by_key(|member| member.node != sealed.leader);
         let mut failed = "no other broker has a replica".to_owned();
         for other in others {
             let source = ReplicaId { node: other.node, storage: other.storage };

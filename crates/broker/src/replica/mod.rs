@@ -37,26 +37,26 @@ mod segment;
 pub mod table;
 
 use std::{
+    collections::BTreeMap,
     fmt,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
+pub use consumers::Follower;
+pub use copy::{Linked, Pace, Sources};
+pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
+pub use revision::Piece;
+pub use scrub::Scrubbed;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use walrus_metadata::{Metadata, Partition as Chain};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};
 use walrus_storage::{segment::Segment, store::Store};
-use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, SortedMap, TopicPartition};
+use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
 use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 use crate::{archive::Archive, counters::Metrics, peer::PeerError};
-
-pub use consumers::Follower;
-pub use copy::{Linked, Pace, Sources};
-pub use open::OpenError;
-pub use revision::Piece;
-pub use scrub::Scrubbed;
 
 /// How long a request waits for the metadata that it needs.
 const METADATA_PATIENCE: Duration = Duration::from_secs(5);
@@ -99,12 +99,12 @@ pub struct Replicas {
     /// Held while a broker epoch is being fenced.
     fencing: AsyncMutex<()>,
     /// Segments that are in use, until they are sealed and complete.
-    slots: RwLock<SortedMap<SegmentId, Arc<Slot>>>,
+    slots: RwLock<BTreeMap<SegmentId, Arc<Slot>>>,
     own: OnceLock<Arc<dyn OwnLeadership>>,
     archive: OnceLock<Arc<Archive>>,
     /// Producer state for partitions that this broker will lead, as of the base of their open
     /// segments.
-    next_tables: Mutex<SortedMap<TopicPartition, ProducerTable>>,
+    next_tables: Mutex<BTreeMap<TopicPartition, ProducerTable>>,
     /// Copies of sealed segments that the controller requested.
     repairs: RepairCopies,
     jobs: Jobs,

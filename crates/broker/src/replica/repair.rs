@@ -13,7 +13,11 @@
 //! A copy that was reported as complete may become a replica at any moment, so it is not deleted
 //! any more; one that is being deleted is not reported. [`RepairCopies`] keeps track.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -28,7 +32,7 @@ use walrus_storage::{
     segment::{AppendError, CHUNK_BYTES_MAX, CutError, Purpose, ReadError, Segment, StateError},
     wal::Done,
 };
-use walrus_types::{Offset, SegmentId, SortedMap, SortedSet, batch::BatchHeader, hash::Hasher};
+use walrus_types::{Offset, SegmentId, batch::BatchHeader, hash::Hasher};
 
 use super::{
     Replicas,
@@ -64,11 +68,11 @@ pub(super) struct RepairCopies(Mutex<Copies>);
 
 #[derive(Debug, Default)]
 struct Copies {
-    making: SortedMap<SegmentId, watch::Receiver<Outcome>>,
+    making: BTreeMap<SegmentId, watch::Receiver<Outcome>>,
     /// Reported as complete: this broker may become a replica at any moment.
-    reported: SortedSet<SegmentId>,
+    reported: BTreeSet<SegmentId>,
     /// Being deleted.
-    going: SortedSet<SegmentId>,
+    going: BTreeSet<SegmentId>,
 }
 
 impl RepairCopies {

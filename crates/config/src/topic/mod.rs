@@ -8,9 +8,11 @@ mod table;
 mod tiering;
 mod values;
 
+use std::collections::BTreeMap;
+
 use walrus_controller::placement::LeaderPolicy;
 use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
-use walrus_types::{SortedMap, limits};
+use walrus_types::limits;
 
 use self::table::Field;
 pub use self::{
@@ -180,7 +182,7 @@ impl Entry {
     }
 
     /// The value of a topic with the configs `set`.
-    pub fn value(&self, set: &SortedMap<String, String>, defaults: &TopicConfig) -> String {
+    pub fn value(&self, set: &BTreeMap<String, String>, defaults: &TopicConfig) -> String {
         let own = set.get(self.name).and_then(|value| self.check(value).ok());
         own.unwrap_or_else(|| self.default(defaults))
     }
@@ -283,7 +285,7 @@ impl TopicConfig {
     /// These defaults with the configs of a topic, which passed [`check`] when they were set. For
     /// one that no longer passes, after an upgrade, the default applies.
     #[must_use]
-    pub fn with(&self, set: &SortedMap<String, String>) -> Self {
+    pub fn with(&self, set: &BTreeMap<String, String>) -> Self {
         let mut config = self.clone();
         for (name, value) in set {
             let Some(entry) = entry(name) else { continue };
@@ -300,7 +302,7 @@ impl TopicConfig {
     }
 
     /// Applies the effects of configs on each other.
-    fn reconcile(&mut self, set: &SortedMap<String, String>) {
+    fn reconcile(&mut self, set: &BTreeMap<String, String>) {
         if !self.cleanup.delete {
             self.retention_ms = -1;
             self.retention_bytes = -1;

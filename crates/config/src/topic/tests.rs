@@ -5,7 +5,7 @@ fn any() -> TopicConfig {
     TopicConfig { timestamp_after_max_ms: i64::MAX, ..TopicConfig::defaults(&Config::default()) }
 }
 
-fn set(pairs: &[(&str, &str)]) -> SortedMap<String, String> {
+fn set(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 

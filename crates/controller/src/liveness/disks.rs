@@ -13,8 +13,10 @@
 //! A disk without writes looks quick. That does no harm: the replicas of a partition write the same
 //! batches, so when one of them waits for its disk, the others also have something to write.
 
+use std::collections::BTreeSet;
+
 use walrus_replication::UptimeMs;
-use walrus_types::{NodeId, SortedSet};
+use walrus_types::NodeId;
 
 /// A disk is quick if no flush takes longer.
 const QUICK_MS: u64 = 500;
@@ -77,7 +79,7 @@ pub struct Stuck {
     /// Duration of the flush.
     pub ms: u64,
     /// The other nodes whose disks work.
-    pub others: SortedSet<NodeId>,
+    pub others: BTreeSet<NodeId>,
 }
 
 impl Stuck {

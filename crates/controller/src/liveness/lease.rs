@@ -1,7 +1,9 @@
 //! The leases of a node's leaders, as the node itself computes them.
 
+use std::collections::BTreeMap;
+
 use walrus_replication::UptimeMs;
-use walrus_types::{NodeId, SortedMap, planted};
+use walrus_types::{NodeId, planted};
 
 use super::LeaseTimes;
 
@@ -100,7 +102,7 @@ impl NodeLease {
 pub struct PartitionLease {
     w: usize,
     /// The sending time of the newest append that each follower has acknowledged.
-    others: SortedMap<NodeId, Option<UptimeMs>>,
+    others: BTreeMap<NodeId, Option<UptimeMs>>,
     /// When the roll of this segment was first proposed.
     proposed: Option<UptimeMs>,
 }
@@ -112,7 +114,7 @@ impl PartitionLease {
     /// When the write quorum is larger than the number of replicas.
     #[must_use]
     pub fn open(w: usize, others: impl IntoIterator<Item = NodeId>) -> Self {
-        let others: SortedMap<_, _> = others.into_iter().map(|node| (node, None)).collect();
+        let others: BTreeMap<_, _> = others.into_iter().map(|node| (node, None)).collect();
         let n = others.len() + 1;
         assert!((1..=n).contains(&w), "w={w} with {n} replicas");
         Self { w, others, proposed: None }

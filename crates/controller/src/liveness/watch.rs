@@ -1,11 +1,14 @@
 //! The controller's monitor of all nodes: which of them it fences, and what placement needs to
 //! know.
 
-use std::fmt;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::{Deserialize, Serialize};
 use walrus_replication::UptimeMs;
-use walrus_types::{BrokerEpoch, NodeId, SortedMap, SortedSet, TimestampMs};
+use walrus_types::{BrokerEpoch, NodeId, TimestampMs};
 
 use super::{
     FENCE_AGAIN_MS, FORGIVEN_AFTER_MS, LEASE_WAIT_MAX_MS, LEASE_WAIT_MS, LeaseTimes,
@@ -136,7 +139,7 @@ pub struct Watch {
     /// sent a heartbeat.
     predecessor: Option<(NodeId, u64)>,
     ticked: UptimeMs,
-    nodes: SortedMap<NodeId, Seen>,
+    nodes: BTreeMap<NodeId, Seen>,
 }
 
 impl Watch {
@@ -145,13 +148,7 @@ impl Watch {
     /// controller.
     #[must_use]
     pub const fn take_over(terms: LeaseTimes, now: UptimeMs) -> Self {
-        Self {
-            terms,
-            listening_since: now,
-            predecessor: None,
-            ticked: now,
-            nodes: SortedMap::new(),
-        }
+        Self { terms, listening_since: now, predecessor: None, ticked: now, nodes: BTreeMap::new() }
     }
 
     /// The previous controller was on `node`. A majority of voters received nothing from it for
@@ -245,7 +242,7 @@ impl Watch {
     /// least half of all disks were quick at the time of the slow flush. Otherwise moving would not
     /// help.
     #[must_use]
-    pub fn slow_disks(&self, now: UptimeMs) -> SortedSet<NodeId> {
+    pub fn slow_disks(&self, now: UptimeMs) -> BTreeSet<NodeId> {
         let well = || self.nodes.iter().filter(|(_, seen)| self.is_well(seen, now));
         let was_alone = |at| {
             let quick = well().filter(|(_, seen)| seen.flushes.are_quick(at)).count();

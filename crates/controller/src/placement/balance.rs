@@ -8,8 +8,10 @@
 //! are distributed as well: otherwise a node that returns would get the busiest partitions. The
 //! caller limits the number of rolls.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_replication::{ReplicaId, RollReason, write_quorum};
-use walrus_types::{Epoch, NodeId, SortedMap, SortedSet, TopicId, TopicPartition, sorted};
+use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
 
 use super::{
     Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request, Why, place,
@@ -80,13 +82,13 @@ pub struct Move {
 #[must_use]
 pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Vec<Move> {
     let mut hottest: Vec<LedSegment<'_>> = segments.to_vec();
-    sorted::sort_by_key(&mut hottest, |s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
+    hottest.sort_by_key(|s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
     let free = hottest.iter().map(|s| s.moving_to.is_none() && nodes.is_alive(s.leader)).collect();
     let mut plan = Plan {
         nodes: nodes.clone(),
         segments: hottest,
         free,
-        leads: SortedMap::new(),
+        leads: BTreeMap::new(),
         moves: Vec::new(),
         limit,
     };
@@ -106,7 +108,7 @@ struct Plan<'a> {
     /// Whether each of them may still be moved.
     free: Vec<bool>,
     /// Number of partitions per topic and leader after all moves.
-    leads: SortedMap<TopicId, SortedMap<NodeId, u32>>,
+    leads: BTreeMap<TopicId, BTreeMap<NodeId, u32>>,
     moves: Vec<Move>,
     limit: usize,
 }
@@ -228,7 +230,7 @@ impl Plan<'_> {
     fn level_one_lease(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_leases());
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.leases, node.id)).collect();
-        sorted::sort(&mut counts);
+        counts.sort();
         for &(most, from) in counts.iter().rev() {
             for &(_, to) in counts.iter().take_while(|(least, _)| least + 2 <= most) {
                 if let Some((_, step)) = self.best_lease(from, to) {
@@ -251,7 +253,7 @@ impl Plan<'_> {
     /// leadership moves to a node that has one fewer, or two nodes exchange one.
     fn level_one_topic(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_leases());
-        let able: SortedMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
+        let able: BTreeMap<NodeId, u32> = able.map(|node| (node.id, node.leases)).collect();
         for (from, to) in self.uneven_pairs(&able) {
             let (many, few) = (able[&from], able[&to]);
             if few > many || few == many && self.moves.len() + 2 > self.limit {
@@ -273,15 +275,15 @@ impl Plan<'_> {
 
     /// Nodes between which a leadership can move to distribute its topic more evenly. This is looked
     /// for in every round, so it is quick in a cluster whose topics are even.
-    fn uneven_pairs(&self, able: &SortedMap<NodeId, u32>) -> SortedSet<(NodeId, NodeId)> {
-        let is_uneven = |leads: &SortedMap<NodeId, u32>| {
+    fn uneven_pairs(&self, able: &BTreeMap<NodeId, u32>) -> BTreeSet<(NodeId, NodeId)> {
+        let is_uneven = |leads: &BTreeMap<NodeId, u32>| {
             let most = leads.values().copied().max().unwrap_or_default();
             let has_few = |node| leads.get(node).copied().unwrap_or_default() + 2 <= most;
             most >= 2 && able.keys().any(has_few)
         };
         let uneven = self.leads.iter().filter(|(_, leads)| is_uneven(leads));
-        let uneven: SortedSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
-        let mut pairs = SortedSet::new();
+        let uneven: BTreeSet<TopicId> = uneven.map(|(topic, _)| *topic).collect();
+        let mut pairs = BTreeSet::new();
         for (at, segment) in self.segments.iter().enumerate() {
             let (topic, from) = (segment.partition.topic, segment.leader);
             if uneven.contains(&topic) && able.contains_key(&from) && self.may_move(at) {
@@ -354,7 +356,7 @@ impl Plan<'_> {
     fn level_one_replica(&mut self) -> bool {
         let able = self.nodes.iter().filter(|node| node.takes_segments());
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
-        sorted::sort(&mut counts);
+        counts.sort();
         let Some(&(least, to)) = counts.first() else {
             return false;
         };

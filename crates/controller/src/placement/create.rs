@@ -1,8 +1,8 @@
 //! Places the first segments of new partitions evenly over the nodes, separately for each topic.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use walrus_types::{NodeId, PartitionIndex, SortedMap, sorted};
+use walrus_types::{NodeId, PartitionIndex};
 
 use super::{
     Lead, LeaderPolicy, Nodes, Occasion, Placed, Refusal, Request, Why, nodes::Load, place_beside,
@@ -55,7 +55,7 @@ pub fn create(nodes: &Nodes, new: NewPartitions) -> Result<Vec<Placed>, Refusal>
 /// Moves one leadership from a node that has at least two more than another, over several
 /// partitions if no replica set has both. Returns whether that was possible.
 fn level_one(nodes: &Nodes, all: &mut [Placed]) -> bool {
-    let mut led: SortedMap<NodeId, usize> = SortedMap::new();
+    let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
     for placed in all.iter() {
         for replica in placed.replicas.iter().filter(|m| nodes.at(m.node).takes_leases()) {
             led.entry(replica.node).or_default();
@@ -64,7 +64,7 @@ fn level_one(nodes: &Nodes, all: &mut [Placed]) -> bool {
     }
     let least = led.values().copied().min().unwrap_or(0);
     let mut givers: Vec<(usize, NodeId)> = led.iter().map(|(id, count)| (*count, *id)).collect();
-    sorted::sort_by(&mut givers, |a, b| b.cmp(a));
+    givers.sort_by(|a, b| b.cmp(a));
     for (count, giver) in givers.into_iter().take_while(|(count, _)| *count >= least + 2) {
         let fewer = |id: NodeId| led.get(&id).is_some_and(|led| led + 2 <= count);
         if let Some(chain) = chain(nodes, all, giver, fewer) {
@@ -85,12 +85,12 @@ fn chain(
     giver: NodeId,
     ends: impl Fn(NodeId) -> bool,
 ) -> Option<Vec<(usize, NodeId)>> {
-    let mut led_by: SortedMap<NodeId, Vec<usize>> = SortedMap::new();
+    let mut led_by: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
     for (at, placed) in all.iter().enumerate() {
         led_by.entry(placed.leader.node).or_default().push(at);
     }
     // The previous leader and the partition that each node would take over.
-    let mut taken: SortedMap<NodeId, (NodeId, usize)> = SortedMap::new();
+    let mut taken: BTreeMap<NodeId, (NodeId, usize)> = BTreeMap::new();
     let mut queue = VecDeque::from([giver]);
     while let Some(from) = queue.pop_front() {
         if ends(from) {

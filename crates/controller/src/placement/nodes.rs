@@ -1,7 +1,9 @@
 //! The input for placement: the nodes, from metadata and heartbeats.
 
+use std::collections::BTreeMap;
+
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, SortedMap, StorageId};
+use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, StorageId};
 
 use super::Placed;
 
@@ -62,7 +64,7 @@ impl Node {
 
 /// All nodes of the metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Nodes(SortedMap<NodeId, Node>);
+pub struct Nodes(BTreeMap<NodeId, Node>);
 
 impl FromIterator<Node> for Nodes {
     fn from_iter<I: IntoIterator<Item = Node>>(nodes: I) -> Self {
@@ -155,7 +157,7 @@ impl Nodes {
 /// The load from the partitions of one topic that are placed together.
 #[derive(Debug, Default)]
 pub(super) struct Load {
-    given: SortedMap<NodeId, Given>,
+    given: BTreeMap<NodeId, Given>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

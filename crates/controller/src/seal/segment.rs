@@ -9,7 +9,7 @@
 //! ```
 
 use walrus_replication::{Held, ReplicaId, UptimeMs};
-use walrus_types::{NodeId, Offset, TimestampMs, planted, sorted};
+use walrus_types::{NodeId, Offset, TimestampMs, planted};
 
 use super::{
     COPY_AGAIN_MS, COPY_PATIENCE_MS, COPY_TRIES, HOLDER_PATIENCE_MS, NARROW_AFTER_MS,
@@ -348,7 +348,7 @@ impl SegmentSeal {
         let holders: Vec<ReplicaId> = self.holders(end);
         let mut behind: Vec<&mut Voter> = self.voters.iter_mut().collect();
         behind.retain(|voter| voter.end().is_some_and(|has| has < end) && voter.may_copy(now));
-        sorted::sort_by_key(&mut behind, |voter| std::cmp::Reverse(voter.end()));
+        behind.sort_by_key(|voter| std::cmp::Reverse(voter.end()));
         for voter in behind.into_iter().take(missing.saturating_sub(under_way)) {
             voter.copying = Some(now);
             let turn = usize::try_from(voter.failures).expect("u32 fits in usize");

@@ -4,6 +4,7 @@
 //! shortened and without control characters.
 
 use std::{
+    collections::BTreeMap,
     fmt,
     net::SocketAddr,
     sync::{
@@ -17,7 +18,7 @@ use parking_lot::Mutex;
 use walrus_admin::connection::{Activity, Client, Protocol, Throttled};
 use walrus_broker::partition::SharedPipeline;
 use walrus_quotas::Applied;
-use walrus_types::{NodeId, SortedMap, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
+use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
 use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
@@ -31,7 +32,7 @@ const TEXT: i32 = -2;
 #[derive(Debug, Default)]
 pub struct Clients {
     last: AtomicU64,
-    open: Mutex<SortedMap<u64, Arc<Connection>>>,
+    open: Mutex<BTreeMap<u64, Arc<Connection>>>,
 }
 
 /// Statistics of one connection.

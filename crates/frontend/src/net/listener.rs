@@ -191,8 +191,9 @@ pub async fn accept(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use walrus_config::{Config, Flags};
-    use walrus_types::SortedMap;
 
     use super::*;
 
@@ -218,7 +219,7 @@ mod tests {
         let limits = "client:\n  connections-max: 3\n  connections-per-ip-max: 2\n";
         std::fs::write(file.path(), limits).unwrap();
         let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-        let config = Config::load(&flags, &SortedMap::new()).unwrap();
+        let config = Config::load(&flags, &BTreeMap::new()).unwrap();
         let admission = Admission::new(Arc::clone(&config.live));
         let first = admission.admit(here).unwrap();
         let _second = admission.admit(here).unwrap();

@@ -1,11 +1,11 @@
 //! Stores the cursor of GET as the committed offset of the group `walrus.get.<topic>`, which has no
 //! members.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_broker::partition::Partition;
 use walrus_groups::{Answer, Commit, GroupError, NO_LEADER_EPOCH, NewOffset};
-use walrus_types::{NodeId, Offset, SortedMap};
+use walrus_types::{NodeId, Offset};
 
 use crate::{frontend::Frontend, groups::Unready};
 
@@ -57,7 +57,7 @@ pub(super) async fn read(
     frontend: &Arc<Frontend>,
     group: &str,
     topic: &str,
-) -> Result<SortedMap<i32, Offset>, CursorError> {
+) -> Result<BTreeMap<i32, Offset>, CursorError> {
     let shard = frontend.groups.shard(frontend, group).await?;
     let places = shard.ask_now(|coordinator, _, _| {
         let all = coordinator.offsets(group).filter(|(of, _, _)| *of == topic);
@@ -71,7 +71,7 @@ pub(super) async fn keep(
     frontend: &Arc<Frontend>,
     group: &str,
     topic: &str,
-    places: &SortedMap<i32, Offset>,
+    places: &BTreeMap<i32, Offset>,
 ) -> Result<(), CursorError> {
     let new = |(partition, offset): (&i32, &Offset)| NewOffset {
         topic: topic.to_owned(),

@@ -7,7 +7,7 @@
 //! node confirms the delivery.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, VecDeque},
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -22,9 +22,7 @@ use tokio::{sync::Mutex, time::Instant};
 use tracing::{debug, warn};
 use walrus_broker::{TopicView, partition::Partition, rpc::RequestError};
 use walrus_groups::CURSOR_PREFIX;
-use walrus_types::{
-    Offset, PartitionIndex, SortedMap, TopicId, TopicPartition, batch, limits, planted,
-};
+use walrus_types::{Offset, PartitionIndex, TopicId, TopicPartition, batch, limits, planted};
 use walrus_wire::records::Records;
 
 use super::{
@@ -71,15 +69,15 @@ struct Queue {
     /// The partition that stores the cursor.
     coordinator: Weak<Partition>,
     /// The next offset of each partition; empty until the cursor is loaded.
-    next: SortedMap<i32, Offset>,
+    next: BTreeMap<i32, Offset>,
     /// Entries that are read ahead, of one partition at a time.
     ready: VecDeque<Entry>,
     /// Unconfirmed entries on other nodes, by partition and offset.
-    lent: SortedMap<(i32, Offset), LentEntry>,
+    lent: BTreeMap<(i32, Offset), LentEntry>,
     /// The partition to read first.
     turn: i32,
     /// Partitions whose cursor moved since the last commit.
-    moved: SortedMap<i32, Offset>,
+    moved: BTreeMap<i32, Offset>,
 }
 
 /// An entry with its partition and offset.
@@ -446,7 +444,7 @@ mod tests {
 
     /// A queue that delivered the entries of partition 0 before `next`.
     fn at(next: i64) -> Queue {
-        Queue { next: SortedMap::from([(0, Offset(next))]), ..Queue::default() }
+        Queue { next: BTreeMap::from([(0, Offset(next))]), ..Queue::default() }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Writes the markers of a transaction: the coordinator sends them to the leaders of its partitions
 //! until each one is committed.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -14,7 +14,7 @@ use walrus_groups::{Answer, Effect, GroupError};
 use walrus_replication::SequenceError;
 use walrus_transactions::Markers;
 use walrus_types::{
-    NodeId, PartitionIndex, SortedMap, TopicPartition,
+    NodeId, PartitionIndex, TopicPartition,
     marker::{Marker, Producer},
 };
 
@@ -107,9 +107,9 @@ fn by_leader(
     broker: &Broker,
     partitions: &[TopicPartition],
     serial: i64,
-) -> SortedMap<NodeId, Vec<(TopicPartition, MarkerOrigin)>> {
+) -> BTreeMap<NodeId, Vec<(TopicPartition, MarkerOrigin)>> {
     let metadata = broker.metadata();
-    let mut orders: SortedMap<NodeId, Vec<_>> = SortedMap::new();
+    let mut orders: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();
     for id in partitions {
         let Some(open) = metadata.partition(*id).map(|chain| chain.open()) else { continue };
         let origin = MarkerOrigin { serial, leader_epoch: open.key.epoch };

@@ -1,6 +1,8 @@
 //! Computes which member should have which partition.
 
-use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition, sorted};
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 
 use crate::{assignor::Assignor, topics::TopicShape};
 
@@ -12,17 +14,17 @@ const PASSES_MAX: usize = 10;
 pub(super) struct Subscriber<'a> {
     /// Its instance id, or else its member id.
     pub(super) name: &'a str,
-    pub(super) topics: SortedSet<TopicShape>,
+    pub(super) topics: BTreeSet<TopicShape>,
     /// Its last target.
-    pub(super) before: &'a SortedSet<TopicPartition>,
+    pub(super) before: &'a BTreeSet<TopicPartition>,
 }
 
-type Targets = Vec<SortedSet<TopicPartition>>;
+type Targets = Vec<BTreeSet<TopicPartition>>;
 
 impl Assignor {
     /// The target of each member, in their order.
     pub(super) fn assign(self, members: &[Subscriber<'_>]) -> Targets {
-        let mut readers: SortedMap<TopicShape, Vec<usize>> = SortedMap::new();
+        let mut readers: BTreeMap<TopicShape, Vec<usize>> = BTreeMap::new();
         for (at, member) in members.iter().enumerate() {
             member.topics.iter().for_each(|topic| readers.entry(*topic).or_default().push(at));
         }
@@ -38,10 +40,10 @@ fn partitions(topic: TopicShape) -> impl Iterator<Item = TopicPartition> {
         .map(move |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) })
 }
 
-fn range(members: &[Subscriber<'_>], readers: SortedMap<TopicShape, Vec<usize>>) -> Targets {
-    let mut targets: Targets = vec![SortedSet::new(); members.len()];
+fn range(members: &[Subscriber<'_>], readers: BTreeMap<TopicShape, Vec<usize>>) -> Targets {
+    let mut targets: Targets = vec![BTreeSet::new(); members.len()];
     for (topic, mut readers) in readers {
-        sorted::sort_by_key(&mut readers, |at| members[*at].name);
+        readers.sort_by_key(|at| members[*at].name);
         let (count, mut left) = (partitions(topic).count(), partitions(topic));
         for (place, at) in readers.iter().enumerate() {
             let share = count / readers.len() + usize::from(place < count % readers.len());
@@ -52,14 +54,14 @@ fn range(members: &[Subscriber<'_>], readers: SortedMap<TopicShape, Vec<usize>>)
 }
 
 fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)>) -> Targets {
-    let mut taken = SortedSet::new();
+    let mut taken = BTreeSet::new();
     let mut keep = |member: &Subscriber<'_>| {
         let own = member.topics.iter().flat_map(|topic| of_topic(member.before, *topic));
         own.filter(|partition| taken.insert(*partition)).collect()
     };
     let mut targets: Targets = members.iter().map(&mut keep).collect();
     // Topics with few readers leave the least choice.
-    sorted::sort_by_key(&mut readers, |(_, readers)| readers.len());
+    readers.sort_by_key(|(_, readers)| readers.len());
     for (topic, readers) in &readers {
         let mut loads = loads(&targets, readers.iter().copied());
         for partition in partitions(*topic).filter(|partition| !taken.contains(partition)) {
@@ -69,7 +71,7 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
         }
     }
     // Topics with the same readers are balanced together, so that no member gives up too much.
-    let mut shared: SortedMap<Vec<usize>, SortedSet<TopicId>> = SortedMap::new();
+    let mut shared: BTreeMap<Vec<usize>, BTreeSet<TopicId>> = BTreeMap::new();
     for (topic, readers) in readers {
         shared.entry(readers).or_default().insert(topic.id);
     }
@@ -84,19 +86,19 @@ fn uniform(members: &[Subscriber<'_>], mut readers: Vec<(TopicShape, Vec<usize>)
 
 /// The partitions of `topic` in a set, as far as they exist.
 fn of_topic(
-    all: &SortedSet<TopicPartition>,
+    all: &BTreeSet<TopicPartition>,
     topic: TopicShape,
 ) -> impl Iterator<Item = TopicPartition> {
     let at = |index| TopicPartition { topic: topic.id, partition: PartitionIndex(index) };
     all.range(at(0)..at(topic.partitions.max(0))).copied()
 }
 
-fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> SortedSet<(usize, usize)> {
+fn loads(targets: &Targets, members: impl Iterator<Item = usize>) -> BTreeSet<(usize, usize)> {
     members.map(|at| (targets[at].len(), at)).collect()
 }
 
 /// Moves partitions of some topics from their busiest readers to their idlest, and returns their number.
-fn balance(targets: &mut Targets, topics: &SortedSet<TopicId>, readers: &[usize]) -> usize {
+fn balance(targets: &mut Targets, topics: &BTreeSet<TopicId>, readers: &[usize]) -> usize {
     let mut takers = loads(targets, readers.iter().copied());
     let (mut givers, mut moved) = (takers.clone(), 0);
     while let (Some((most, from)), Some(&(least, to))) = (givers.pop_last(), takers.first()) {
@@ -141,9 +143,9 @@ mod tests {
         let topics = vec![topic(1, 7), topic(2, 30), topic(3, 1)];
         let mut targets: Targets = Vec::new();
         for members in 1..=45 {
-            targets.push(SortedSet::new());
+            targets.push(BTreeSet::new());
             let next = assign(Assignor::Uniform, &vec![topics.clone(); members], &targets);
-            let sizes: SortedSet<usize> = next.iter().map(SortedSet::len).collect();
+            let sizes: BTreeSet<usize> = next.iter().map(BTreeSet::len).collect();
             assert!(
                 sizes.iter().all(|size| (38 / members..=38_usize.div_ceil(members)).contains(size)),
                 "{sizes:?}"
@@ -162,7 +164,7 @@ mod tests {
     fn every_partition_has_one_owner_that_subscribes_to_it() {
         for seed in 0..300 {
             let mut chance = Chance::seeded(seed);
-            let mut targets: Targets = vec![SortedSet::new(); 1 + chance.index(6)];
+            let mut targets: Targets = vec![BTreeSet::new(); 1 + chance.index(6)];
             for assignor in
                 [Assignor::Uniform, Assignor::Uniform, Assignor::Range, Assignor::Uniform]
             {
@@ -173,7 +175,7 @@ mod tests {
                     |_| all.iter().copied().filter(|_| chance.one_in(2)).collect::<Vec<_>>();
                 let topics: Vec<_> = (0..targets.len()).map(&mut some).collect();
                 targets = assign(assignor, &topics, &targets);
-                let wanted: SortedSet<_> =
+                let wanted: BTreeSet<_> =
                     topics.iter().flatten().flat_map(|one| partitions(*one)).collect();
                 let mut given: Vec<_> = targets.iter().flatten().copied().collect();
                 given.sort();
@@ -193,7 +195,7 @@ mod tests {
         let targets = assign(
             Assignor::Range,
             &vec![vec![topic(1, 5), topic(2, 5)]; 2],
-            &vec![SortedSet::new(); 2],
+            &vec![BTreeSet::new(); 2],
         );
         let numbers = |at: usize| targets[at].iter().map(|one| one.partition.0).collect::<Vec<_>>();
         assert_eq!((numbers(0), numbers(1)), (vec![0, 1, 2, 0, 1, 2], vec![3, 4, 3, 4]));

@@ -5,8 +5,10 @@
 //! epoch, SyncGroup returns its partitions, and a Heartbeat asks it to join again when it has a step
 //! to take. No such member is a leader, so their own assignors are not used.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::Bytes;
-use walrus_types::{PartitionIndex, SortedMap, SortedSet, TimestampMs, TopicPartition, UptimeMs};
+use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, UptimeMs};
 
 use super::{Consumers, member::Consumer};
 use crate::{
@@ -22,7 +24,7 @@ use crate::{
 };
 
 /// The partitions with these names, as far as their topics exist.
-fn by_id(named: &[(impl AsRef<str>, i32)], topics: &dyn Topics) -> SortedSet<TopicPartition> {
+fn by_id(named: &[(impl AsRef<str>, i32)], topics: &dyn Topics) -> BTreeSet<TopicPartition> {
     let one = |(topic, index): &(_, i32)| {
         let topic = topics.find(AsRef::as_ref(topic))?.id;
         Some(TopicPartition { topic, partition: PartitionIndex(*index) })
@@ -34,7 +36,7 @@ fn by_id(named: &[(impl AsRef<str>, i32)], topics: &dyn Topics) -> SortedSet<Top
 fn value_of(
     member: &Member,
     topics: &dyn Topics,
-) -> Result<(ConsumerValue, SortedSet<TopicPartition>), GroupError> {
+) -> Result<(ConsumerValue, BTreeSet<TopicPartition>), GroupError> {
     let metadata = &member.protocols.first().ok_or(GroupError::InconsistentProtocol)?.metadata;
     let session_timeout_ms = i32::try_from(member.session_timeout_ms).unwrap_or(i32::MAX);
     let value = ConsumerValue {
@@ -53,7 +55,7 @@ impl Consumers {
     /// A group of these classic members, which keep what they read.
     pub(crate) fn of_classic(
         (generation, since): (i32, TimestampMs),
-        members: &SortedMap<String, Member>,
+        members: &BTreeMap<String, Member>,
         context: &Context<'_>,
     ) -> Result<Self, GroupError> {
         let mut group = Self::after(generation, since);
@@ -124,7 +126,7 @@ impl Consumers {
 
     /// Partitions in the format of a classic assignment.
     pub(super) fn encoded(&self, partitions: impl Iterator<Item = TopicPartition>) -> Bytes {
-        let mut by_topic: SortedMap<_, Vec<i32>> = SortedMap::new();
+        let mut by_topic: BTreeMap<_, Vec<i32>> = BTreeMap::new();
         partitions.for_each(|one| by_topic.entry(one.topic).or_default().push(one.partition.0));
         let named = self
             .topics

@@ -1,6 +1,8 @@
 //! The requests of members: heartbeats, with which they also join and leave, and commits.
 
-use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicPartition};
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_types::{PartitionIndex, TopicPartition};
 
 use super::{
     Consumers,
@@ -37,7 +39,7 @@ impl Consumers {
         }
         let member = &self.members[id];
         let has_no_more =
-            |has: &SortedSet<_>| has.iter().all(|one| member.assigned.contains_key(one));
+            |has: &BTreeSet<_>| has.iter().all(|one| member.assigned.contains_key(one));
         let missed_one =
             request.epoch == member.previous_epoch && request.has.as_ref().is_some_and(has_no_more);
         if request.epoch != 0 && request.epoch != member.epoch && !missed_one {
@@ -115,7 +117,7 @@ impl Consumers {
             return self.remove(id, context.at.wall);
         }
         let mut member = self.take(id).expect("it was checked");
-        (member.epoch, member.revoking) = (AWAY, SortedMap::new());
+        (member.epoch, member.revoking) = (AWAY, BTreeMap::new());
         // Its next epoch has nothing to do with those so far.
         member.assigned.values_mut().for_each(|given| *given = 0);
         member.renew(context.limits.consumer_session_ms, context.at.now);
@@ -147,7 +149,7 @@ impl Consumers {
     pub(super) fn step(
         &mut self,
         id: &str,
-        (has, matching): (Option<&SortedSet<TopicPartition>>, Option<Matching<'_>>),
+        (has, matching): (Option<&BTreeSet<TopicPartition>>, Option<Matching<'_>>),
         context: &Context<'_>,
     ) -> bool {
         let (session_ms, now) = (context.limits.consumer_session_ms, context.at.now);

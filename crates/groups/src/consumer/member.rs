@@ -1,8 +1,11 @@
 //! One member of a group with the consumer protocol, and its steps towards its target.
 
-use std::mem;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+};
 
-use walrus_types::{SortedMap, SortedSet, TopicPartition, UptimeMs, planted};
+use walrus_types::{TopicPartition, UptimeMs, planted};
 
 use crate::records::{AssignmentValue, ConsumerValue, Progress};
 
@@ -16,10 +19,10 @@ pub(super) struct Consumer {
     /// A member that has missed a response still sends this one.
     pub(super) previous_epoch: i32,
     /// Its partitions, each with the member epoch that gave it (KIP-1251).
-    pub(super) assigned: SortedMap<TopicPartition, i32>,
+    pub(super) assigned: BTreeMap<TopicPartition, i32>,
     /// Those that it has to give up before it gets its next epoch.
-    pub(super) revoking: SortedMap<TopicPartition, i32>,
-    pub(super) target: SortedSet<TopicPartition>,
+    pub(super) revoking: BTreeMap<TopicPartition, i32>,
+    pub(super) target: BTreeSet<TopicPartition>,
     expires: UptimeMs,
     /// When it has to have given up `revoking`.
     revoke_by: Option<UptimeMs>,
@@ -28,7 +31,7 @@ pub(super) struct Consumer {
 impl Consumer {
     pub(super) fn restore(&mut self, value: &AssignmentValue) {
         let given =
-            |all: &SortedSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
+            |all: &BTreeSet<TopicPartition>| all.iter().map(|one| (*one, value.epoch)).collect();
         (self.epoch, self.previous_epoch) = (value.epoch, value.previous_epoch);
         (self.assigned, self.revoking) = (given(&value.assigned), given(&value.revoking));
         self.target = value.assigned.clone();
@@ -77,7 +80,7 @@ impl Consumer {
     pub(super) fn reconcile(
         &mut self,
         target_epoch: i32,
-        has: Option<&SortedSet<TopicPartition>>,
+        has: Option<&BTreeSet<TopicPartition>>,
         is_free: impl Fn(&TopicPartition) -> bool,
     ) {
         let may_read = |one: &TopicPartition| {

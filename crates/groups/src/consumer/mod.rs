@@ -20,7 +20,9 @@ mod heartbeat;
 mod member;
 mod views;
 
-use walrus_types::{SortedMap, SortedSet, TimestampMs, TopicPartition, UptimeMs};
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_types::{TimestampMs, TopicPartition, UptimeMs};
 
 pub use self::views::{DescribedConsumer, DescribedConsumers};
 use self::{assignors::Subscriber, member::Consumer};
@@ -47,20 +49,20 @@ pub(crate) struct Consumers {
     /// The group epoch for which the members' targets were computed, and when.
     target_epoch: i32,
     target_at: Option<UptimeMs>,
-    members: SortedMap<String, Consumer>,
-    instances: SortedMap<String, String>,
-    owners: SortedMap<TopicPartition, String>,
-    deadlines: SortedSet<(UptimeMs, String)>,
+    members: BTreeMap<String, Consumer>,
+    instances: BTreeMap<String, String>,
+    owners: BTreeMap<TopicPartition, String>,
+    deadlines: BTreeSet<(UptimeMs, String)>,
     /// The subscribed topics that exist, and when they were looked up.
-    topics: SortedMap<String, TopicShape>,
+    topics: BTreeMap<String, TopicShape>,
     topics_at: Option<UptimeMs>,
     /// The topics that each regular expression matches, and when that was found.
-    matched: SortedMap<String, (SortedSet<String>, UptimeMs)>,
+    matched: BTreeMap<String, (BTreeSet<String>, UptimeMs)>,
     /// When the last member left.
     pub(crate) empty_since: TimestampMs,
     /// What has to be written: the epoch, and these members, present or gone.
     is_epoch_unsaved: bool,
-    unsaved: SortedSet<String>,
+    unsaved: BTreeSet<String>,
 }
 
 impl Consumers {
@@ -70,16 +72,16 @@ impl Consumers {
             epoch,
             target_epoch: epoch,
             target_at: None,
-            members: SortedMap::new(),
-            instances: SortedMap::new(),
-            owners: SortedMap::new(),
-            deadlines: SortedSet::new(),
-            topics: SortedMap::new(),
+            members: BTreeMap::new(),
+            instances: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            topics: BTreeMap::new(),
             topics_at: None,
-            matched: SortedMap::new(),
+            matched: BTreeMap::new(),
             empty_since,
             is_epoch_unsaved: false,
-            unsaved: SortedSet::new(),
+            unsaved: BTreeSet::new(),
         }
     }
 
@@ -206,7 +208,7 @@ impl Consumers {
     fn refresh(&mut self, topics: &dyn Topics, matching: Option<Matching<'_>>, now: UptimeMs) {
         if self.topics_at.is_none_or(|at| now.since(at) >= TOPICS_EVERY_MS) {
             let patterns = self.members.values().filter_map(|member| member.value.pattern.as_ref());
-            let patterns: SortedSet<&String> = patterns.collect();
+            let patterns: BTreeSet<&String> = patterns.collect();
             self.matched.retain(|pattern, _| patterns.contains(pattern));
             let before = self.matched.clone();
             for pattern in patterns {
@@ -221,7 +223,7 @@ impl Consumers {
                     Some(_) | None => {}
                 }
             }
-            let names: SortedSet<&String> =
+            let names: BTreeSet<&String> =
                 self.members.values().flat_map(|one| self.subscription(one)).collect();
             let found = names
                 .into_iter()
@@ -274,7 +276,7 @@ impl Consumers {
     }
 
     /// Takes the records of what has changed, and the members that they belong to.
-    pub(crate) fn take_unsaved(&mut self, group: &str) -> (Vec<Record>, SortedSet<String>) {
+    pub(crate) fn take_unsaved(&mut self, group: &str) -> (Vec<Record>, BTreeSet<String>) {
         let ids = std::mem::take(&mut self.unsaved);
         if ids.is_empty() {
             return (Vec::new(), ids);
@@ -285,7 +287,7 @@ impl Consumers {
     }
 
     /// The records of these members are not in the log, so they are written with the next change.
-    pub(crate) fn not_saved(&mut self, ids: SortedSet<String>) {
+    pub(crate) fn not_saved(&mut self, ids: BTreeSet<String>) {
         self.is_epoch_unsaved = true;
         self.unsaved.extend(ids);
     }

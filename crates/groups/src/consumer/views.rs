@@ -1,6 +1,8 @@
 //! A group with the consumer protocol as operators see it.
 
-use walrus_types::{SortedSet, TopicPartition};
+use std::collections::BTreeSet;
+
+use walrus_types::TopicPartition;
 
 use super::{Consumers, member::Consumer};
 use crate::{
@@ -25,8 +27,8 @@ pub struct DescribedConsumer {
     pub member: String,
     pub epoch: i32,
     pub value: ConsumerValue,
-    pub assigned: SortedSet<TopicPartition>,
-    pub target: SortedSet<TopicPartition>,
+    pub assigned: BTreeSet<TopicPartition>,
+    pub target: BTreeSet<TopicPartition>,
 }
 
 impl Consumers {

@@ -1,6 +1,6 @@
 //! Offsets: commits, deletion and expiry.
 
-use walrus_types::{TimestampMs, marker::Producer, planted, sorted};
+use walrus_types::{TimestampMs, marker::Producer, planted};
 
 use super::{Group, Phase};
 use crate::{
@@ -232,7 +232,7 @@ impl Group {
     fn delete_all(&mut self, waiter: Option<Waiter>, context: &mut Context<'_>) {
         let mut partitions: Vec<NamedPartition> = self.offsets.iter().map(named).collect();
         partitions.extend(self.upcoming(context).cloned());
-        sorted::sort(&mut partitions);
+        partitions.sort();
         partitions.dedup();
         let gone = |named: NamedPartition| Record::Offset { key: self.key(named), value: None };
         let mut records: Vec<Record> = partitions.into_iter().map(gone).collect();
@@ -299,7 +299,7 @@ impl Group {
         let mut gone: Vec<NamedPartition> = of_gone.map(named).collect();
         let new = self.upcoming(context);
         gone.extend(new.filter(|(topic, _)| is_gone(topic, NO_LEADER_EPOCH)).cloned());
-        sorted::sort(&mut gone);
+        gone.sort();
         gone.dedup();
         if !gone.is_empty() {
             self.forget(gone, None, Vec::new(), context);

@@ -5,7 +5,7 @@
 //! is converted back when only classic members are left. In the log, the newest kind of record says
 //! what the group is.
 
-use walrus_types::SortedSet;
+use std::collections::BTreeSet;
 
 use super::{Group, Phase};
 use crate::{
@@ -138,7 +138,7 @@ impl Group {
     pub(super) fn saved(
         &mut self,
         response: Option<(Waiter, Answer)>,
-        members: SortedSet<String>,
+        members: BTreeSet<String>,
         outcome: Outcome,
         context: &mut Context<'_>,
     ) {

@@ -1,7 +1,9 @@
 //! SyncGroup, Heartbeat and LeaveGroup: the requests of the members of a generation.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use walrus_types::{SortedMap, planted};
+use walrus_types::planted;
 
 use super::{Group, Phase};
 use crate::{
@@ -68,7 +70,7 @@ impl Group {
 
     fn assign(&mut self, assignments: Vec<(String, Bytes)>, context: &mut Context<'_>) {
         let known = assignments.into_iter().filter(|(id, _)| self.members.contains_key(id));
-        let assignments: SortedMap<String, Bytes> = known.collect();
+        let assignments: BTreeMap<String, Bytes> = known.collect();
         let bytes: usize = assignments.values().map(Bytes::len).sum();
         if self.bytes() + bytes > GROUP_BYTES_MAX {
             self.refuse_syncs(GroupError::TooLarge, context);
@@ -84,7 +86,7 @@ impl Group {
     pub(super) fn assigned(
         &mut self,
         value: GroupValue,
-        mut assignments: SortedMap<String, Bytes>,
+        mut assignments: BTreeMap<String, Bytes>,
         outcome: Outcome,
         context: &mut Context<'_>,
     ) {

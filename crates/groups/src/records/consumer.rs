@@ -12,9 +12,11 @@
 //! Source: Kafka's `ConsumerGroupMetadataValue`, `ConsumerGroupMemberMetadataValue` and
 //! `ConsumerGroupCurrentMemberAssignmentValue`.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use walrus_types::{
-    PartitionIndex, SortedSet, TimestampMs, TopicId, TopicPartition,
+    PartitionIndex, TimestampMs, TopicId, TopicPartition,
     fields::{DecodeError, Reader, Writer, put_text},
 };
 
@@ -51,7 +53,7 @@ pub struct ConsumerValue {
     pub rack: Option<String>,
     pub client_id: String,
     pub client_host: String,
-    pub topics: SortedSet<String>,
+    pub topics: BTreeSet<String>,
     /// A regular expression for further topics.
     pub pattern: Option<String>,
     pub rebalance_timeout_ms: i32,
@@ -81,8 +83,8 @@ pub struct AssignmentValue {
     pub epoch: i32,
     pub previous_epoch: i32,
     pub progress: Progress,
-    pub assigned: SortedSet<TopicPartition>,
-    pub revoking: SortedSet<TopicPartition>,
+    pub assigned: BTreeSet<TopicPartition>,
+    pub revoking: BTreeSet<TopicPartition>,
 }
 
 impl ConsumerRecord {
@@ -228,7 +230,7 @@ impl AssignmentValue {
             _ => Progress::Stable,
         };
         let mut partitions = || {
-            let mut all = SortedSet::new();
+            let mut all = BTreeSet::new();
             rest.array(|rest| {
                 let topic = TopicId::from_bytes(rest.fixed()?);
                 all.extend(

@@ -2,7 +2,7 @@
 //! lists of eligible leader replicas are empty, because only replicas with all committed records
 //! can lead.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use uuid::Uuid;
 use walrus_frontend::{
@@ -20,7 +20,6 @@ use walrus_frontend::{
     net::{local_endpoint::LocalEndpoint, replies::Reply},
 };
 use walrus_metadata::Topic;
-use walrus_types::SortedSet;
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
@@ -62,7 +61,7 @@ fn page(
         topic: cursor.topic_name.as_str(),
         partition: cursor.partition_index,
     });
-    let named: SortedSet<&TopicName> = request.topics.iter().map(|topic| &topic.name).collect();
+    let named: BTreeSet<&TopicName> = request.topics.iter().map(|topic| &topic.name).collect();
     if let Err(refusal) = judge(from, &named) {
         let topics = named.into_iter().map(|name| absent(name.clone(), &refusal));
         return DescribeTopicPartitionsResponse::default()
@@ -99,7 +98,7 @@ fn page(
     DescribeTopicPartitionsResponse::default().with_topics(page.topics).with_next_cursor(page.next)
 }
 
-fn judge(from: Option<Place<'_>>, named: &SortedSet<&TopicName>) -> Result<(), Refusal> {
+fn judge(from: Option<Place<'_>>, named: &BTreeSet<&TopicName>) -> Result<(), Refusal> {
     let Some(from) = from else { return Ok(()) };
     if from.partition < 0 {
         return Err(Refusal::invalid("the partition of the cursor is negative"));

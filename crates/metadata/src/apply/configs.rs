@@ -1,9 +1,7 @@
 //! Configs are pairs of strings. Their limits are checked here; what a value means is checked
 //! before a command is proposed.
 
-use std::sync::Arc;
-
-use walrus_types::SortedMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     command::{ConfigResource, SetConfigs},
@@ -47,9 +45,9 @@ impl Metadata {
 
 /// Returns `configs` with `changes`; `None` deletes a config.
 pub(super) fn change<'a>(
-    configs: &SortedMap<String, String>,
+    configs: &BTreeMap<String, String>,
     changes: impl Iterator<Item = (&'a String, Option<&'a String>)>,
-) -> Result<SortedMap<String, String>, ConfigBounds> {
+) -> Result<BTreeMap<String, String>, ConfigBounds> {
     let mut configs = configs.clone();
     for (key, value) in changes {
         if !(1..=CONFIG_KEY_BYTES_MAX).contains(&key.len()) {

@@ -7,9 +7,9 @@
 //!                        +------ remove -----+--> removed ------> active, with an empty disk
 //! ```
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_types::{NodeId, SortedMap};
+use walrus_types::NodeId;
 
 use crate::{
     command::{Fence, NodeChange, Register, SetNodeState},
@@ -36,7 +36,7 @@ impl Metadata {
             state: NodeState::Active,
             rack: new.rack.clone(),
             addresses: new.addresses.clone(),
-            configs: SortedMap::new(),
+            configs: BTreeMap::new(),
             drains: false,
             fences: Fences::default(),
         };

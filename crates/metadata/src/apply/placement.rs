@@ -1,9 +1,9 @@
 //! Checks whether a new segment may have the proposed leader and replicas. Finding the best
 //! placement is the job of the crate `controller`.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-use walrus_types::{NodeId, SortedSet, TimestampMs};
+use walrus_types::{NodeId, TimestampMs};
 
 use crate::{
     command::Placement,
@@ -79,8 +79,8 @@ impl Metadata {
     pub(super) fn judge_replicas(
         &self,
         replicas: &[ReplicaId],
-    ) -> Result<SortedSet<NodeId>, PlacementRefusal> {
-        let different: SortedSet<_> = replicas.iter().take(REPLICAS_MAX).map(|m| m.node).collect();
+    ) -> Result<BTreeSet<NodeId>, PlacementRefusal> {
+        let different: BTreeSet<_> = replicas.iter().take(REPLICAS_MAX).map(|m| m.node).collect();
         if replicas.is_empty() || different.len() != replicas.len() {
             return Err(PlacementRefusal::Replicas { limit: REPLICAS_MAX as u64 });
         }

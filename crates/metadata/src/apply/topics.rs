@@ -1,9 +1,9 @@
 //! Creation and deletion of topics.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_types::{
-    Epoch, Offset, PartitionIndex, SortedMap, TimestampMs, TopicId,
+    Epoch, Offset, PartitionIndex, TimestampMs, TopicId,
     limits::{PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX, TOPIC_PARTITIONS_MAX},
 };
 
@@ -42,7 +42,7 @@ impl Metadata {
             return Err(CreateRefusal::EpochsSpent);
         }
         let sets = new.configs.iter().map(|(key, value)| (key, Some(value)));
-        let configs = change(&SortedMap::new(), sets)?;
+        let configs = change(&BTreeMap::new(), sets)?;
         let mut topic = Topic {
             id: new.id,
             name: new.name.as_str().into(),

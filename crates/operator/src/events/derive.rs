@@ -15,7 +15,7 @@ use walrus_controller::retention::{self, Keep, Why};
 use walrus_metadata::{
     Difference, Leader, Metadata, Node, Open, Operation, Outcome, Partition, Topic,
 };
-use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition, sorted};
+use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition};
 
 use crate::operations::documents;
 
@@ -225,7 +225,7 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
         }
     }
     let mut newest: Vec<(TopicPartition, &Arc<Partition>)> = metadata.partitions().collect();
-    sorted::sort_by_key(&mut newest, |(_, chain)| Reverse(chain.open().opened_at));
+    newest.sort_by_key(|(_, chain)| Reverse(chain.open().opened_at));
     for (place, chain) in newest.into_iter().take(PAST_MAX) {
         let Some(of) = metadata.topic(place.topic) else { continue };
         let open = chain.open();
@@ -235,7 +235,7 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
         let before = (Epoch(open.key.epoch.0 - 1), leader);
         rolls(seen, (name(of, &id), place.partition), before, [step(open)], &mut out);
     }
-    sorted::sort_by_key(&mut out, |event| event.at_ms);
+    out.sort_by_key(|event| event.at_ms);
     out
 }
 

@@ -1,7 +1,11 @@
 //! Measures lag: asks the leaders of partitions for the high watermark and the replicas of segments
 //! for the position of the next record. `walrus_controller::consumer_lag` judges the result.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures::{FutureExt as _, future::join_all};
 use walrus_background::controller::monitor;
@@ -13,10 +17,7 @@ use walrus_controller::{
 use walrus_frontend::groups;
 use walrus_groups::Described;
 use walrus_metadata::{Metadata, Partition as Chain, Segment as Link};
-use walrus_types::{
-    NodeId, Offset, PartitionIndex, SortedMap, SortedSet, TimestampMs, TopicPartition,
-    time::believed,
-};
+use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, TopicPartition, time::believed};
 
 use super::{
     log_end::End,
@@ -41,7 +42,7 @@ pub(super) struct GroupOffsets {
 }
 
 /// The partitions of a group, by topic and number.
-pub(super) type Positions = SortedMap<(String, i32), Position>;
+pub(super) type Positions = BTreeMap<(String, i32), Position>;
 
 /// A partition that a group reads, with its committed offset and the member it is assigned to.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -153,7 +154,7 @@ fn id_of(metadata: &Metadata, (topic, partition): &(String, i32)) -> Known<Topic
     Ok(TopicPartition { topic: topic.id, partition })
 }
 
-fn partitions_of(metadata: &Metadata, groups: &[GroupOffsets]) -> SortedSet<TopicPartition> {
+fn partitions_of(metadata: &Metadata, groups: &[GroupOffsets]) -> BTreeSet<TopicPartition> {
     let places = groups.iter().flat_map(|group| group.places.keys());
     places.filter_map(|place| id_of(metadata, place).ok()).collect()
 }
@@ -161,13 +162,13 @@ fn partitions_of(metadata: &Metadata, groups: &[GroupOffsets]) -> SortedSet<Topi
 /// The state of each partition, from its leader and the metadata of this node.
 async fn find(
     operator: &Arc<Operator>,
-    ids: &SortedSet<TopicPartition>,
+    ids: &BTreeSet<TopicPartition>,
 ) -> HashMap<TopicPartition, Arc<PartitionState>> {
     let mut found = HashMap::with_capacity(ids.len());
     let mut left: Vec<TopicPartition> = ids.iter().copied().collect();
     for look in 1..=LOOKS_MAX {
         let metadata = operator.metadata();
-        let mut by_leader: SortedMap<NodeId, Vec<TopicPartition>> = SortedMap::new();
+        let mut by_leader: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
         for id in std::mem::take(&mut left) {
             if let Some(chain) = metadata.partition(id) {
                 by_leader.entry(chain.open().leader.node).or_default().push(id);
@@ -287,8 +288,8 @@ async fn spots(
     found: &HashMap<TopicPartition, Arc<PartitionState>>,
 ) -> HashMap<(TopicPartition, Offset), Known<NextBatch>> {
     let metadata = operator.metadata();
-    let mut places_of: SortedMap<NodeId, SortedMap<(TopicPartition, Offset), RecordAt>> =
-        SortedMap::new();
+    let mut places_of: BTreeMap<NodeId, BTreeMap<(TopicPartition, Offset), RecordAt>> =
+        BTreeMap::new();
     for (key, place) in groups.iter().flat_map(|group| &group.places) {
         let Ok(id) = id_of(&metadata, key) else { continue };
         let Some(outlook) = found.get(&id).and_then(|found| found.outlook.as_ref().ok()) else {

@@ -14,19 +14,18 @@ pub mod requests;
 mod scrape;
 mod status;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::join_all};
 use tokio::time::MissedTickBehavior;
 use walrus_admin::group::{GroupList, GroupStatus, GroupSummary, Missing};
-use walrus_types::{NodeId, SortedMap};
+use walrus_frontend::groups;
+use walrus_types::NodeId;
 
 pub use self::{
     memory::{Lags, Statuses},
     scrape::{SCRAPED_MAX, scraped},
 };
-use walrus_frontend::groups;
-
 use crate::{operator::Operator, unavailable::Unavailable};
 
 /// The interval of measurements for the rates.
@@ -71,7 +70,7 @@ pub async fn list(operator: &Arc<Operator>, after: Option<&str>, limit: usize) -
     for node in nodes {
         asking.push(list_of(operator, node, after, limit).boxed());
     }
-    let (mut groups, mut missing, mut more) = (SortedMap::new(), Vec::new(), false);
+    let (mut groups, mut missing, mut more) = (BTreeMap::new(), Vec::new(), false);
     for (node, list) in join_all(asking).await {
         match list {
             Ok(list) => {
@@ -106,7 +105,7 @@ async fn list_of(
 /// While a coordinator changes, two nodes may report a group. The one that the metadata names wins.
 fn keep_coordinated(
     operator: &Operator,
-    groups: &mut SortedMap<String, GroupSummary>,
+    groups: &mut BTreeMap<String, GroupSummary>,
     group: GroupSummary,
 ) {
     let coordinates =

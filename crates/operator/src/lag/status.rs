@@ -8,7 +8,7 @@ use walrus_admin::group::{
 use walrus_controller::consumer_lag::{self, ConsumerLag, DeletionTime, Rate, State};
 use walrus_frontend::groups::Shard;
 use walrus_groups::{Coordinator, Described, DescribedMember};
-use walrus_types::{NodeId, Offset, PartitionIndex, sorted};
+use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use super::{
     measure::{self, Committed, GroupOffsets, MeasuredLag, Position, Positions},
@@ -27,7 +27,7 @@ pub(super) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailabl
     let me = operator.identity.node;
     let mut statuses: Statuses =
         groups.iter().zip(&seen).map(|(group, seen)| status(me, group, seen)).collect();
-    sorted::sort_by(&mut statuses, |one, other| one.group.group.cmp(&other.group.group));
+    statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
     Ok(statuses)
 }
 

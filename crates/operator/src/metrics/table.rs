@@ -40,14 +40,14 @@ pub(super) fn families() -> impl Iterator<Item = &'static Family> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::SortedSet;
+    use std::collections::BTreeSet;
 
     use super::*;
     use crate::metrics::family::{About, Kind};
 
     #[test]
     fn names_follow_prometheus_conventions_and_do_not_clash() {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for family in families() {
             let (name, help) = (family.name, family.help());
             assert!(seen.insert(family.base_name()), "{name} is there twice");

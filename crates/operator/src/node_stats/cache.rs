@@ -1,10 +1,10 @@
 //! The last stats that other nodes reported.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use walrus_admin::snapshot::NodeStats;
-use walrus_types::{NodeId, SortedMap, UptimeMs};
+use walrus_types::{NodeId, UptimeMs};
 
 use crate::unavailable::Unavailable;
 
@@ -13,7 +13,7 @@ const FRESH_MS: u64 = 700;
 
 /// The last stats of the other nodes. One entry for each node of the metadata.
 #[derive(Debug, Default)]
-pub struct StatsCache(Mutex<SortedMap<NodeId, Cached>>);
+pub struct StatsCache(Mutex<BTreeMap<NodeId, Cached>>);
 
 /// The last stats of one node.
 #[derive(Debug, Clone, Default)]

@@ -1,6 +1,9 @@
 //! Counts the replicas of all segments, and what each node has.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use walrus_admin::{
@@ -10,7 +13,7 @@ use walrus_admin::{
 use walrus_metadata::{
     Metadata, Node, NodeState, ReplicaId, Segment, SegmentKey, SetReplicas, Topic,
 };
-use walrus_types::{NodeId, PartitionIndex, SortedMap, SortedSet, StorageId, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
@@ -18,7 +21,7 @@ pub struct Census {
     /// Examples of segments that need attention.
     pub affected: Affected,
     /// By node. A missing node has no replicas.
-    pub holdings: SortedMap<NodeId, Holding>,
+    pub holdings: BTreeMap<NodeId, Holding>,
 }
 
 impl Census {
@@ -179,7 +182,7 @@ struct TopicDeficits {
 #[derive(Debug, Default)]
 struct Deficit {
     first: Option<PartitionIndex>,
-    nodes: SortedSet<NodeId>,
+    nodes: BTreeSet<NodeId>,
 }
 
 impl Deficit {
@@ -196,7 +199,7 @@ impl Deficit {
         } else {
             places.topics_more += 1;
         }
-        let known: SortedSet<NodeId> = places.nodes.drain(..).chain(self.nodes).collect();
+        let known: BTreeSet<NodeId> = places.nodes.drain(..).chain(self.nodes).collect();
         places.nodes = known.into_iter().collect();
     }
 }

@@ -1,15 +1,13 @@
 //! The controller carries out operations step by step and ends them.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 use tracing::{info, warn};
 use walrus_admin::ApiError;
 use walrus_broker::clock::Steady;
 use walrus_metadata::{Command, EndOperation, Operation, Outcome, Reply};
-use walrus_types::{
-    Epoch, NodeId, Offset, OperationId, SegmentId, SortedMap, TopicPartition, UptimeMs,
-};
+use walrus_types::{Epoch, NodeId, Offset, OperationId, SegmentId, TopicPartition, UptimeMs};
 
 use super::{
     Look, plan,
@@ -26,7 +24,7 @@ const TICK: Duration = Duration::from_millis(250);
 const REQUEST_AGAIN_MS: u64 = 2_000;
 
 /// The last request for a transfer, by operation.
-type Requested = SortedMap<OperationId, UptimeMs>;
+type Requested = BTreeMap<OperationId, UptimeMs>;
 
 /// Carries out running operations while this node is the controller, until the broker stops.
 pub async fn run(operator: Arc<Operator>) {

@@ -1,6 +1,8 @@
 //! Plans a change: its effects, warnings, reasons against it, and the work that carries it out.
 //! Pure.
 
+use std::collections::BTreeMap;
+
 use walrus_admin::{
     ApiError, Code,
     health::count,
@@ -13,7 +15,7 @@ use walrus_metadata::{
     limits::OPERATION_TARGETS_MAX,
 };
 use walrus_raft::{QuorumMember, RaftId};
-use walrus_types::{NodeId, PartitionIndex, SortedMap, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 
 use super::{
     census,
@@ -202,7 +204,7 @@ fn rollover(facts: Facts<'_>, which: &Which, per_minute: u32) -> Result<Judged, 
         return Err(error.hint("name topics or a --node to roll fewer at a time"));
     }
     let mut judged = Judged::default();
-    let mut leaders: SortedMap<NodeId, usize> = SortedMap::new();
+    let mut leaders: BTreeMap<NodeId, usize> = BTreeMap::new();
     let (mut targets, mut left_open) = (Vec::with_capacity(found.len()), 0);
     for partition in found {
         let Some(chain) = metadata.partition(partition) else { continue };
@@ -248,7 +250,7 @@ fn these(
     metadata: &Metadata,
     places: &[TopicOrPartition],
 ) -> Result<Vec<TopicPartition>, ApiError> {
-    let mut found = walrus_types::SortedSet::new();
+    let mut found = std::collections::BTreeSet::new();
     for place in places {
         let topic = topic_of(metadata, &place.topic)?;
         let id = |partition| TopicPartition { topic: topic.id, partition };

@@ -1,17 +1,19 @@
 //! The differences between two metadata versions, for snapshots with `since`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_metadata::{Difference, Leader, Metadata};
-use walrus_types::{NodeId, PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, TopicId, TopicPartition};
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changed {
     /// Changed topics with their changed partitions.
-    pub(super) topics: SortedMap<TopicId, SortedSet<PartitionIndex>>,
+    pub(super) topics: BTreeMap<TopicId, BTreeSet<PartitionIndex>>,
     /// Whether an operation started or ended.
     pub(super) operations: bool,
     /// Names of deleted topics, and of new ones that are sent completely. Another topic of the same
     /// name may have existed in between.
-    pub(super) gone: SortedSet<String>,
+    pub(super) gone: BTreeSet<String>,
 }
 
 impl Changed {
@@ -25,7 +27,7 @@ pub(super) fn since(now: &Metadata, old: &Metadata) -> Option<Changed> {
     let mut changed = Changed::default();
     let freed = now.names_freed(old)?;
     changed.gone.extend(freed.iter().map(ToString::to_string));
-    let mut nodes: SortedSet<NodeId> = SortedSet::new();
+    let mut nodes: BTreeSet<NodeId> = BTreeSet::new();
     for difference in now.diff(old) {
         match difference {
             Difference::Node(id) => drop(nodes.insert(id)),

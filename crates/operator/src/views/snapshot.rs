@@ -15,7 +15,7 @@ use walrus_background::controller::monitor;
 use walrus_controller::retention;
 use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};
-use walrus_types::{PartitionIndex, TimestampMs, UptimeMs, sorted};
+use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
 
 use super::{
     changes::{self, Changed},
@@ -193,7 +193,7 @@ fn topics(
             })
             .collect(),
     };
-    sorted::sort_by(&mut topics, |one, other| one.topic.cmp(&other.topic));
+    topics.sort_by(|one, other| one.topic.cmp(&other.topic));
     topics
 }
 

@@ -4,13 +4,12 @@
 //! which part of the WAL is still needed. Does no I/O.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeSet, VecDeque},
     ops::{Bound, RangeBounds},
 };
 
 use openraft::{entry::RaftEntry as _, storage::LogState};
 use walrus_storage::wal::Lsn;
-use walrus_types::SortedSet;
 
 use super::records::Record;
 use crate::types::{Entry, LogId, TypeConfig, Vote};
@@ -29,7 +28,7 @@ pub(super) struct Memory {
     /// The committed index, as of the last written entry.
     committed: Option<u64>,
     /// Entries whose bodies are damaged, as found by replay.
-    lost: SortedSet<u64>,
+    lost: BTreeSet<u64>,
 }
 
 #[derive(Debug)]

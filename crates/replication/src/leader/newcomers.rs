@@ -5,16 +5,17 @@
 //! is stored, they never can be. The two look the same, so the batch is refused once with an error
 //! that producers retry. They retry in order, so if it comes again, nothing is before it.
 
+use std::collections::BTreeMap;
+
 use walrus_types::{
-    ProducerEpoch, ProducerId, Sequence, SortedMap, batch::BatchHeader,
-    limits::PRODUCERS_PER_PARTITION_MAX,
+    ProducerEpoch, ProducerId, Sequence, batch::BatchHeader, limits::PRODUCERS_PER_PARTITION_MAX,
 };
 
 use super::{AppendRefusal, PartitionLeader};
 
 /// The batch of each unknown producer that was refused last.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Newcomers(SortedMap<ProducerId, (ProducerEpoch, Sequence)>);
+pub(super) struct Newcomers(BTreeMap<ProducerId, (ProducerEpoch, Sequence)>);
 
 impl PartitionLeader {
     pub(super) fn check_first_batch(&mut self, batch: &BatchHeader) -> Result<(), AppendRefusal> {

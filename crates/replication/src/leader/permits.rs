@@ -8,9 +8,10 @@
 //! and a marker that arrives late cannot end the next one. Permits are only in the leader's memory:
 //! the producer table stays a function of the log.
 
+use std::collections::BTreeMap;
+
 use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, SortedMap, limits::OPEN_TRANSACTIONS_MAX, marker::Producer,
-    planted,
+    Offset, ProducerEpoch, ProducerId, limits::OPEN_TRANSACTIONS_MAX, marker::Producer, planted,
 };
 
 use super::{AppendRefusal, PartitionLeader};
@@ -26,7 +27,7 @@ pub struct Permit {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Permits(SortedMap<ProducerId, Kept>);
+pub(super) struct Permits(BTreeMap<ProducerId, Kept>);
 
 #[derive(Debug, Clone, Copy)]
 struct Kept {

@@ -4,10 +4,10 @@
 //! Like the rest of the producer table this is a function of the log. A truncation may remove a
 //! marker, which opens its transaction again, so a marker is remembered until it is committed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, SortedMap, SortedSet, TimestampMs,
+    Offset, ProducerEpoch, ProducerId, TimestampMs,
     batch::BatchHeader,
     limits::PRODUCERS_PER_PARTITION_MAX,
     marker::{Ending, Marker, Producer},
@@ -61,24 +61,24 @@ struct Undo {
 /// and `aborted` are in the order of their markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Transactions {
-    pub(super) open: SortedMap<ProducerId, OpenTransaction>,
-    pub(super) markers: SortedMap<ProducerId, LastMarker>,
+    pub(super) open: BTreeMap<ProducerId, OpenTransaction>,
+    pub(super) markers: BTreeMap<ProducerId, LastMarker>,
     /// Has every abort marker from `aborted_since` on.
     pub(super) aborted: Vec<Aborted>,
     pub(super) aborted_since: Offset,
     undo: VecDeque<Undo>,
-    unstable: SortedSet<Offset>,
+    unstable: BTreeSet<Offset>,
 }
 
 impl Transactions {
     pub(super) const fn none() -> Self {
         Self {
-            open: SortedMap::new(),
-            markers: SortedMap::new(),
+            open: BTreeMap::new(),
+            markers: BTreeMap::new(),
             aborted: Vec::new(),
             aborted_since: Offset::ZERO,
             undo: VecDeque::new(),
-            unstable: SortedSet::new(),
+            unstable: BTreeSet::new(),
         }
     }
 
@@ -237,12 +237,12 @@ impl Transactions {
     }
 
     #[must_use]
-    pub const fn open(&self) -> &SortedMap<ProducerId, OpenTransaction> {
+    pub const fn open(&self) -> &BTreeMap<ProducerId, OpenTransaction> {
         &self.open
     }
 
     #[must_use]
-    pub const fn last_markers(&self) -> &SortedMap<ProducerId, LastMarker> {
+    pub const fn last_markers(&self) -> &BTreeMap<ProducerId, LastMarker> {
         &self.markers
     }
 
@@ -253,7 +253,7 @@ impl Transactions {
     }
 }
 
-fn restore<T>(map: &mut SortedMap<ProducerId, T>, producer: ProducerId, was: Option<T>) {
+fn restore<T>(map: &mut BTreeMap<ProducerId, T>, producer: ProducerId, was: Option<T>) {
     match was {
         Some(was) => map.insert(producer, was),
         None => map.remove(&producer),

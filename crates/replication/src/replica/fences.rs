@@ -11,8 +11,10 @@
 //!
 //! `replica.rs` checks the fences before it accepts a batch and before it reports a log end.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use walrus_types::{BrokerEpoch, NodeId, SortedMap};
+use walrus_types::{BrokerEpoch, NodeId};
 
 /// The only leader that ever writes a segment: one node in one broker epoch (I1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,7 +41,7 @@ struct Fence {
 
 /// All fences that a node knows, at most one per node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Fences(SortedMap<NodeId, Fence>);
+pub struct Fences(BTreeMap<NodeId, Fence>);
 
 impl Fences {
     /// Restores the fences found on disk.

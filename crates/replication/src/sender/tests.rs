@@ -1,6 +1,8 @@
 //! What a leader sends to its followers, as scripts of events and effects.
 
-use walrus_types::{SortedSet, StorageId};
+use std::collections::BTreeSet;
+
+use walrus_types::StorageId;
 
 use super::*;
 
@@ -103,7 +105,7 @@ impl Script {
 /// Who is in sync; all others are behind.
 fn in_sync(senders: &Senders, now: UptimeMs) -> String {
     let nodes: Vec<ReplicaId> = senders.in_sync(now).collect();
-    let both: SortedSet<ReplicaId> = nodes.iter().copied().chain(senders.behind(now)).collect();
+    let both: BTreeSet<ReplicaId> = nodes.iter().copied().chain(senders.behind(now)).collect();
     assert_eq!(both, senders.peers.iter().map(|peer| peer.replica).collect());
     let nodes = nodes.iter().map(|member| member.node.to_string());
     nodes.collect::<Vec<_>>().join(" ")

@@ -1,6 +1,6 @@
 //! The network, the faults and the checks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_history::{
     check::{Checker, Limits},
@@ -10,8 +10,7 @@ use walrus_history::{
 use walrus_testing::seeds::Reached;
 use walrus_transactions::{At, Protocol, Record, State, Transaction, TransactionError};
 use walrus_types::{
-    Offset, ProducerEpoch, ProducerId, SortedSet, TimestampMs, UptimeMs, chance::Chance,
-    marker::Producer,
+    Offset, ProducerEpoch, ProducerId, TimestampMs, UptimeMs, chance::Chance, marker::Producer,
 };
 
 use crate::{
@@ -50,7 +49,7 @@ impl World {
             next_id: None,
             timeout_ms: 1,
             state: State::Empty,
-            partitions: SortedSet::new(),
+            partitions: BTreeSet::new(),
             updated_at: TimestampMs(0),
             started_at: TimestampMs::NONE,
             protocol: Protocol::V1,

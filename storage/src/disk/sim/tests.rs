@@ -97,7 +97,7 @@ fn the_same_seed_gives_the_same_disk() {
 
 #[test]
 fn group_writes_complete_in_any_order_and_are_durable_then() {
-    let mut orders = walrus_types::SortedSet::new();
+    let mut orders = std::collections::BTreeSet::new();
     for seed in 0..30 {
         let disk = disk(seed);
         let path = Path::new(DIR).join("ring");

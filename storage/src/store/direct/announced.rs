@@ -3,9 +3,9 @@
 //! An announcement serves all rounds until the next checkpoint begins. Each round holds the oldest
 //! one that it may rely on, until its own entries are durable.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
-use walrus_types::{SegmentId, SortedSet};
+use walrus_types::SegmentId;
 
 use crate::{planted, wal::Lsn};
 
@@ -14,7 +14,7 @@ const STANDING_MAX: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Announced {
-    standing: SortedSet<SegmentId>,
+    standing: BTreeSet<SegmentId>,
     /// The group of the oldest of these announcements.
     oldest: Option<Lsn>,
     /// A group for each round that is not durable, oldest first.
@@ -50,7 +50,7 @@ impl Announced {
 
     /// Ends the standing announcements: later rounds make their own.
     pub(super) fn expire(&mut self) {
-        (self.standing, self.oldest) = (SortedSet::new(), None);
+        (self.standing, self.oldest) = (BTreeSet::new(), None);
     }
 
     /// The oldest group that must not be released.

@@ -1,9 +1,9 @@
 //! Decides a round: the waiting entries that go to the WAL together, and the segments that are
 //! written directly for them.
 
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
-use walrus_types::{SegmentId, SortedMap};
+use walrus_types::SegmentId;
 
 use crate::{disk::ALIGN_BYTES, store::segment::sizes::in_file};
 
@@ -35,15 +35,15 @@ pub(super) struct Round {
     /// The number of entries, from the front.
     pub(super) entries: usize,
     /// The segments to be written, each with the indexes of its first and after its last batch.
-    pub(super) segments: SortedMap<SegmentId, Range<usize>>,
+    pub(super) segments: BTreeMap<SegmentId, Range<usize>>,
 }
 
 /// The segments with a wanted batch near the front, each with the index of its first batch.
 pub(super) fn wanted(
     waiting: impl Iterator<Item = Item>,
     limits: Limits,
-) -> SortedMap<SegmentId, usize> {
-    let (mut bytes, mut segments) = (0, SortedMap::new());
+) -> BTreeMap<SegmentId, usize> {
+    let (mut bytes, mut segments) = (0, BTreeMap::new());
     for (index, item) in waiting.enumerate() {
         if let Some(id) = item.segment {
             segments.entry(id).or_insert((index, false)).1 |= item.is_wanted;

@@ -4,13 +4,14 @@
 //! If a write or flush fails, the store stops, and the waiting batches go through the WAL.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     io, mem,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use walrus_types::{SegmentId, SortedMap, SortedSet};
+use walrus_types::SegmentId;
 
 use super::{
     cost::Cost,
@@ -55,7 +56,7 @@ enum Stage {
 struct Written {
     entries: usize,
     /// The files, each with the position up to which it has the log.
-    files: SortedMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
+    files: BTreeMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
     /// Segments whose files may have names that are not durable.
     new: Vec<Arc<Segment>>,
     bytes: u64,
@@ -111,13 +112,13 @@ impl DirectWriter {
             _ if must_end => {
                 let entries = queued.waiting.len();
                 drop(queued);
-                self.pass_on(entries, &SortedMap::new(), false);
+                self.pass_on(entries, &BTreeMap::new(), false);
                 Ok(())
             }
             Stage::Idle => {
                 let plain = self.announce(&mut queued);
                 drop(queued);
-                self.pass_on(plain, &SortedMap::new(), false);
+                self.pass_on(plain, &BTreeMap::new(), false);
                 Ok(())
             }
             Stage::Announced { segments } => {
@@ -208,7 +209,7 @@ impl DirectWriter {
     ) -> Result<Written, StoreFailed> {
         let (shared, since) = (Arc::clone(&self.shared), Instant::now());
         let mut written =
-            Written { entries, files: SortedMap::new(), new: Vec::new(), bytes: 0, since };
+            Written { entries, files: BTreeMap::new(), new: Vec::new(), bytes: 0, since };
         for (segment, end) in ends {
             self.uses_disk();
             // A deletion waits for this lock, so that no file is created again after it.
@@ -255,7 +256,7 @@ impl DirectWriter {
             direct.queued.lock().cost.flushed(since.elapsed());
         }
         let took = written.since.elapsed();
-        let mut dirs = SortedSet::<PathBuf>::new();
+        let mut dirs = BTreeSet::<PathBuf>::new();
         for segment in written.new.iter().filter(|_| !planted::is("direct-name-unflushed")) {
             let lowest = path::partition_dir(dir, segment.id().partition);
             dirs.extend(
@@ -287,7 +288,7 @@ impl DirectWriter {
     fn pass_on(
         &self,
         entries: usize,
-        files: &SortedMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
+        files: &BTreeMap<SegmentId, (Arc<dyn DiskFile>, u64)>,
         ends_hold: bool,
     ) {
         if entries == 0 {

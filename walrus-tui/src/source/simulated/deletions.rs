@@ -5,7 +5,7 @@ use walrus_admin::gc::{
     DueSegment, GcView, HeldSegment, Holder, Kept, Leftover, NEXT_MAX, NextSegment, Purpose,
     RetentionLook,
 };
-use walrus_types::{Epoch, Offset, TimestampMs, sorted};
+use walrus_types::{Epoch, Offset, TimestampMs};
 
 use super::{Log, Simulated};
 
@@ -75,7 +75,7 @@ impl Simulated {
     fn look(&self, at: usize) -> RetentionLook {
         let led = || self.logs.iter().filter(|log| log.leader == at);
         let mut next: Vec<NextSegment> = led().filter_map(next_of).collect();
-        sorted::sort_by_key(&mut next, |one| (one.at_ms, one.lacking_bytes));
+        next.sort_by_key(|one| (one.at_ms, one.lacking_bytes));
         next.truncate(NEXT_MAX);
         let due: Vec<DueSegment> =
             if at == 0 { led().take(1).map(due_of).collect() } else { vec![] };

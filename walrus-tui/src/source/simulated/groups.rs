@@ -3,7 +3,7 @@
 use walrus_admin::group::{
     GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk,
 };
-use walrus_types::{Offset, TimestampMs, sorted};
+use walrus_types::{Offset, TimestampMs};
 
 use super::{Log, Simulated, node_id};
 
@@ -24,7 +24,7 @@ impl Simulated {
     pub fn groups(&self) -> GroupList {
         let statuses = GROUPS.iter().filter_map(|(name, ..)| self.group(name).ok());
         let mut items: Vec<GroupSummary> = statuses.map(|status| status.group).collect();
-        sorted::sort_by(&mut items, |one, other| one.group.cmp(&other.group));
+        items.sort_by(|one, other| one.group.cmp(&other.group));
         GroupList { items, next: None, missing: Vec::new() }
     }
 

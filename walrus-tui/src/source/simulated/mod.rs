@@ -11,7 +11,7 @@ use walrus_admin::{
     partition::{Chain, Segment},
     snapshot::{Keeps, PartitionEntry, Snapshot, TopicEntry, Traffic},
 };
-use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs, chance::Chance, sorted};
+use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs, chance::Chance};
 
 pub use self::demo::Demo;
 use super::{CHAIN_LINKS, Detail, Update};
@@ -128,7 +128,7 @@ impl Simulated {
                 }
             })
             .collect();
-        sorted::sort_by(&mut logs, |a, b| a.name.cmp(&b.name));
+        logs.sort_by(|a, b| a.name.cmp(&b.name));
         let life = |_| SimulatedNode {
             state: NodeState::Active,
             drains: false,

@@ -9,7 +9,7 @@ use walrus_admin::{
     },
     transaction::TransactionsView,
 };
-use walrus_types::{BrokerEpoch, Epoch, StorageId, sorted};
+use walrus_types::{BrokerEpoch, Epoch, StorageId};
 
 use super::{Simulated, SimulatedNode, node_id};
 
@@ -34,7 +34,7 @@ impl Simulated {
             since_ms: self.now_ms - log.opened_ms,
         });
         let mut busy: Vec<Busy> = busy.collect();
-        sorted::sort_by(&mut busy, |one, other| other.per_second().total_cmp(&one.per_second()));
+        busy.sort_by(|one, other| other.per_second().total_cmp(&one.per_second()));
         busy.truncate(BUSIEST_MAX);
         busy
     }

@@ -5,7 +5,7 @@ use walrus_admin::{
     gc::{HeldSegment, NextSegment},
     snapshot::{Keeps, NodeEntry, Snapshot, TopicEntry},
 };
-use walrus_types::{TimestampMs, sorted};
+use walrus_types::TimestampMs;
 
 use super::{
     node_row::{NodeRow, nodes_above},
@@ -75,7 +75,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let mut inside = below.framed(&title);
     let mut topics: Vec<(u64, &TopicEntry)> =
         snapshot.topics.iter().map(|topic| (sealed(topic), &**topic)).collect();
-    sorted::sort_by_key(&mut topics, |(bytes, _)| std::cmp::Reverse(*bytes));
+    topics.sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
     table::draw(&mut inside, TOPICS, (topics.len(), None), |at| {
         topic(app, snapshot, topics[at].1, topics[at].0)
     });

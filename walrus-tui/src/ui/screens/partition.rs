@@ -1,7 +1,6 @@
 //! The screen of one partition: its segments along the offsets, and as a table.
 
 use walrus_admin::partition::{Chain, Segment};
-use walrus_types::sorted;
 
 use super::{
     notice::{nothing_yet, said},
@@ -88,7 +87,7 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
 /// Number of nodes that have a replica of any segment.
 fn copies(chain: &Chain) -> usize {
     let mut nodes: Vec<_> = chain.items.iter().flat_map(|link| link.members.iter()).collect();
-    sorted::sort(&mut nodes);
+    nodes.sort();
     nodes.dedup();
     nodes.len()
 }

@@ -1,6 +1,6 @@
 //! Reads requests and writes responses of `/v1`.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     Json,
@@ -12,7 +12,7 @@ use axum::{
 use serde::de::DeserializeOwned;
 use walrus_admin::{ApiError, Code, Document, ErrorDocument, Kind, unescape};
 use walrus_operator::Operator;
-use walrus_types::{NodeId, SortedMap};
+use walrus_types::NodeId;
 
 use super::super::sources::Sources;
 
@@ -150,9 +150,9 @@ fn is_json(headers: &HeaderMap) -> bool {
 pub(super) fn parameters<'a>(
     uri: &'a Uri,
     known: &[&str],
-) -> Result<SortedMap<&'a str, String>, ApiError> {
+) -> Result<BTreeMap<&'a str, String>, ApiError> {
     let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
-    let mut found = SortedMap::new();
+    let mut found = BTreeMap::new();
     for pair in pairs {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         if !known.contains(&name) {
@@ -170,7 +170,7 @@ pub(super) fn parameters<'a>(
 
 /// Parses a parameter, if it is given.
 pub(super) fn parameter<T: std::str::FromStr>(
-    all: &SortedMap<&str, String>,
+    all: &BTreeMap<&str, String>,
     name: &str,
 ) -> Result<Option<T>, ApiError> {
     let Some(given) = all.get(name) else { return Ok(None) };

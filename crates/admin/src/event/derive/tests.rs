@@ -106,7 +106,7 @@ fn each_segment_that_was_opened_is_told_with_its_epoch_and_reason() {
 
 #[test]
 fn settings_are_told_by_what_is_another() {
-    let map = |pairs: &[(&str, &str)]| -> SortedMap<String, String> {
+    let map = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
     };
     let cases = [

@@ -1,9 +1,11 @@
 //! Full, slow and hanging disks: of this broker, and of all brokers for the controller.
 
+use std::collections::BTreeSet;
+
 use walrus_controller::liveness::Fence;
 use walrus_metadata::{Metadata, Open};
 use walrus_replication::UptimeMs;
-use walrus_types::{NodeId, SortedSet};
+use walrus_types::NodeId;
 
 use super::{ActiveTerm, ControllerState, heard};
 use crate::nodes::NodeReports;
@@ -16,9 +18,9 @@ impl ControllerState {
     }
 
     /// Brokers that should not lead partitions, because their disks are full or slow.
-    pub fn troubled_disks(&self, now: UptimeMs) -> SortedSet<NodeId> {
+    pub fn troubled_disks(&self, now: UptimeMs) -> BTreeSet<NodeId> {
         let active = self.active.lock();
-        let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return SortedSet::new() };
+        let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return BTreeSet::new() };
         let NodeReports { full_disks, slow_disks, .. } = heard(watch, now);
         full_disks.iter().chain(&slow_disks).copied().collect()
     }
@@ -88,6 +90,6 @@ mod tests {
         says(1, false, 0);
         says(2, true, 0);
         assert_eq!(says(3, false, 1_001), [NodeId(2), NodeId(3)], "every node is told");
-        assert_eq!(state.troubled_disks(UptimeMs(20)), SortedSet::from([NodeId(2), NodeId(3)]));
+        assert_eq!(state.troubled_disks(UptimeMs(20)), BTreeSet::from([NodeId(2), NodeId(3)]));
     }
 }

@@ -198,7 +198,7 @@ fn what_the_controller_says_of_others_is_kept() {
     let state = state();
     let reply = BeatReply { silent: vec![(NodeId(3), 1200)], ..state.no_controller() };
     state.answered(&reply);
-    assert_eq!(state.node_reports().silent, SortedMap::from([(NodeId(3), 1200)]));
+    assert_eq!(state.node_reports().silent, BTreeMap::from([(NodeId(3), 1200)]));
     state.answered(&state.no_controller());
     assert!(state.node_reports().silent.is_empty());
 }

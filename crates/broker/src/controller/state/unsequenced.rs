@@ -1,9 +1,9 @@
 //! Reports to the controller which partitions have producers without idempotence. Such a producer
 //! may reorder its batches when the leader changes, so the balance moves other partitions first.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-use walrus_types::{SortedSet, TopicPartition, UptimeMs};
+use walrus_types::{TopicPartition, UptimeMs};
 
 use super::ControllerState;
 use crate::partition::Partition;
@@ -41,7 +41,7 @@ impl ControllerState {
     }
 
     /// What all leaders have reported. Empty unless this broker is the controller.
-    pub fn unsequenced(&self) -> SortedSet<TopicPartition> {
+    pub fn unsequenced(&self) -> BTreeSet<TopicPartition> {
         let active = self.active.lock();
         active.iter().flat_map(|active| active.unsequenced.values()).flatten().copied().collect()
     }

@@ -89,7 +89,7 @@ pub(super) fn config() -> StoreConfig {
 
 /// Replicas by port.
 #[derive(Default)]
-pub(super) struct Others(Mutex<SortedMap<u16, Arc<Replicas>>>);
+pub(super) struct Others(Mutex<BTreeMap<u16, Arc<Replicas>>>);
 
 pub(super) fn port(number: i32) -> u16 {
     6000 + u16::try_from(number).unwrap()
@@ -127,7 +127,7 @@ pub(super) struct World {
     pub(super) metadata: Metadata,
     pub(super) views: watch::Sender<Arc<Metadata>>,
     pub(super) others: Arc<Others>,
-    pub(super) nodes: SortedMap<i32, Node>,
+    pub(super) nodes: BTreeMap<i32, Node>,
 }
 
 pub(super) fn placement(leader: Writer, members: &[i32]) -> Placement {
@@ -148,7 +148,7 @@ impl World {
         let views = watch::Sender::new(Arc::new(metadata.clone()));
         let dir = tempfile::tempdir().unwrap();
         let mut world =
-            Self { dir, metadata, views, others: Arc::default(), nodes: SortedMap::new() };
+            Self { dir, metadata, views, others: Arc::default(), nodes: BTreeMap::new() };
         for number in 1..=3 {
             world.register(number, 1);
         }

@@ -141,7 +141,7 @@ fn disks(until: u64, flush_age: impl Fn(i32, u64) -> u64) -> (Vec<i32>, Option<(
         }
         assert_eq!(watch.tick(UptimeMs(now)), []);
     }
-    let ids = |ids: SortedSet<NodeId>| ids.into_iter().map(|NodeId(id)| id).collect();
+    let ids = |ids: BTreeSet<NodeId>| ids.into_iter().map(|NodeId(id)| id).collect();
     let stuck = watch.stuck_disk(UptimeMs(until));
     (ids(watch.slow_disks(UptimeMs(until))), stuck.map(|stuck| (stuck.node.0, ids(stuck.others))))
 }
@@ -198,14 +198,14 @@ fn a_disk_of_which_nothing_was_heard_is_not_quick() {
         assert!(watch.slow_disks(UptimeMs(now)).is_empty());
     }
     watch.heartbeat(NodeId(2), beat(0), UptimeMs(30));
-    assert_eq!(watch.stuck_disk(UptimeMs(30)).unwrap().others, SortedSet::from([NodeId(2)]));
+    assert_eq!(watch.stuck_disk(UptimeMs(30)).unwrap().others, BTreeSet::from([NodeId(2)]));
 }
 
 #[test]
 fn a_node_that_is_condemned_for_its_disk_may_not_write_again() {
     let mut watch = Watch::take_over(TERMS, UptimeMs(0));
     watch.registered(NodeId(1), BrokerEpoch(7), UptimeMs(0));
-    let stuck = Stuck { node: NodeId(1), ms: 2_001, others: SortedSet::new() };
+    let stuck = Stuck { node: NodeId(1), ms: 2_001, others: BTreeSet::new() };
     let fence = watch.condemn(&stuck, UptimeMs(10)).unwrap();
     assert_eq!(fence.why.to_string(), "a disk flush has been hanging for 2001 ms");
     assert_eq!(play(&mut watch, &mut UptimeMs(20), "beat 1 7"), "Fenced");

@@ -1,6 +1,6 @@
 //! New topics and the balance of leases: what holds for many topics, clusters and seeds.
 
-use walrus_types::SortedMap;
+use std::collections::BTreeMap;
 
 use super::*;
 
@@ -25,7 +25,7 @@ fn numbered(n: usize) -> String {
 
 #[test]
 fn a_new_topic_is_spread_evenly_whatever_its_salt() {
-    let mut firsts = SortedMap::new();
+    let mut firsts = BTreeMap::new();
     for (n, target) in [(1, 3), (2, 3), (3, 3), (4, 3), (5, 2), (7, 3), (9, 1), (12, 5)] {
         let all = nodes(&numbered(n));
         for salt in 0..40 {

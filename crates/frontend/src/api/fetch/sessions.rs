@@ -5,14 +5,14 @@
 //! partitions is limited; a client without a session sends all partitions in each request.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
 use uuid::Uuid;
-use walrus_types::{Offset, SortedMap, limits};
+use walrus_types::{Offset, limits};
 
 /// How a request names a topic: by name up to version 12, by id after (KIP-516).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,7 +58,7 @@ pub struct Session {
     id: i32,
     /// The session epoch of the next request.
     epoch_next: i32,
-    partitions: SortedMap<Key, (PartitionRequest, Option<LastResponse>)>,
+    partitions: BTreeMap<Key, (PartitionRequest, Option<LastResponse>)>,
     /// The partition that was served last. The next response starts after it, so that a busy
     /// partition does not starve the others.
     turn: Option<Key>,
@@ -177,7 +177,7 @@ impl Sessions {
         if full || id_new <= 0 || cache.by_id.contains_key(&id_new) {
             return Scope::Full(wanted);
         }
-        let partitions: SortedMap<_, _> =
+        let partitions: BTreeMap<_, _> =
             wanted.into_iter().map(|(key, wanted)| (key, (wanted, None))).collect();
         cache.partitions += partitions.len();
         let session = Session { id: id_new, epoch_next: 1, partitions, turn: None, used_last: now };
@@ -221,8 +221,8 @@ impl Session {
             Some(turn) => {
                 let after = (std::ops::Bound::Excluded(turn), std::ops::Bound::Unbounded);
                 let until = ..=turn;
-                let first = self.partitions.range::<Key>(after);
-                first.chain(self.partitions.range::<Key>(until)).map(all).collect()
+                let first = self.partitions.range::<Key, _>(after);
+                first.chain(self.partitions.range::<Key, _>(until)).map(all).collect()
             }
         }
     }

@@ -1,11 +1,11 @@
 //! ConsumerGroupHeartbeat, versions 0 and 1: the only request of a member with the consumer protocol
 //! (KIP-848).
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{Answer, Assignor, Heartbeat, Reconciled};
 use walrus_metadata::Feature;
-use walrus_types::{PartitionIndex, SortedSet, TopicId, TopicPartition};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -112,7 +112,7 @@ async fn ask(
         .await
         .map_err(|why| Refusal::from(&why))?;
     // The topics that this member may see, internal ones too, as in Kafka.
-    let matching = |pattern: &str| -> SortedSet<String> {
+    let matching = |pattern: &str| -> BTreeSet<String> {
         let (metadata, pattern) = (frontend.metadata(), Pattern::new(pattern).ok());
         let is_wanted = |name: &&str| pattern.as_ref().is_some_and(|pattern| pattern.matches(name));
         let names = metadata.topics().map(|topic| &*topic.name).filter(is_wanted);

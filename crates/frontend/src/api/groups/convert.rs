@@ -1,9 +1,11 @@
 //! Conversions that the requests about consumer groups share.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use uuid::Uuid;
 use walrus_groups::GroupError;
 use walrus_metadata::Metadata;
-use walrus_types::{SortedMap, SortedSet, TopicId, TopicPartition};
+use walrus_types::{TopicId, TopicPartition};
 use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
 
 use crate::{codes::Refusal, groups::Unready};
@@ -41,8 +43,8 @@ pub(super) fn told<T>(answer: Result<Result<T, GroupError>, Unready>) -> Result<
 }
 
 /// The numbers of partitions by their topics.
-pub fn by_topic(partitions: &SortedSet<TopicPartition>) -> SortedMap<TopicId, Vec<i32>> {
-    let mut topics: SortedMap<TopicId, Vec<i32>> = SortedMap::new();
+pub fn by_topic(partitions: &BTreeSet<TopicPartition>) -> BTreeMap<TopicId, Vec<i32>> {
+    let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
     for TopicPartition { topic, partition } in partitions {
         topics.entry(*topic).or_default().push(partition.0);
     }

@@ -5,23 +5,24 @@
 //! waits until a quorum of replicas has confirmed that this node was still the coordinator; for other
 //! clients its lease is enough (L6).
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{CommittedOffset, Identity};
 use walrus_metadata::Metadata;
-use walrus_types::SortedSet;
-use walrus_wire::OFFSETS_BY_ID_SINCE;
-use walrus_wire::kafka_protocol::{
-    error::ResponseError,
-    messages::{
-        OffsetFetchRequest, OffsetFetchResponse, TopicName,
-        offset_fetch_request::OffsetFetchRequestTopics,
-        offset_fetch_response::{
-            OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
-            OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+use walrus_wire::{
+    OFFSETS_BY_ID_SINCE,
+    kafka_protocol::{
+        error::ResponseError,
+        messages::{
+            OffsetFetchRequest, OffsetFetchResponse, TopicName,
+            offset_fetch_request::OffsetFetchRequestTopics,
+            offset_fetch_response::{
+                OffsetFetchResponseGroup, OffsetFetchResponsePartition,
+                OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+            },
         },
+        protocol::StrBytes,
     },
-    protocol::StrBytes,
 };
 
 use super::convert::{name_of, text, told};
@@ -140,7 +141,7 @@ async fn find(
         told(shard.ask_now(|coordinator, _, _| coordinator.check_fetch(group, who)).await)?;
     }
     let found = shard.ask_now(|coordinator, _, _| {
-        let unstable = if surely { coordinator.unstable(group) } else { SortedSet::new() };
+        let unstable = if surely { coordinator.unstable(group) } else { BTreeSet::new() };
         let of = |topic: &str, index: i32| match coordinator.offset(group, topic, index) {
             _ if unstable.contains(&(topic, index)) => (index, Found::Unstable),
             Some(offset) => (index, Found::Committed(offset.clone())),

@@ -5,7 +5,7 @@
 
 mod search;
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use tokio::runtime::Handle;
 use walrus_broker::{
@@ -18,7 +18,7 @@ use walrus_broker::{
     },
 };
 use walrus_metadata::Partition as Chain;
-use walrus_types::{Offset, SortedSet, TimestampMs, TopicPartition};
+use walrus_types::{Offset, TimestampMs, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -68,7 +68,7 @@ pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) 
     let frontend = Arc::clone(frontend);
     Reply::later(async move {
         let mut topics = Vec::with_capacity(request.topics.len());
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let patience = EpochDeadline::new();
         for topic in request.topics {
             let view = frontend.topic_for(&head.access, &topic.name);

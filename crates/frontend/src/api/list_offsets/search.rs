@@ -15,11 +15,7 @@ use walrus_storage::{
     segment::{Chunk, Purpose},
     store::Store,
 };
-use walrus_types::{
-    Offset, TimestampMs, TopicPartition,
-    batch::{self, BatchHeader},
-    sorted,
-};
+use walrus_types::{Offset, TimestampMs, TopicPartition, batch, batch::BatchHeader};
 use walrus_wire::records::{Record, Records, RecordsError};
 
 /// Most searches at once on a node, because each may hold a decompressed batch in memory.
@@ -126,7 +122,7 @@ impl Log {
         }
         // The sort is stable, so the first of equal timestamps wins. A claimed timestamp may be
         // greater than those of the records.
-        sorted::sort_by_key(&mut whole, |(claimed, _)| std::cmp::Reverse(*claimed));
+        whole.sort_by_key(|(claimed, _)| std::cmp::Reverse(*claimed));
         let mut kept: Option<FoundOffset> = None;
         for (claimed, link) in whole {
             if kept.is_some_and(|kept| kept.timestamp >= claimed) {

@@ -5,12 +5,16 @@
 
 pub mod view;
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use tokio::time::Instant;
 use uuid::Uuid;
+use walrus_broker::partition::follower_events::is_cut_off;
 use walrus_metadata::Metadata;
-use walrus_types::{SortedMap, SortedSet, TopicId};
+use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
     messages::{
         BrokerId, MetadataRequest, MetadataResponse, TopicName,
@@ -19,8 +23,6 @@ use walrus_wire::kafka_protocol::{
     },
     protocol::StrBytes,
 };
-
-use walrus_broker::partition::follower_events::is_cut_off;
 
 use self::view::{ClusterView, refused, show};
 use super::{Head, topics};
@@ -59,7 +61,7 @@ struct MetadataQuery {
     /// `None`: all topics.
     wanted: Option<Vec<RequestedTopic>>,
     /// Errors of missing topics that could not be created.
-    not_created: SortedMap<TopicName, Refusal>,
+    not_created: BTreeMap<TopicName, Refusal>,
     local: LocalEndpoint,
     version: i16,
     topic_operations: bool,
@@ -80,7 +82,7 @@ pub async fn begin(
         return Reply::Close;
     }
     let wanted = wanted(&request, head.version);
-    let mut not_created = SortedMap::new();
+    let mut not_created = BTreeMap::new();
     if let Some(wanted) = &wanted
         && request.allow_auto_topic_creation
         && frontend.config.topics.auto_create
@@ -179,7 +181,7 @@ fn wanted(request: &MetadataRequest, version: i16) -> Option<Vec<RequestedTopic>
     if topics.is_empty() && version == 0 {
         return None;
     }
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let wanted = topics.iter().map(|topic| one(topic, version));
     Some(wanted.filter(|one| seen.insert(one.clone())).collect())
 }
@@ -200,14 +202,14 @@ async fn create_missing(
     access: &Access,
     wanted: &[RequestedTopic],
     requester: Requester,
-) -> SortedMap<TopicName, Refusal> {
+) -> BTreeMap<TopicName, Refusal> {
     let metadata = frontend.metadata();
     let mut missing = missing(&metadata, wanted);
     missing.retain(|name| access.topic(name).is_ok());
     missing.retain(|name| {
         !metadata.was_deleted(name) || frontend.deleted_topics.may_return(name, requester)
     });
-    let mut not_created = SortedMap::new();
+    let mut not_created = BTreeMap::new();
     missing.retain(|name| match access.create_topic(name) {
         Ok(()) => true,
         Err(refusal) => {
@@ -239,7 +241,7 @@ fn answer(
     seen: &ClusterView,
     access: &Access,
     wanted: Vec<RequestedTopic>,
-    not_created: &SortedMap<TopicName, Refusal>,
+    not_created: &BTreeMap<TopicName, Refusal>,
 ) -> Vec<MetadataResponseTopic> {
     let metadata = &seen.metadata;
     let answers = wanted.into_iter().map(|one| match one {
@@ -323,7 +325,7 @@ mod tests {
         for version in 0..=12 {
             let request = ask(&["there", "missing", "no/name"], &[there, Uuid::max()]);
             let wanted = wanted(&request, version).unwrap();
-            let topics = answer(&seen, &Access::default(), wanted, &SortedMap::new());
+            let topics = answer(&seen, &Access::default(), wanted, &BTreeMap::new());
             let code = |code: ResponseError| code.code();
             let by_id = version >= BY_ID_SINCE;
             let expected = [

@@ -12,12 +12,16 @@ mod check;
 mod timestamps_in_seconds;
 mod transactional;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
+use walrus_broker::{
+    TopicView,
+    partition::{Acks, AppendFailure, Appended, Origin, Prepared, Receipt, registry::Unavailable},
+};
 use walrus_types::{
-    PartitionIndex, SortedMap, TopicId, TopicPartition, batch::BatchHeader, hash::hash_64, planted,
+    PartitionIndex, TopicId, TopicPartition, batch::BatchHeader, hash::hash_64, planted,
 };
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -33,11 +37,6 @@ use walrus_wire::kafka_protocol::{
 };
 
 pub use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
-use walrus_broker::{
-    TopicView,
-    partition::{Acks, AppendFailure, Appended, Origin, Prepared, Receipt, registry::Unavailable},
-};
-
 use super::{Head, topics};
 use crate::{
     codes::Refusal,
@@ -88,9 +87,9 @@ pub async fn begin(
     let (acks, mut unconfirmed) = match acks {
         Ok(acks) => match transactional::confirm(frontend, &head, &request).await {
             Ok(unconfirmed) => (Ok(acks), unconfirmed),
-            Err(refusal) => (Err(refusal), SortedMap::new()),
+            Err(refusal) => (Err(refusal), BTreeMap::new()),
         },
-        Err(refusal) => (Err(refusal), SortedMap::new()),
+        Err(refusal) => (Err(refusal), BTreeMap::new()),
     };
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let sender = Sender {

@@ -1,14 +1,14 @@
 //! Warns about producers whose timestamps are in seconds instead of milliseconds, so that their
 //! records seem to be from January 1970. The records are accepted. There is one warning per topic.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use parking_lot::Mutex;
 use tracing::warn;
 use walrus_admin::event::Severity;
 use walrus_broker::{Broker, TopicView, node_events};
 use walrus_types::{
-    SortedSet, TimestampMs, TopicId,
+    TimestampMs, TopicId,
     time::{Utc, looks_like_seconds},
 };
 
@@ -19,7 +19,7 @@ const REMEMBERED_MAX: usize = 1_000;
 
 /// The topics that already had a warning.
 #[derive(Debug, Default)]
-pub struct SecondsWarnings(Mutex<SortedSet<TopicId>>);
+pub struct SecondsWarnings(Mutex<BTreeSet<TopicId>>);
 
 impl SecondsWarnings {
     /// Whether `newest` looks like seconds, for the first time in this topic.

@@ -1,9 +1,9 @@
 //! Confirms the transaction of a Produce request with its coordinator, before any batch is appended.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_broker::{TopicView, partition::AppendFailure};
-use walrus_types::{SortedMap, TopicId, TopicPartition, batch::BatchHeader};
+use walrus_types::{TopicId, TopicPartition, batch::BatchHeader};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -51,10 +51,10 @@ pub(super) async fn confirm(
     frontend: &Arc<Frontend>,
     head: &Head,
     request: &ProduceRequest,
-) -> Result<SortedMap<TopicPartition, Refusal>, Refusal> {
+) -> Result<BTreeMap<TopicPartition, Refusal>, Refusal> {
     let first =
         request.topic_data.iter().flat_map(|topic| &topic.partition_data).find_map(transactional);
-    let Some(first) = first else { return Ok(SortedMap::new()) };
+    let Some(first) = first else { return Ok(BTreeMap::new()) };
     let Some(transactional_id) = &request.transactional_id else {
         let why = "the request has a transactional batch, but no transactional id";
         return Err(Refusal::new(ResponseError::TransactionalIdAuthorizationFailed, why));

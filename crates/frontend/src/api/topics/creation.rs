@@ -1,12 +1,14 @@
 //! Creates topics: places their partitions and proposes them to the metadata quorum.
 
+use std::collections::BTreeMap;
+
 use uuid::Uuid;
 use walrus_broker::{Broker, TopicView};
 use walrus_config::topic::TopicConfig;
 use walrus_controller::placement::Nodes;
 use walrus_metadata::{Command, CreateRefusal, NewTopic, Placement, Reply, TopicCreated};
 use walrus_raft::ProposeError;
-use walrus_types::{SortedMap, TimestampMs, TopicId};
+use walrus_types::{TimestampMs, TopicId};
 use walrus_wire::kafka_protocol::{
     messages::{
         TopicName,
@@ -262,8 +264,8 @@ fn commands(placed: Vec<Placed>) -> Vec<Vec<Placed>> {
 }
 
 /// Names that a request contains more than once. As in Kafka, none of these topics is created.
-fn names_given_twice(topics: &[CreatableTopic]) -> SortedMap<&TopicName, usize> {
-    let mut times = SortedMap::new();
+fn names_given_twice(topics: &[CreatableTopic]) -> BTreeMap<&TopicName, usize> {
+    let mut times = BTreeMap::new();
     for topic in topics {
         *times.entry(&topic.name).or_insert(0) += 1;
     }
@@ -287,7 +289,7 @@ mod tests {
             partitions: 6,
             replicas_target: 2,
             assigned: Vec::new(),
-            configs: SortedMap::new(),
+            configs: BTreeMap::new(),
         }
     }
 

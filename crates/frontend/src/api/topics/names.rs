@@ -1,10 +1,10 @@
 //! Checks topic names by Kafka's rules.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_broker::INTERNAL_TOPICS;
 use walrus_metadata::Metadata;
-use walrus_types::{SortedMap, limits::TOPIC_NAME_BYTES_MAX};
+use walrus_types::limits::TOPIC_NAME_BYTES_MAX;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::codes::Refusal;
@@ -39,7 +39,7 @@ pub fn check(name: &str) -> Result<(), Refusal> {
 /// that contains one of these.
 #[derive(Debug, Default)]
 pub(super) struct Collisions {
-    by_metric: Option<SortedMap<String, Arc<str>>>,
+    by_metric: Option<BTreeMap<String, Arc<str>>>,
 }
 
 impl Collisions {

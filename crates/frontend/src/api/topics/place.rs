@@ -75,8 +75,10 @@ fn as_chosen(nodes: &Nodes, chosen: &[NodeId], min_insync: usize) -> Result<Plac
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use uuid::Uuid;
-    use walrus_types::{BrokerEpoch, SortedMap, StorageId};
+    use walrus_types::{BrokerEpoch, StorageId};
 
     use super::*;
 
@@ -107,7 +109,7 @@ mod tests {
         {
             let placed = place(&nodes(count, &[]), wanted(30, target, &[])).unwrap();
             assert_eq!(placed.len(), 30);
-            let mut led: SortedMap<NodeId, usize> = SortedMap::new();
+            let mut led: BTreeMap<NodeId, usize> = BTreeMap::new();
             for one in &placed {
                 assert_eq!((one.replicas.len(), one.write_quorum), (members, w), "{count} nodes");
                 assert!(ids(one).contains(&one.leader.node.0));

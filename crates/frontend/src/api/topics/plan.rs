@@ -1,13 +1,14 @@
 //! Checks new topics of CreateTopics and the assignments of CreatePartitions, with Kafka's rules
 //! and messages. Pure.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_broker::partition::AppendFailure;
 use walrus_config::topic as topic_config;
 use walrus_metadata::{Feature, Metadata, NodeState};
 use walrus_types::{
-    NodeId, SortedMap, SortedSet,
+    NodeId,
     limits::{PARTITIONS_MAX, TOPIC_PARTITIONS_MAX},
-    sorted,
 };
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -32,7 +33,7 @@ pub struct PlannedTopic {
     pub replicas_target: u8,
     /// The nodes of each partition, if the client chose them; otherwise empty.
     pub assigned: Vec<Vec<NodeId>>,
-    pub configs: SortedMap<String, String>,
+    pub configs: BTreeMap<String, String>,
 }
 
 /// Checks the topics of a request against the cluster and against each other.
@@ -75,7 +76,7 @@ impl<'a> Planner<'a> {
         };
         self.reserve(partitions)?;
         let mut assigned: Vec<_> = topic.assignments.iter().collect();
-        sorted::sort_by_key(&mut assigned, |one| one.partition_index);
+        assigned.sort_by_key(|one| one.partition_index);
         let assigned = assigned.into_iter().map(|one| nodes_of(&one.broker_ids)).collect();
         Ok(PlannedTopic { name: name.to_owned(), partitions, replicas_target, assigned, configs })
     }
@@ -126,7 +127,7 @@ impl<'a> Planner<'a> {
             }
         }
         let refuse = |why: String| Refusal::new(ResponseError::InvalidReplicaAssignment, why);
-        let mut indexes = SortedSet::new();
+        let mut indexes = BTreeSet::new();
         for CreatableReplicaAssignment { partition_index: index, .. } in &topic.assignments {
             if !indexes.insert(*index) {
                 let why =
@@ -163,7 +164,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-fn consecutive(indexes: &SortedSet<i32>) -> bool {
+fn consecutive(indexes: &BTreeSet<i32>) -> bool {
     indexes.iter().copied().zip(0..).all(|(index, expected)| index == expected)
 }
 
@@ -203,10 +204,10 @@ pub fn check_assignments<'r>(
         let message = format!("The manual partition assignment includes {why}");
         Err(Refusal::new(ResponseError::InvalidReplicaAssignment, message))
     };
-    let known: SortedSet<i32> = alive(metadata).map(|node| node.0).collect();
+    let known: BTreeSet<i32> = alive(metadata).map(|node| node.0).collect();
     let mut before = None;
     for brokers in lists {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for BrokerId(broker) in brokers {
             if !known.contains(broker) {
                 return refuse(format!("broker {broker}, but no such broker is registered."));
@@ -234,8 +235,8 @@ pub fn check_assignments<'r>(
 fn check_configs(
     metadata: &Metadata,
     given: &[CreatableTopicConfig],
-) -> Result<SortedMap<String, String>, Refusal> {
-    let mut configs = SortedMap::new();
+) -> Result<BTreeMap<String, String>, Refusal> {
+    let mut configs = BTreeMap::new();
     for CreatableTopicConfig { name, value, .. } in given {
         let Some(value) = value else {
             let message = format!("Null value not supported for topic configs: {name}");
@@ -250,7 +251,7 @@ fn check_configs(
 pub fn check_together(
     metadata: &Metadata,
     defaults: &topic_config::TopicConfig,
-    set: &SortedMap<String, String>,
+    set: &BTreeMap<String, String>,
 ) -> Result<(), Refusal> {
     let problem = defaults.with(set).tiering_problem(metadata.bucket().is_some());
     problem.map_or(Ok(()), |why| Err(Refusal::new(ResponseError::InvalidConfig, why)))

@@ -1,17 +1,20 @@
 //! The events of members with the consumer protocol. Topics have one letter as their name.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+};
 
 use bytes::Bytes;
 use walrus_groups::{
     DescribedMember, Effect, GroupError, Heartbeat, Reconciled, TopicShape, Topics,
 };
-use walrus_types::{PartitionIndex, SortedMap, SortedSet, TopicId, TopicPartition};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition};
 
 use super::{Play, number, option};
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Catalog(Arc<Mutex<SortedMap<String, i32>>>);
+pub(super) struct Catalog(Arc<Mutex<BTreeMap<String, i32>>>);
 
 fn id(name: &str) -> TopicId {
     TopicId::from_bytes([name.as_bytes()[0]; 16])
@@ -68,7 +71,7 @@ impl Play {
             pattern: option(words, "like").map(str::to_owned),
             has: list("has")
                 .map(|all| all.map(partition).collect())
-                .or((epoch == 0).then(SortedSet::new)),
+                .or((epoch == 0).then(BTreeSet::new)),
             ..Heartbeat::default()
         };
         let names: Vec<String> = self.topics.0.lock().expect("no panic").keys().cloned().collect();

@@ -1,14 +1,13 @@
 //! AlterConfigs (0 to 2) and IncrementalAlterConfigs (0 and 1). When the response is sent, this
 //! node already uses the new configs, because it reads them from the metadata.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_frontend::{Frontend, access::Access, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_metadata::{
     Command, ConfigResource, Metadata, Reply as Answer, SetConfigs,
     features::CONFIG as FEATURE_LEVEL,
 };
-use walrus_types::SortedMap;
 use walrus_wire::kafka_protocol::{
     messages::{
         AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest,
@@ -96,8 +95,8 @@ pub(crate) async fn begin_incrementally(
 type Key<'r> = (i8, &'r StrBytes);
 
 /// How often each resource is named.
-fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> SortedMap<(i8, &'r str), usize> {
-    let mut times = SortedMap::new();
+fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> BTreeMap<(i8, &'r str), usize> {
+    let mut times = BTreeMap::new();
     for (kind, name) in keys {
         *times.entry((kind, name.as_str())).or_insert(0) += 1;
     }
@@ -108,7 +107,7 @@ fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> SortedMap<(i8, &'r str), us
 fn target(
     (metadata, access): (&Metadata, &Access),
     (kind, name): Key<'_>,
-    times: &SortedMap<(i8, &str), usize>,
+    times: &BTreeMap<(i8, &str), usize>,
 ) -> Result<ConfigResource, Refusal> {
     if times.get(&(kind, name.as_str())).is_some_and(|times| *times > 1) {
         return Err(Refusal::invalid("Each resource must appear at most once."));

@@ -1,5 +1,7 @@
 //! Computes the config changes of a request from the configs that are set now. Pure.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_config::{
     Config, KafkaKind,
     topic::{ConfigRefusal, TopicConfig, entry, list},
@@ -9,13 +11,12 @@ use walrus_frontend::{
     codes::Refusal,
 };
 use walrus_metadata::Metadata;
-use walrus_types::{SortedMap, SortedSet};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::node_configs;
 
 /// The configs that a resource sets.
-pub(super) type Set = SortedMap<String, String>;
+pub(super) type Set = BTreeMap<String, String>;
 
 /// New values; `None` removes a config.
 pub(super) type Changes = Vec<(String, Option<String>)>;
@@ -96,9 +97,9 @@ pub(super) fn replace<'a>(
     rules: Rules<'_>,
     given: impl Iterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<Changes, Refusal> {
-    let mut changes: SortedMap<String, Option<String>> =
+    let mut changes: BTreeMap<String, Option<String>> =
         set.keys().map(|name| (name.clone(), None)).collect();
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     for (name, value) in given {
         once(&mut seen, name)?;
         let value = rules.check(name, some(name, value)?)?;
@@ -114,7 +115,7 @@ pub(super) fn alter<'a>(
     given: impl Iterator<Item = (&'a str, i8, Option<&'a str>)>,
 ) -> Result<Changes, Refusal> {
     let mut changes = Changes::new();
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     for (name, operation, value) in given {
         once(&mut seen, name)?;
         let value = match Operation::from_code(operation)? {
@@ -145,7 +146,7 @@ pub(super) fn alter<'a>(
     rules.check_all(set, changes)
 }
 
-fn once<'a>(seen: &mut SortedSet<&'a str>, name: &'a str) -> Result<(), Refusal> {
+fn once<'a>(seen: &mut BTreeSet<&'a str>, name: &'a str) -> Result<(), Refusal> {
     let first = seen.insert(name);
     first.then_some(()).ok_or_else(|| Refusal::invalid("Error due to duplicate config keys"))
 }

@@ -1,6 +1,9 @@
 //! DescribeConfigs, versions 1 to 4: every entry with its value, default or not.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_config::topic::CLEANUP_POLICY;
 use walrus_frontend::{
@@ -9,7 +12,7 @@ use walrus_frontend::{
     codes::Refusal,
     net::replies::Reply,
 };
-use walrus_types::{NodeId, SortedMap, SortedSet};
+use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeConfigsRequest, DescribeConfigsResponse,
@@ -33,7 +36,7 @@ pub(crate) fn begin(
     head: Head,
     request: DescribeConfigsRequest,
 ) -> Reply {
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let mut results = Vec::new();
     for asked in &request.resources {
         let resource = resource(asked.resource_type, &asked.resource_name);
@@ -66,7 +69,7 @@ fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>
         }
         Resource::Node(None) => Ok(show::of_all_nodes(metadata.cluster_configs())),
         Resource::Node(Some(id)) if id.0 == me => {
-            let nothing = SortedMap::new();
+            let nothing = BTreeMap::new();
             let own = metadata.node(*id).map_or(&nothing, |node| &node.configs);
             Ok(show::of_node(&frontend.config, own, metadata.cluster_configs()))
         }
@@ -87,7 +90,7 @@ fn result(
     match shown {
         Ok(shown) => {
             let keys = asked.configuration_keys.as_deref().unwrap_or_default();
-            let keys: SortedSet<&str> = keys.iter().map(|key| key.as_str()).collect();
+            let keys: BTreeSet<&str> = keys.iter().map(|key| key.as_str()).collect();
             let wanted = |shown: &ConfigView| keys.is_empty() || keys.contains(shown.name);
             let configs = shown.into_iter().filter(wanted).map(|shown| entry(shown, request));
             result.with_error_message(None).with_configs(configs.collect())
@@ -126,7 +129,7 @@ mod tests {
     use super::*;
 
     fn of_node() -> Vec<ConfigView> {
-        show::of_node(&Config::default(), &SortedMap::new(), &SortedMap::new())
+        show::of_node(&Config::default(), &BTreeMap::new(), &BTreeMap::new())
     }
 
     fn described(keys: Option<&[&'static str]>, all: bool) -> DescribeConfigsResult {

@@ -1,11 +1,12 @@
 //! Configs as DescribeConfigs and CreateTopics return them: value, source and synonyms.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_config::{
     Config, KafkaEntry, KafkaKind, Source as ConfigSource,
     topic::{ENTRIES, TopicConfig},
 };
 use walrus_frontend::Frontend;
-use walrus_types::{SortedMap, SortedSet, sorted};
 
 use super::node_configs;
 
@@ -85,7 +86,7 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
 ];
 
 /// All configs of a topic, by name. `set` are those that the topic sets itself.
-pub(crate) fn of_topic(frontend: &Frontend, set: &SortedMap<String, String>) -> Vec<ConfigView> {
+pub(crate) fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
     let levels = Levels {
         set,
         node: frontend.topic_defaults(),
@@ -98,7 +99,7 @@ pub(crate) fn of_topic(frontend: &Frontend, set: &SortedMap<String, String>) -> 
 /// The sources of topic configs, highest precedence first.
 #[derive(Debug, Clone, Copy)]
 struct Levels<'a> {
-    set: &'a SortedMap<String, String>,
+    set: &'a BTreeMap<String, String>,
     node: &'a TopicConfig,
     built_in: &'a TopicConfig,
 }
@@ -133,12 +134,12 @@ fn topic_entries(levels: Levels<'_>, is_set: impl Fn(&str) -> bool) -> Vec<Confi
 }
 
 /// The dynamic configs that are set for all brokers.
-pub(super) fn of_all_nodes(cluster: &SortedMap<String, String>) -> Vec<ConfigView> {
+pub(super) fn of_all_nodes(cluster: &BTreeMap<String, String>) -> Vec<ConfigView> {
     let defaults = TopicConfig::defaults(&Config::default());
     let known = node_configs::all(&defaults).into_iter();
     let set = known.filter(|one| cluster.contains_key(one.name));
     set.map(|one| {
-        let synonyms = dynamic(one.name, &SortedMap::new(), cluster);
+        let synonyms = dynamic(one.name, &BTreeMap::new(), cluster);
         node_entry(one, synonyms)
     })
     .collect()
@@ -148,8 +149,8 @@ pub(super) fn of_all_nodes(cluster: &SortedMap<String, String>) -> Vec<ConfigVie
 /// broker, `cluster` for all), and fixed values.
 pub(super) fn of_node(
     config: &Config,
-    own: &SortedMap<String, String>,
-    cluster: &SortedMap<String, String>,
+    own: &BTreeMap<String, String>,
+    cluster: &BTreeMap<String, String>,
 ) -> Vec<ConfigView> {
     let mut shown: Vec<ConfigView> = config.kafka_entries().into_iter().map(of_process).collect();
     for one in node_configs::all(&TopicConfig::defaults(config)) {
@@ -166,9 +167,9 @@ pub(super) fn of_node(
         shown.push(fixed_entry(name, kind, value, doc));
     }
     // Settings come first, so they win over other entries of the same name.
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     shown.retain(|entry| seen.insert(entry.name));
-    sorted::sort_by_key(&mut shown, |entry| entry.name);
+    shown.sort_by_key(|entry| entry.name);
     shown
 }
 
@@ -200,8 +201,8 @@ fn of_process(entry: KafkaEntry) -> ConfigView {
 /// The dynamic values of a config; that of this broker has precedence.
 fn dynamic(
     name: &'static str,
-    own: &SortedMap<String, String>,
-    cluster: &SortedMap<String, String>,
+    own: &BTreeMap<String, String>,
+    cluster: &BTreeMap<String, String>,
 ) -> Vec<Synonym> {
     let levels = [(own, Source::NodeWhileRunning), (cluster, Source::AllNodesWhileRunning)];
     let set = levels.into_iter().filter_map(|(set, source)| {
@@ -244,7 +245,7 @@ fn fixed_entry(
 mod tests {
     use super::*;
 
-    fn shown(set: &[(&str, &str)], settings: &[&str]) -> SortedMap<&'static str, ConfigView> {
+    fn shown(set: &[(&str, &str)], settings: &[&str]) -> BTreeMap<&'static str, ConfigView> {
         let set = set.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         let built_in = TopicConfig::defaults(&Config::default());
         let node = TopicConfig { retention_ms: 42, ..built_in };
@@ -296,7 +297,7 @@ mod tests {
 
     #[test]
     fn a_node_returns_the_configs_that_tools_need_once_each() {
-        let nothing = SortedMap::new();
+        let nothing = BTreeMap::new();
         let all = of_node(&Config::default(), &nothing, &nothing);
         assert!(all.windows(2).all(|pair| pair[0].name < pair[1].name));
         for name in [
@@ -317,8 +318,8 @@ mod tests {
     #[test]
     fn a_node_s_own_config_overrides_the_cluster_s() {
         let rate = "leader.replication.throttled.rate";
-        let set = |value: &str| SortedMap::from([(rate.to_owned(), value.to_owned())]);
-        let nothing = SortedMap::new();
+        let set = |value: &str| BTreeMap::from([(rate.to_owned(), value.to_owned())]);
+        let nothing = BTreeMap::new();
         for (own, cluster, expected) in [
             (&nothing, &nothing, (None, Source::Default)),
             (&nothing, &set("7"), (Some("7"), Source::AllNodesWhileRunning)),

@@ -1,7 +1,7 @@
 //! ConsumerGroupDescribe, versions 0 and 1. A classic group is not found here: tools then send
 //! DescribeGroups.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_frontend::{
     Frontend,
@@ -15,7 +15,7 @@ use walrus_frontend::{
 use walrus_groups::{DescribedConsumer, DescribedConsumers};
 use walrus_metadata::Metadata;
 use walrus_security::ResourceType;
-use walrus_types::{SortedSet, TopicPartition};
+use walrus_types::TopicPartition;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -104,7 +104,7 @@ fn member(
         .with_member_type(value.classic.is_none().into())
 }
 
-fn assignment(metadata: &Metadata, partitions: &SortedSet<TopicPartition>) -> Assignment {
+fn assignment(metadata: &Metadata, partitions: &BTreeSet<TopicPartition>) -> Assignment {
     let topics = by_topic(partitions).into_iter().filter_map(|(id, indexes)| {
         let name = TopicName(text(metadata.topic(id)?.name.to_string()));
         Some(

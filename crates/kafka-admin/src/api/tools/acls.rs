@@ -1,12 +1,11 @@
 //! DescribeAcls, CreateAcls and DeleteAcls, versions 1 to 3: the rules about who may do what.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_security::{
     Change, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, Rule,
 };
-use walrus_types::SortedMap;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -60,7 +59,7 @@ pub(super) fn describe(
             return head.ready(&response.with_error_message(refusal.words()));
         }
     };
-    let mut found: SortedMap<_, Vec<AclDescription>> = SortedMap::new();
+    let mut found: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
     let metadata = frontend.metadata();
     for rule in metadata.security().rules().iter().filter(|rule| filter.selects(rule)) {
         let one = AclDescription::default()

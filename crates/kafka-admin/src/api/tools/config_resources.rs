@@ -1,11 +1,10 @@
 //! ListConfigResources, versions 0 and 1: the resources that have configs (KIP-1142). Version 0
 //! lists client metrics subscriptions, which Walrus does not have.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_frontend::{Frontend, api::Head, net::replies::Reply};
 use walrus_metadata::{Metadata, NodeState};
-use walrus_types::SortedSet;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -40,7 +39,7 @@ fn listed(
     if version < KINDS_SINCE {
         return response;
     }
-    let asked: SortedSet<i8> = request.resource_types.iter().copied().collect();
+    let asked: BTreeSet<i8> = request.resource_types.iter().copied().collect();
     let known = |kind: &i8| *kind == TOPIC || *kind == BROKER || EMPTY.contains(kind);
     if !asked.iter().all(known) {
         return response.with_error_code(ResponseError::UnsupportedVersion.code());

@@ -1,7 +1,8 @@
 //! Responses to requests that only administrators of the cluster may send.
 
+use std::collections::BTreeSet;
+
 use walrus_frontend::{api::Head, codes::Refusal, net::replies::Reply};
-use walrus_types::SortedSet;
 use walrus_wire::{
     ToolBody,
     kafka_protocol::{
@@ -94,7 +95,7 @@ fn no_user_changed(
 ) -> AlterUserScramCredentialsResponse {
     let deleted = request.deletions.iter().map(|one| &one.name);
     let set = request.upsertions.iter().map(|one| &one.name);
-    let users: SortedSet<&StrBytes> = deleted.chain(set).collect();
+    let users: BTreeSet<&StrBytes> = deleted.chain(set).collect();
     let results = users.into_iter().map(|user| {
         AlterUserScramCredentialsResult::default()
             .with_user(user.clone())

@@ -7,7 +7,11 @@
 //!     └─> roll orders to the current leaders ──> wait for the new epochs in the metadata
 //! ```
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
@@ -15,7 +19,7 @@ use walrus_background::controller::broker_cluster;
 use walrus_broker::controller::messages::{Order, Orders};
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_metadata::{Metadata, Partition, Placement, Reason};
-use walrus_types::{Epoch, NodeId, PartitionIndex, SortedMap, SortedSet, TopicPartition};
+use walrus_types::{Epoch, NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -82,11 +86,8 @@ pub(super) async fn begin(
 }
 
 /// The requested partitions without duplicates.
-fn wanted(
-    metadata: &Metadata,
-    request: ElectLeadersRequest,
-) -> SortedMap<TopicName, SortedSet<i32>> {
-    let mut wanted: SortedMap<TopicName, SortedSet<i32>> = SortedMap::new();
+fn wanted(metadata: &Metadata, request: ElectLeadersRequest) -> BTreeMap<TopicName, BTreeSet<i32>> {
+    let mut wanted: BTreeMap<TopicName, BTreeSet<i32>> = BTreeMap::new();
     match request.topic_partitions {
         Some(topics) => {
             for topic in topics {
@@ -107,12 +108,12 @@ fn wanted(
 /// The state of each partition, and the roll orders for each leader.
 fn judge(
     metadata: &Metadata,
-    wanted: SortedMap<TopicName, SortedSet<i32>>,
+    wanted: BTreeMap<TopicName, BTreeSet<i32>>,
     kind: i8,
     place: impl Fn(TopicPartition, NodeId) -> Result<Placement, Refusal>,
-) -> (Vec<PartitionElection>, SortedMap<NodeId, Vec<Order>>) {
+) -> (Vec<PartitionElection>, BTreeMap<NodeId, Vec<Order>>) {
     let mut parts = Vec::new();
-    let mut orders: SortedMap<NodeId, Vec<Order>> = SortedMap::new();
+    let mut orders: BTreeMap<NodeId, Vec<Order>> = BTreeMap::new();
     for (name, indexes) in wanted {
         let topic = metadata.topic_named(&name);
         for index in indexes {
@@ -221,7 +222,7 @@ fn settle(metadata: &Metadata, part: &mut PartitionElection) {
 
 /// As in Kafka, a request for all partitions leaves out those that need no election.
 fn respond(parts: Vec<PartitionElection>, wants_all: bool) -> ElectLeadersResponse {
-    let mut topics: SortedMap<TopicName, Vec<PartitionResult>> = SortedMap::new();
+    let mut topics: BTreeMap<TopicName, Vec<PartitionResult>> = BTreeMap::new();
     for PartitionElection { topic, index, state } in parts {
         let outcome = match state {
             State::Done(outcome) => outcome,
@@ -254,11 +255,11 @@ fn respond(parts: Vec<PartitionElection>, wants_all: bool) -> ElectLeadersRespon
 mod tests {
     use walrus_controller::placement;
     use walrus_metadata::{Command, Reply, Roll, SealedAt};
+    use walrus_testing::metadata as fake;
     use walrus_types::{Offset, TimestampMs};
     use walrus_wire::{kafka_protocol::messages::elect_leaders_request::TopicPartitions, response};
 
     use super::*;
-    use walrus_testing::metadata as fake;
 
     /// Three nodes, a topic of three partitions; node 1 leads them but for partition 1, which 2
     /// does.

@@ -4,13 +4,16 @@
 //! Sealed segments count with their size in the metadata if this node is one of their replicas,
 //! open ones with the bytes that are written on this node.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use tracing::warn;
 use walrus_broker::{disk, tasks};
 use walrus_frontend::{Frontend, api::Head, net::replies::Reply};
 use walrus_metadata::{Metadata, Partition as Chain, Topic};
-use walrus_types::{PartitionIndex, SegmentId, SortedMap, SortedSet, TopicPartition};
+use walrus_types::{PartitionIndex, SegmentId, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -23,7 +26,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 /// The requested partitions by topic; `None`: all.
-type RequestedPartitions = Option<SortedMap<TopicName, SortedSet<i32>>>;
+type RequestedPartitions = Option<BTreeMap<TopicName, BTreeSet<i32>>>;
 
 /// Returns the sizes, from the metadata and the store.
 pub(super) async fn begin(
@@ -58,7 +61,7 @@ pub(super) async fn begin(
 }
 
 fn wanted(request: DescribeLogDirsRequest) -> RequestedPartitions {
-    let mut wanted: SortedMap<TopicName, SortedSet<i32>> = SortedMap::new();
+    let mut wanted: BTreeMap<TopicName, BTreeSet<i32>> = BTreeMap::new();
     for topic in request.topics? {
         wanted.entry(topic.topic).or_default().extend(topic.partitions);
     }
@@ -83,7 +86,7 @@ fn topics(
     open_bytes: impl Fn(SegmentId) -> u64,
 ) -> Vec<DescribeLogDirsTopic> {
     let all = || metadata.topics().map(|topic| (topic, None)).collect();
-    let picked: Vec<(&Arc<Topic>, Option<&SortedSet<i32>>)> = match wanted {
+    let picked: Vec<(&Arc<Topic>, Option<&BTreeSet<i32>>)> = match wanted {
         None => all(),
         Some(wanted) => wanted
             .iter()

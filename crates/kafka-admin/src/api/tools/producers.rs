@@ -1,12 +1,15 @@
 //! DescribeProducers, version 0: the producers of a partition and their open transactions, from its
 //! leader (KIP-664).
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_broker::TopicView;
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_replication::ProducerTable;
-use walrus_types::{SortedMap, SortedSet, TimestampMs, marker::Producer};
+use walrus_types::{TimestampMs, marker::Producer};
 use walrus_wire::kafka_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerId, TopicName,
     describe_producers_response::{PartitionResponse, ProducerState, TopicResponse},
@@ -18,7 +21,7 @@ pub(super) async fn begin(
     head: Head,
     request: DescribeProducersRequest,
 ) -> Reply {
-    let mut asked: SortedMap<TopicName, SortedSet<i32>> = SortedMap::new();
+    let mut asked: BTreeMap<TopicName, BTreeSet<i32>> = BTreeMap::new();
     for topic in request.topics {
         asked.entry(topic.name).or_default().extend(topic.partition_indexes);
     }
@@ -45,7 +48,7 @@ async fn producers(
 }
 
 fn states(table: &ProducerTable) -> Vec<ProducerState> {
-    let mut states: SortedMap<i64, ProducerState> = SortedMap::new();
+    let mut states: BTreeMap<i64, ProducerState> = BTreeMap::new();
     // Every producer is in one of the three lists at least. The newest epoch and time count.
     let mut see =
         |Producer { id, epoch }, timestamp: TimestampMs, set: &dyn Fn(&mut ProducerState)| {

@@ -1,9 +1,10 @@
 //! DescribeClientQuotas and AlterClientQuotas, versions 0 and 1, for `kafka-configs`.
 
+use std::collections::BTreeSet;
+
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_metadata::{Command, Reply as Answer};
 use walrus_quotas::{Entity, Kind, Name, QuotaRefusal, SetQuotas};
-use walrus_types::SortedSet;
 use walrus_wire::kafka_protocol::{
     messages::{
         AlterClientQuotasRequest, AlterClientQuotasResponse, DescribeClientQuotasRequest,
@@ -100,7 +101,7 @@ pub(super) async fn alter(
     head: &Head,
     request: &AlterClientQuotasRequest,
 ) -> Reply {
-    let (mut seen, mut entries) = (SortedSet::new(), Vec::with_capacity(request.entries.len()));
+    let (mut seen, mut entries) = (BTreeSet::new(), Vec::with_capacity(request.entries.len()));
     for entry in &request.entries {
         let done = async {
             head.access.cluster()?;

@@ -7,11 +7,14 @@
 
 mod plan;
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_metadata::{Assign, Command, Metadata, Outstanding, Partition, Reply as Answer, Topic};
-use walrus_types::{NodeId, PartitionIndex, SortedMap, SortedSet, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{NodeId, PartitionIndex, limits::CHANGES_PER_COMMAND_MAX};
 use walrus_wire::kafka_protocol::{
     messages::{
         AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, BrokerId,
@@ -114,7 +117,7 @@ fn listed(
             }
         }
         Some(asked) => {
-            let mut wanted: SortedMap<&TopicName, SortedSet<i32>> = SortedMap::new();
+            let mut wanted: BTreeMap<&TopicName, BTreeSet<i32>> = BTreeMap::new();
             for one in asked {
                 wanted.entry(&one.name).or_default().extend(&one.partition_indexes);
             }

@@ -1,7 +1,7 @@
 //! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554): users with passwords. The
 //! client salts new passwords itself, so the broker never sees them.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_login::{
@@ -9,7 +9,6 @@ use walrus_login::{
     credential::{ITERATIONS, of_salted},
 };
 use walrus_security::{Change, Security, User};
-use walrus_types::SortedMap;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -116,7 +115,7 @@ fn changes(
     let set = request.upsertions.iter().map(|one| (&one.name, one.mechanism, Some(one)));
     let asked: Vec<_> = deleted.chain(set).collect();
     let times = times(asked.iter().map(|(user, _, _)| *user));
-    let mut each = SortedMap::new();
+    let mut each = BTreeMap::new();
     for (user, mechanism, set) in asked {
         let twice = times.get(user).is_some_and(|times| *times > 1);
         each.entry(user.clone()).or_insert_with(|| change(security, (user, twice), mechanism, set));
@@ -163,8 +162,8 @@ fn change(
 }
 
 /// How often the request contains each user.
-fn times<'r>(users: impl Iterator<Item = &'r StrBytes>) -> SortedMap<&'r StrBytes, usize> {
-    let mut times = SortedMap::new();
+fn times<'r>(users: impl Iterator<Item = &'r StrBytes>) -> BTreeMap<&'r StrBytes, usize> {
+    let mut times = BTreeMap::new();
     for user in users {
         *times.entry(user).or_insert(0) += 1;
     }

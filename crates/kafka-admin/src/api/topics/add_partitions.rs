@@ -1,6 +1,9 @@
 //! CreatePartitions, versions 0 to 3: adds partitions to topics.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use walrus_frontend::{
     Frontend,
@@ -15,7 +18,7 @@ use walrus_frontend::{
     net::replies::Reply,
 };
 use walrus_metadata::{AddPartitions, AddRefusal, Command, Metadata, Reply as Answer, Topic};
-use walrus_types::{SortedMap, SortedSet, limits::TOPIC_PARTITIONS_MAX};
+use walrus_types::limits::TOPIC_PARTITIONS_MAX;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -34,11 +37,11 @@ pub(crate) async fn begin(
     head: Head,
     request: CreatePartitionsRequest,
 ) -> Reply {
-    let mut times: SortedMap<_, usize> = SortedMap::new();
+    let mut times: BTreeMap<_, usize> = BTreeMap::new();
     for topic in &request.topics {
         *times.entry(topic.name.clone()).or_default() += 1;
     }
-    let mut asked = SortedSet::new();
+    let mut asked = BTreeSet::new();
     let (mut added, is_strict) = (0, head.version >= QUOTA_ERROR_SINCE);
     let may = head.throttle.may_mutate(is_strict);
     let mut results = Vec::with_capacity(times.len());

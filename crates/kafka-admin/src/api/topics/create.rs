@@ -108,9 +108,11 @@ fn refused(name: TopicName, refusal: &Refusal) -> CreatableTopicResult {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use uuid::Uuid;
     use walrus_frontend::api::topics::plan::PlannedTopic;
-    use walrus_types::{SortedMap, TopicId};
+    use walrus_types::TopicId;
     use walrus_wire::response;
 
     use super::*;
@@ -122,7 +124,7 @@ mod tests {
             partitions: 4,
             replicas_target: 3,
             assigned: Vec::new(),
-            configs: SortedMap::new(),
+            configs: BTreeMap::new(),
         };
         let made = Created { id: TopicId(Uuid::max()), planned, replicas: 1 };
         let refusal = Refusal::new(ResponseError::InvalidPartitions, "no");

@@ -1,12 +1,12 @@
 //! DeleteTopics, versions 1 to 6: by name, or by id from version 6 on.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use uuid::Uuid;
 use walrus_frontend::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 use walrus_metadata::{Command, Metadata, Reply as Answer};
 use walrus_security::{Operation, ResourceType};
-use walrus_types::{SortedMap, TopicId, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{TopicId, limits::CHANGES_PER_COMMAND_MAX};
 use walrus_wire::kafka_protocol::{
     messages::{
         DeleteTopicsRequest, DeleteTopicsResponse, TopicName,
@@ -98,7 +98,7 @@ fn targets(request: DeleteTopicsRequest, head: &Head, metadata: &Metadata) -> Ve
 
 /// Rejects topics that the request contains more than once, as Kafka does.
 fn refuse_repeated(targets: &mut [Target]) {
-    let mut named = SortedMap::<TopicId, usize>::new();
+    let mut named = BTreeMap::<TopicId, usize>::new();
     for id in targets.iter().filter_map(|target| target.outcome.as_ref().ok()) {
         *named.entry(*id).or_default() += 1;
     }

@@ -1,12 +1,12 @@
+use std::collections::BTreeSet;
+
 use uuid::Uuid;
 use walrus_admin::event::EventKind;
 use walrus_metadata::{
     Address, Addresses, Command, ConfigResource, Coverage, Fence, NewTopic, Placement, Prune,
     Reason, Register, ReplicaId, Roll, SealedAt, SetConfigs,
 };
-use walrus_types::{
-    BrokerEpoch, ClusterId, PartitionIndex, SortedSet, StorageId, TopicId, chance::Chance,
-};
+use walrus_types::{BrokerEpoch, ClusterId, PartitionIndex, StorageId, TopicId, chance::Chance};
 
 use super::*;
 
@@ -211,13 +211,13 @@ fn who_goes_on_at_a_node_that_took_other_batches_is_spared_nothing() {
             // A change that is undone within one batch has no event, like two restarts of a node.
             matches!(event.kind, EventKind::Lease | EventKind::Topic)
         };
-        let all: SortedSet<&str> =
+        let all: BTreeSet<&str> =
             truth.iter().filter(numbered).map(|event| event.id.as_str()).collect();
         assert!(all.len() > 10, "seed {seed}");
         for after in looks {
             let first = one.iter().filter(|event| event.version <= after);
             let then = other.iter().filter(|event| event.version > after);
-            let received: SortedSet<&str> =
+            let received: BTreeSet<&str> =
                 first.chain(then).filter(numbered).map(|event| event.id.as_str()).collect();
             assert_eq!(received, all, "seed {seed}, after {after}");
         }

@@ -1,13 +1,11 @@
-use std::time::Instant;
+use std::{collections::BTreeSet, time::Instant};
 
 use uuid::Uuid;
 use walrus_metadata::{
     Address, Addresses, Command, Coverage, Fence, Leader, NewTopic, Placement, Reason, Register,
     ReplicaId, Roll, SealedAt,
 };
-use walrus_types::{
-    BrokerEpoch, ClusterId, NodeId, Offset, SortedSet, StorageId, TopicId, TopicPartition,
-};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, Offset, StorageId, TopicId, TopicPartition};
 
 use super::*;
 use crate::operations::census::Latest;
@@ -115,7 +113,7 @@ fn whole(
     metadata: &Metadata,
     changed: Option<&Changed>,
     since: Option<u64>,
-    gone: SortedSet<String>,
+    gone: BTreeSet<String>,
 ) -> Snapshot {
     Snapshot {
         cluster: "c".into(),
@@ -146,8 +144,8 @@ fn what_changed_on_top_of_what_was_known_is_all() {
     let changed = changes::since(&now, &before).unwrap();
     let sent = whole(&now, Some(&changed), Some(before.applied()), changed.gone.clone());
     assert_eq!(sent.topics.iter().map(|topic| topic.partitions.len()).sum::<usize>(), 5);
-    let known = whole(&before, None, None, SortedSet::new());
-    let all = whole(&now, None, None, SortedSet::new());
+    let known = whole(&before, None, None, BTreeSet::new());
+    let all = whole(&now, None, None, BTreeSet::new());
     assert_eq!(all.topics.len(), 4);
     assert_eq!(sent.clone().onto(&known), Some(all.clone()));
     assert_eq!(sent.onto(&all), None, "of another version");
@@ -216,8 +214,8 @@ fn what_changed_since_an_earlier_version_goes_on_top_of_any_later_one() {
                 let changed = changes::since(now, earlier).unwrap();
                 let (since, gone) = (Some(known.applied()), changed.gone.clone());
                 let sent = whole(now, Some(&changed), since, gone);
-                let all = whole(now, None, None, SortedSet::new());
-                assert_eq!(sent.onto(&whole(known, None, None, SortedSet::new())), Some(all));
+                let all = whole(now, None, None, BTreeSet::new());
+                assert_eq!(sent.onto(&whole(known, None, None, BTreeSet::new())), Some(all));
                 pairs += 1;
             }
         }

@@ -1,5 +1,7 @@
 //! Generates the OpenAPI description from the table of routes and the schemas of the models.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde_json::{Map, Value, json};
 use utoipa::{
     PartialSchema as _, ToSchema,
@@ -7,7 +9,6 @@ use utoipa::{
 };
 use walrus_admin::{API_VERSION, Code, ErrorDocument, Kind};
 use walrus_testing::docs;
-use walrus_types::{SortedMap, SortedSet};
 
 use super::routes::routes;
 use crate::admin::v1::ROUTES;
@@ -15,7 +16,7 @@ use crate::admin::v1::ROUTES;
 /// The command that writes the file.
 const RENEW: &str = "WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi";
 
-type Schemas = SortedMap<String, Value>;
+type Schemas = BTreeMap<String, Value>;
 
 /// A query parameter.
 pub(super) struct Query {
@@ -184,7 +185,7 @@ impl Route {
         if matches!(self.returns, Returns::Itself) {
             return Value::Object(answers);
         }
-        let mut statuses = SortedSet::from([400, 500, 503]);
+        let mut statuses = BTreeSet::from([400, 500, 503]);
         if !self.places().is_empty() {
             statuses.insert(404);
         }
@@ -263,7 +264,7 @@ fn document<T: ToSchema + Kind>(schemas: &mut Schemas) -> String {
 fn description() -> String {
     let mut schemas = Schemas::new();
     model::<ErrorDocument>(&mut schemas);
-    let mut paths: SortedMap<&str, Map<String, Value>> = SortedMap::new();
+    let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
     for route in routes() {
         for (name, schema) in &route.schemas {
             let known = schemas.insert(name.clone(), schema.clone());
@@ -293,13 +294,13 @@ fn description() -> String {
 #[test]
 fn every_route_is_described_and_nothing_else() {
     let described = routes();
-    let described: SortedSet<String> = described
+    let described: BTreeSet<String> = described
         .iter()
         .map(|route| format!("{} {}", route.method.to_uppercase(), route.path))
         .collect();
-    let there: SortedSet<String> = ROUTES.iter().map(|route| (*route).to_owned()).collect();
+    let there: BTreeSet<String> = ROUTES.iter().map(|route| (*route).to_owned()).collect();
     assert_eq!(described, there, "see the head of openapi/mod.rs");
-    let names: SortedSet<String> = routes().iter().map(Route::operation).collect();
+    let names: BTreeSet<String> = routes().iter().map(Route::operation).collect();
     assert_eq!(names.len(), there.len(), "two operations have one name: {names:?}");
 }
 

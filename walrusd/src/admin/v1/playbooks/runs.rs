@@ -1,16 +1,16 @@
 //! Decides which playbook runs are kept. Pure.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use walrus_admin::{
     ApiError, Code,
     playbook::{LOST_AFTER_MS, PlaybookRun, RUNS_MAX, RunState, StopWanted},
 };
-use walrus_types::{SortedMap, TimestampMs, UptimeMs};
+use walrus_types::{TimestampMs, UptimeMs};
 
 /// Runs by number, [`RUNS_MAX`] at most.
 #[derive(Debug, Default)]
-pub(super) struct Runs(SortedMap<u64, Known>);
+pub(super) struct Runs(BTreeMap<u64, Known>);
 
 #[derive(Debug)]
 struct Known {

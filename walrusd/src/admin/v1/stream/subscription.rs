@@ -1,6 +1,6 @@
 //! Parses the parameters of a stream: kinds of messages, filters, interval, start.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::http::{HeaderMap, Uri};
 use walrus_admin::{
@@ -8,7 +8,7 @@ use walrus_admin::{
     event::Event,
     snapshot::{NodeStatsList, Snapshot},
 };
-use walrus_types::{NodeId, PartitionIndex, SortedSet};
+use walrus_types::{NodeId, PartitionIndex};
 
 use super::{
     super::{
@@ -49,9 +49,9 @@ pub(super) struct Subscription {
 /// Filters. Each set restricts its own kind of thing; the others are not affected.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Only {
-    topics: Option<SortedSet<String>>,
-    partitions: Option<SortedSet<(String, PartitionIndex)>>,
-    nodes: Option<SortedSet<NodeId>>,
+    topics: Option<BTreeSet<String>>,
+    partitions: Option<BTreeSet<(String, PartitionIndex)>>,
+    nodes: Option<BTreeSet<NodeId>>,
 }
 
 impl Subscription {

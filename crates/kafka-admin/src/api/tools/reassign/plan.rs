@@ -3,11 +3,13 @@
 //! All partitions of a topic have the same replication factor. It changes only if one request
 //! assigns all of them to the same number of nodes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use walrus_frontend::codes::Refusal;
 use walrus_metadata::{
     Assign, Assignment, Metadata, NodeState, Partition, Topic, limits::REPLICAS_MAX,
 };
-use walrus_types::{NodeId, PartitionIndex, SortedMap, SortedSet, TopicPartition};
+use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -31,7 +33,7 @@ pub(super) fn plan(
     request: &AlterPartitionReassignmentsRequest,
     may_change_factor: bool,
 ) -> Vec<PlannedAssignment> {
-    let mut times: SortedMap<(&TopicName, i32), usize> = SortedMap::new();
+    let mut times: BTreeMap<(&TopicName, i32), usize> = BTreeMap::new();
     for topic in &request.topics {
         for one in &topic.partitions {
             *times.entry((&topic.name, one.partition_index)).or_default() += 1;
@@ -121,7 +123,7 @@ fn check_nodes(metadata: &Metadata, replicas: &[BrokerId]) -> Result<Vec<NodeId>
     if nodes.len() > REPLICAS_MAX {
         return refuse(format!("more than {REPLICAS_MAX} brokers."));
     }
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     for id in &nodes {
         if !seen.insert(*id) {
             return refuse(format!("the broker {} more than once.", id.0));
