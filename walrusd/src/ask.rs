@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use serde::{Serialize, de::DeserializeOwned};
 use walrus_broker::rpc::{self, Answer, NodeRequest};
 use walrus_operator::{Operator, unavailable::Unavailable};
@@ -19,7 +18,7 @@ pub(crate) async fn node<T: DeserializeOwned>(
     patience: Duration,
 ) -> Result<T, Unavailable> {
     let question = serde_json::to_vec(&question).expect("plain data");
-    let answer = rpc::ask(operator, node, &subject, &question, patience).boxed().await;
+    let answer = rpc::ask(operator, node, &subject, &question, patience).await;
     match answer.map_err(Unavailable::because)? {
         (Answer::Done, said) if said.is_empty() => {
             Err(Unavailable::because("the node is too old for this request"))

@@ -13,7 +13,6 @@ use tokio::{
 };
 use tracing::{info, warn};
 use walrus_admin::{Endpoint, settings};
-use walrus_broker::tasks;
 use walrus_config::{KeySetSource, OauthConfig};
 use walrus_frontend::login::Provider;
 use walrus_login::oauth::KeySet;
@@ -46,7 +45,7 @@ pub(crate) async fn start(config: &OauthConfig) -> Result<Arc<Provider>> {
     };
     usable.with_context(|| format!("cannot use {} as oauth.key-set", reader.source))?;
     reader.refresh().await;
-    tasks::spawn(reader.follow());
+    tokio::spawn(reader.follow());
     Ok(provider)
 }
 

@@ -3,9 +3,8 @@
 
 use std::{io, net::SocketAddr};
 
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, task::spawn_blocking};
 use tracing::warn;
-use walrus_broker::tasks;
 use walrus_config::{CLIENT, Config, HostPort, Source};
 use walrus_frontend::net::{listener, local_endpoint::ListenerId};
 use walrus_metadata::{Address, Addresses};
@@ -166,7 +165,7 @@ fn warn_of_hosts(config: &Config) {
 
 async fn resolve(at: &HostPort) -> io::Result<SocketAddr> {
     let address = at.clone();
-    let found = tasks::spawn_blocking(move || address.resolve()).await?;
+    let found = spawn_blocking(move || address.resolve()).await?;
     found.map_err(|error| io::Error::new(error.kind(), format!("cannot resolve {at}: {error}")))
 }
 

@@ -10,9 +10,9 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, task::spawn_blocking};
 use walrus_admin::connection::{CLIENTS_PAGE_MAX, Client};
-use walrus_broker::{rpc::NodeRequest, tasks};
+use walrus_broker::rpc::NodeRequest;
 use walrus_operator::{Operator, node_stats::of_self, unavailable::Unavailable};
 use walrus_types::{Epoch, NodeId, Offset, TimestampMs, TopicPartition};
 
@@ -142,7 +142,7 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
     let response = match serde_json::from_slice(question) {
         Ok(Question::NodeStats) => {
             let operator = Arc::clone(operator);
-            let look = tasks::spawn_blocking(move || of_self(&operator)).await;
+            let look = spawn_blocking(move || of_self(&operator)).await;
             look.ok().and_then(|vitals| serde_json::to_vec(&vitals).ok())
         }
         Ok(Question::Clients { after, limit }) => {

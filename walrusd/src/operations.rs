@@ -65,8 +65,7 @@ pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer,
             .hint("try again in a moment; see walrusctl raft status"));
     };
     let request = serde_json::to_vec(&question).expect("plain data");
-    let answer =
-        rpc::ask(operator, node, &NodeRequest::Operator, &request, ANSWER_MAX).boxed().await;
+    let answer = rpc::ask(operator, node, &NodeRequest::Operator, &request, ANSWER_MAX).await;
     let (_done, response) = answer.map_err(|why| match why {
         RequestError::NotHere(why) => ApiError::new(Code::Unavailable, why).hint("try again"),
         RequestError::Failed(why) => {

@@ -20,7 +20,7 @@ use walrus_broker::{
     counters::Metrics,
     peer::PeerIdentity,
     process,
-    tasks::{self, Tasks},
+    tasks::Tasks,
 };
 use walrus_config::Config;
 use walrus_frontend::login::Provider;
@@ -84,7 +84,7 @@ pub fn run(config: Config) -> Result<()> {
 /// with its broker epoch, so it restarts inside the process with a new one.
 async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     let systemd = Systemd::from_env();
-    tasks::spawn(systemd.clone().feed_watchdog());
+    tokio::spawn(systemd.clone().feed_watchdog());
     let certificates = Certificates::load(&config)?;
     let provider = key_set::start(&config.oauth).await?;
     let reloader = Reloader::new(&config, systemd.clone(), certificates.clone(), &provider);
@@ -93,7 +93,7 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     let (metrics, mut begun) = (Metrics::default(), begun);
     exposure::warn_of(&config);
     if let Some(certificates) = certificates.clone() {
-        tasks::spawn(certificates.follow());
+        tokio::spawn(certificates.follow());
     }
     let keys = (certificates.as_ref(), &provider);
     while serve((&config, &metrics), keys, &systemd, begun, &mut signals).await? == Ended::Fenced {

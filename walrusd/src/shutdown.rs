@@ -6,10 +6,7 @@
 use std::{io, sync::Arc};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use walrus_broker::{
-    process::{self, Hangup},
-    tasks,
-};
+use walrus_broker::process::{self, Hangup};
 
 use crate::reload::Reloader;
 
@@ -85,7 +82,7 @@ impl Signals {
     /// terminal sends several.
     pub fn exit_on_next(mut self) {
         self.hangup = None;
-        tasks::spawn(async move {
+        tokio::spawn(async move {
             let signal = self.next().await;
             tracing::warn!(
                 signal,

@@ -12,7 +12,7 @@
 use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, task::spawn_blocking};
 use tracing::{error, info};
 use walrus_broker::{
     Identity,
@@ -20,7 +20,7 @@ use walrus_broker::{
     disk::DISK_FAULTS,
     peer::{Links, PeerIdentity, PeerTls, server},
     peer_node::PeerNode,
-    tasks::{self, Tasks},
+    tasks::Tasks,
 };
 use walrus_config::{Config, StorageConfig};
 use walrus_metadata::{NodeState, Register, RegisterRefusal};
@@ -284,7 +284,7 @@ impl Opened {
 /// # Errors
 /// They were not written.
 pub async fn close_store(store: Store) -> Result<()> {
-    tasks::spawn_blocking(move || store.close()).await?.context("cannot close the log")
+    spawn_blocking(move || store.close()).await?.context("cannot close the log")
 }
 
 async fn open_store(
@@ -294,7 +294,7 @@ async fn open_store(
 ) -> Result<(Store, &'static str)> {
     let settings = store_settings(&config.storage);
     let dir = dir.to_owned();
-    let opened = tasks::spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
+    let opened = spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
     let (store, opened) = opened.context("cannot open the log")?;
     log_opened(&opened);
     store.erase_wal();

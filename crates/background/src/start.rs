@@ -2,12 +2,9 @@
 
 use std::sync::Arc;
 
+use tokio::task::spawn_blocking;
 use tracing::warn;
-use walrus_broker::{
-    Broker,
-    partition::follower_events::probe,
-    tasks::{Tasks, spawn_blocking},
-};
+use walrus_broker::{Broker, partition::follower_events::probe, tasks::Tasks};
 
 use crate::{
     backup, compaction,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use walrus_admin::event::{Event, EventKind, Seen, Severity};
 use walrus_metadata::Command;
 
-use crate::{broker::Broker, tasks};
+use crate::broker::Broker;
 
 pub use crate::waiting_events::NodeEvents;
 
@@ -22,7 +22,7 @@ pub fn add_own(broker: &Arc<Broker>, severity: Severity, message: String) {
 pub fn add(broker: &Arc<Broker>, events: Vec<Event>) {
     broker.node_events.add(events);
     let broker = Arc::clone(broker);
-    tasks::spawn(async move {
+    tokio::spawn(async move {
         // Without a leader of the metadata quorum the events come with the next version.
         drop(broker.raft.propose(&Command::Prune(Vec::new())).await);
     });

@@ -1,64 +1,21 @@
 //! The long-lived tasks of a broker. They run in [`Tasks`], so that none outlives the broker and no
 //! panic goes unnoticed.
-//!
-//! The functions here box their tasks, so that these share one compiled copy of tokio's task code.
 
 use std::{
-    any::Any,
     collections::BTreeMap,
-    marker::PhantomData,
-    pin::Pin,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
-    task::{Context, Poll, ready},
     time::Duration,
 };
 
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::FutureExt as _;
 use parking_lot::Mutex;
-use tokio::{
-    sync::watch,
-    task::{AbortHandle, JoinError, JoinHandle, JoinSet},
-};
+use tokio::{sync::watch, task::AbortHandle};
 
 /// An aborted task ends at its next await, which all of them reach soon.
 const BROKEN_OFF_MAX: Duration = Duration::from_secs(2);
-
-/// As `tokio::spawn`.
-pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-    tokio::spawn(task.boxed())
-}
-
-/// As tokio's function of this name: `work` starts at once, and goes on if the result is dropped.
-pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Blocking<T> {
-    let work: Box<dyn FnOnce() -> AnyResult + Send> = Box::new(|| Box::new(work()));
-    Blocking(tokio::task::spawn_blocking(work), PhantomData)
-}
-
-type AnyResult = Box<dyn Any + Send>;
-
-/// The result of [`spawn_blocking`].
-#[derive(Debug)]
-pub struct Blocking<T>(JoinHandle<AnyResult>, PhantomData<fn() -> T>);
-
-impl<T: 'static> Future for Blocking<T> {
-    type Output = Result<T, JoinError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let result = ready!(self.0.poll_unpin(context))?;
-        Poll::Ready(Ok(*result.downcast().expect("the work returns a T")))
-    }
-}
-
-/// Starts a task in `set`.
-pub fn spawn_in<T: Send + 'static>(
-    set: &mut JoinSet<T>,
-    task: impl Future<Output = T> + Send + 'static,
-) -> AbortHandle {
-    set.spawn(task.boxed())
-}
 
 /// Clones share the tasks.
 #[derive(Debug, Clone)]
@@ -97,16 +54,12 @@ impl Tasks {
     /// Starts a task, which must end soon after [`Stopping::requested`]. [`Tasks::panicked`]
     /// reports a panic.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.spawn_boxed(name, task.boxed());
-    }
-
-    fn spawn_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) {
         let id = self.0.next.fetch_add(1, Relaxed);
         self.0.running.lock().insert(id, Running { name, abort: None });
         self.0.count.send_modify(|count| *count += 1);
         // Created before the task runs and dropped with it, even on a panic.
         let entry = Entry { tasks: self.clone(), id, name };
-        let handle = spawn(async move {
+        let handle = tokio::spawn(async move {
             let _entry = entry;
             task.await;
         });

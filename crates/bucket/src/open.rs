@@ -51,11 +51,7 @@ pub struct Access {
 
 impl Access {
     /// Takes the variables of the stores from `environment`. Empty ones count as not set.
-    pub fn new(mut environment: impl Iterator<Item = (String, String)>, instance: bool) -> Self {
-        Self::of(&mut environment, instance)
-    }
-
-    fn of(environment: &mut dyn Iterator<Item = (String, String)>, instance: bool) -> Self {
+    pub fn new(environment: impl Iterator<Item = (String, String)>, instance: bool) -> Self {
         let is_ours = |name: &str| {
             ["AWS_", "S3_", "GOOGLE_", "AZURE_", "SSL_CERT_FILE"]
                 .iter()

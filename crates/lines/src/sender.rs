@@ -1,6 +1,5 @@
 //! Makes a record of each line and gives it to a producer.
 
-use futures::future::BoxFuture;
 use memchr::memmem::Finder;
 use walrus_kafka::{NewRecord, Producer};
 use walrus_types::TimestampMs;
@@ -36,32 +35,29 @@ impl<'a> Sender<'a> {
         self.line
     }
 
-    /// Sends the lines of a block. The future is boxed, so that it is compiled in this crate.
+    /// Sends the lines of a block.
     ///
     /// # Errors
     /// [`SendError`] of the line that [`Sender::line`] returns; the lines after it are not sent.
-    pub fn send<'b>(
-        &'b mut self,
-        block: &'b [u8],
+    pub async fn send(
+        &mut self,
+        block: &[u8],
         timestamp: TimestampMs,
-        producer: &'b mut Producer,
-    ) -> BoxFuture<'b, Result<(), SendError>> {
-        Box::pin(async move {
-            for line in lines(block) {
-                self.line += 1;
-                let (key, value) = match &self.separator {
-                    None => (None, line),
-                    Some(separator) => {
-                        let (key, value) = split(line, separator).ok_or(SendError::NoSeparator)?;
-                        (Some(key), value)
-                    }
-                };
-                let record =
-                    NewRecord { timestamp, key, value: Some(value), headers: &self.headers };
-                producer.send(&record).await.map_err(SendError::Kafka)?;
-            }
-            Ok(())
-        })
+        producer: &mut Producer,
+    ) -> Result<(), SendError> {
+        for line in lines(block) {
+            self.line += 1;
+            let (key, value) = match &self.separator {
+                None => (None, line),
+                Some(separator) => {
+                    let (key, value) = split(line, separator).ok_or(SendError::NoSeparator)?;
+                    (Some(key), value)
+                }
+            };
+            let record = NewRecord { timestamp, key, value: Some(value), headers: &self.headers };
+            producer.send(&record).await.map_err(SendError::Kafka)?;
+        }
+        Ok(())
     }
 }
 

@@ -11,8 +11,7 @@
 //!  metrics ─────── the page for Prometheus
 //! ```
 //!
-//! Work that grows with the number of partitions or groups belongs here, because `walrusd` is built
-//! without optimisation. Read next: [`Operator`].
+//! Read next: [`Operator`].
 
 pub mod background;
 pub mod bucket_tasks;

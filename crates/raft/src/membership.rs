@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use openraft::{
     ChangeMembers, Instant as _, Raft,
     async_runtime::WatchReceiver as _,
@@ -118,15 +117,12 @@ impl Quorum {
     ///
     /// # Errors
     /// When Raft has stopped.
-    pub fn caught_up(&self, term: u64) -> BoxFuture<'_, Result<(), ProposeError>> {
-        Box::pin(async move {
-            let applied = |metrics: &openraft::RaftMetrics<TypeConfig>| {
-                metrics.last_applied.is_some_and(|last| last.committed_leader_id().term >= term)
-            };
-            let waited =
-                self.raft.wait(None).metrics(applied, "an entry of its term is applied").await;
-            waited.map(drop).map_err(|why| ProposeError::Stopped(why.to_string().into()))
-        })
+    pub async fn caught_up(&self, term: u64) -> Result<(), ProposeError> {
+        let applied = |metrics: &openraft::RaftMetrics<TypeConfig>| {
+            metrics.last_applied.is_some_and(|last| last.committed_leader_id().term >= term)
+        };
+        let waited = self.raft.wait(None).metrics(applied, "an entry of its term is applied").await;
+        waited.map(drop).map_err(|why| ProposeError::Stopped(why.to_string().into()))
     }
 
     /// Starts an election at once instead of after a timeout. Voters refuse while the current
@@ -134,11 +130,9 @@ impl Quorum {
     ///
     /// # Errors
     /// [`MembershipError::Unknown`] when Raft has stopped.
-    pub fn elect(&self) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move {
-            let asked = self.raft.trigger().elect(true).await;
-            asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
-        })
+    pub async fn elect(&self) -> Result<(), MembershipError> {
+        let asked = self.raft.trigger().elect(true).await;
+        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
     }
 
     /// Adds a learner through the current leader. An existing member stays as it is. Returns the
@@ -146,39 +140,35 @@ impl Quorum {
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub fn add_learner(
+    pub async fn add_learner(
         &self,
         member: RaftId,
         peer: RaftPeer,
-    ) -> BoxFuture<'_, Result<u64, MembershipError>> {
-        Box::pin(async move {
-            let until = self.proposer.deadline();
-            loop {
-                let added = match add_learner_here(&self.raft, member, peer.clone()).await {
-                    Err(NotProposed::NotLeader) => {
-                        self.add_learner_there(member, &peer, until).await?
-                    }
-                    known => Some(known),
-                };
-                match added {
-                    Some(Ok(index)) => return Ok(index),
-                    Some(Err(NotProposed::NotLeader)) | None => {}
-                    Some(Err(NotProposed::Refused(why))) => {
-                        return Err(MembershipError::Refused(why));
-                    }
-                    Some(Err(NotProposed::Full | NotProposed::TooLarge { .. })) => {
-                        return Err(MembershipError::UnderWay);
-                    }
-                    Some(Err(NotProposed::Unknown)) => {
-                        return Err(MembershipError::Unknown("the leader did not respond".into()));
-                    }
+    ) -> Result<u64, MembershipError> {
+        let until = self.proposer.deadline();
+        loop {
+            let added = match add_learner_here(&self.raft, member, peer.clone()).await {
+                Err(NotProposed::NotLeader) => self.add_learner_there(member, &peer, until).await?,
+                known => Some(known),
+            };
+            match added {
+                Some(Ok(index)) => return Ok(index),
+                Some(Err(NotProposed::NotLeader)) | None => {}
+                Some(Err(NotProposed::Refused(why))) => {
+                    return Err(MembershipError::Refused(why));
                 }
-                if Instant::now() + RETRY_AFTER >= until {
-                    return Err(MembershipError::NotLeader);
+                Some(Err(NotProposed::Full | NotProposed::TooLarge { .. })) => {
+                    return Err(MembershipError::UnderWay);
                 }
-                sleep(RETRY_AFTER).await;
+                Some(Err(NotProposed::Unknown)) => {
+                    return Err(MembershipError::Unknown("the leader did not respond".into()));
+                }
             }
-        })
+            if Instant::now() + RETRY_AFTER >= until {
+                return Err(MembershipError::NotLeader);
+            }
+            sleep(RETRY_AFTER).await;
+        }
     }
 
     async fn add_learner_there(
@@ -206,18 +196,15 @@ impl Quorum {
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub fn promote(&self, member: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move {
-            let voters = self.members().iter().filter(|member| member.votes).count();
-            if voters >= VOTERS_MAX {
-                let why = format!(
-                    "the metadata quorum has {voters} voters, and the limit is {VOTERS_MAX}"
-                );
-                return Err(MembershipError::Refused(why));
-            }
-            let change = ChangeMembers::AddVoterIds([member].into());
-            self.change(change).await
-        })
+    pub async fn promote(&self, member: RaftId) -> Result<(), MembershipError> {
+        let voters = self.members().iter().filter(|member| member.votes).count();
+        if voters >= VOTERS_MAX {
+            let why =
+                format!("the metadata quorum has {voters} voters, and the limit is {VOTERS_MAX}");
+            return Err(MembershipError::Refused(why));
+        }
+        let change = ChangeMembers::AddVoterIds([member].into());
+        self.change(change).await
     }
 
     /// Removes a member: first its vote, then the member. Only on the leader, which cannot remove
@@ -225,25 +212,23 @@ impl Quorum {
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub fn remove(&self, member: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move {
-            if member == *self.raft.node_id() {
-                let why = "the leader of the metadata quorum cannot be removed; \
+    pub async fn remove(&self, member: RaftId) -> Result<(), MembershipError> {
+        if member == *self.raft.node_id() {
+            let why = "the leader of the metadata quorum cannot be removed; \
                            transfer the leadership first";
-                return Err(MembershipError::Refused(why.to_owned()));
-            }
-            if !self.has(member) {
-                return Ok(());
-            }
-            if self.has_any_vote(member) {
-                self.change(ChangeMembers::RemoveVoters([member].into())).await?;
-            }
-            match self.change(ChangeMembers::RemoveNodes([member].into())).await {
-                // Another task removed it in the meantime.
-                Err(MembershipError::Refused(_)) if !self.has(member) => Ok(()),
-                changed => changed,
-            }
-        })
+            return Err(MembershipError::Refused(why.to_owned()));
+        }
+        if !self.has(member) {
+            return Ok(());
+        }
+        if self.has_any_vote(member) {
+            self.change(ChangeMembers::RemoveVoters([member].into())).await?;
+        }
+        match self.change(ChangeMembers::RemoveNodes([member].into())).await {
+            // Another task removed it in the meantime.
+            Err(MembershipError::Refused(_)) if !self.has(member) => Ok(()),
+            changed => changed,
+        }
     }
 
     /// Whether it is a voter before or after a change in progress.
@@ -261,18 +246,16 @@ impl Quorum {
     ///
     /// # Errors
     /// [`MembershipError`].
-    pub fn transfer(&self, to: RaftId) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(async move {
-            if !self.is_leader() {
-                return Err(MembershipError::NotLeader);
-            }
-            if !self.members().iter().any(|member| member.id == to && member.votes) {
-                let why = format!("storage {to} is not a voter of the metadata quorum");
-                return Err(MembershipError::Refused(why));
-            }
-            let asked = self.raft.trigger().transfer_leader(to).await;
-            asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
-        })
+    pub async fn transfer(&self, to: RaftId) -> Result<(), MembershipError> {
+        if !self.is_leader() {
+            return Err(MembershipError::NotLeader);
+        }
+        if !self.members().iter().any(|member| member.id == to && member.votes) {
+            let why = format!("storage {to} is not a voter of the metadata quorum");
+            return Err(MembershipError::Refused(why));
+        }
+        let asked = self.raft.trigger().transfer_leader(to).await;
+        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
     }
 
     /// Makes a change after those in progress. Repeating a change does no harm.

@@ -215,11 +215,8 @@ impl MetadataNode {
     ///
     /// # Errors
     /// [`ProposeError`] says which errors leave the result open.
-    pub fn propose<'a>(
-        &'a self,
-        command: &'a Command,
-    ) -> BoxFuture<'a, Result<Reply, ProposeError>> {
-        Box::pin(async move { self.proposer.propose(command).await })
+    pub async fn propose(&self, command: &Command) -> Result<Reply, ProposeError> {
+        self.proposer.propose(command).await
     }
 
     /// The current metadata: an immutable view. Call again for a newer one.
@@ -288,18 +285,16 @@ impl MetadataNode {
     /// Stops in order: finishes requests in progress and closes the WAL cleanly. Whoever still has
     /// the node gets errors. Only after this may the same process open the folder again: until then
     /// Raft writes to it, for example a vote.
-    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            self.end_tasks();
-            self.stop.send_replace(true);
-            if let Err(error) = self.raft.shutdown().await {
-                tracing::warn!(%error, "Raft did not stop cleanly; the next start replays its log");
-            }
-            let log = self.log.clone();
-            if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
-                tracing::warn!(%error, "the metadata log was not closed; the next start replays it");
-            }
-        })
+    pub async fn shutdown(&self) {
+        self.end_tasks();
+        self.stop.send_replace(true);
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "Raft did not stop cleanly; the next start replays its log");
+        }
+        let log = self.log.clone();
+        if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
+            tracing::warn!(%error, "the metadata log was not closed; the next start replays it");
+        }
     }
 }
 

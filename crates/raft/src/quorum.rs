@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use openraft::Raft;
 use walrus_metadata::Metadata;
 
@@ -34,17 +33,15 @@ impl Quorum {
 
     /// Handles the request of another node, whose identity the caller has checked. Returns the
     /// encoded response, which may be an error.
-    pub fn handle<'a>(&'a self, request: &'a [u8]) -> BoxFuture<'a, Bytes> {
-        Box::pin(async move {
-            let response = match message::decode(request) {
-                Ok(request) => {
-                    let stopped = stopped(&request);
-                    self.proposer.stops.unless(self.respond(request)).await.unwrap_or(stopped)
-                }
-                Err(why) => Response::Failed(why.to_string()),
-            };
-            message::encode(&response)
-        })
+    pub async fn handle(&self, request: &[u8]) -> Bytes {
+        let response = match message::decode(request) {
+            Ok(request) => {
+                let stopped = stopped(&request);
+                self.proposer.stops.unless(self.respond(request)).await.unwrap_or(stopped)
+            }
+            Err(why) => Response::Failed(why.to_string()),
+        };
+        message::encode(&response)
     }
 
     async fn respond(&self, request: Request) -> Response {

@@ -11,8 +11,8 @@ use axum::{
     routing::get,
 };
 use serde_json::json;
+use tokio::task::spawn_blocking;
 use walrus_admin::{ApiError, Code};
-use walrus_broker::tasks;
 use walrus_operator::{
     lag,
     metrics::{self, Format, NodeFacts},
@@ -83,7 +83,7 @@ async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Resp
         Some(operator) => lag::scraped(&operator).await,
         None => None,
     };
-    let page = tasks::spawn_blocking(move || {
+    let page = spawn_blocking(move || {
         let facts = sources.facts.get().map_or_else(NodeFacts::default, |facts| facts.read());
         let facts = NodeFacts { lags, ..facts };
         metrics::render(&sources.metrics.read(), &facts, sources.health.state(), format)

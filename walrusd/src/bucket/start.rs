@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use futures::FutureExt as _;
 use walrus_admin::{
     ApiError, Code,
     bucket::{BucketTask, TaskRequest},
@@ -51,9 +50,9 @@ async fn carry_out(
 ) -> Result<(), Failed> {
     let broker = &operator.broker;
     match request {
-        TaskRequest::Add { url } => check::add(operator, task, &url).boxed().await,
-        TaskRequest::Check { url } => check::check(operator, task, url.as_deref()).boxed().await,
-        TaskRequest::Verify { all } => verify::run(broker, task, all).boxed().await,
+        TaskRequest::Add { url } => check::add(operator, task, &url).await,
+        TaskRequest::Check { url } => check::check(operator, task, url.as_deref()).await,
+        TaskRequest::Verify { all } => verify::run(broker, task, all).await,
         TaskRequest::Restore {
             url,
             cluster,
@@ -67,12 +66,12 @@ async fn carry_out(
             let at = at_ms;
             let wanted =
                 restore::Wanted { cluster, at, verify, take_over, hold_ms, read_only, only_plan };
-            restore::run(operator, task, &url, wanted).boxed().await
+            restore::run(operator, task, &url, wanted).await
         }
         TaskRequest::Fork { source, name, deleted, at_ms, only_plan } => {
             let wanted = fork::Wanted { source, name, deleted, at: at_ms, only_plan };
-            fork::run(broker, task, wanted).boxed().await
+            fork::run(broker, task, wanted).await
         }
-        TaskRequest::Purge { topic } => fork::purge(broker, task, &topic).boxed().await,
+        TaskRequest::Purge { topic } => fork::purge(broker, task, &topic).await,
     }
 }

@@ -3,11 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{task::spawn_blocking, time::Instant};
 use walrus_broker::{
     Broker,
     archive::{ArchiveError, claims},
-    tasks,
 };
 use walrus_bucket::Bucket;
 use walrus_metadata::{BucketChange, Command, Reply};
@@ -86,6 +85,6 @@ pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), Archiv
 pub async fn blocking<T: Send + 'static, E: std::fmt::Display + Send + 'static>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, ArchiveError> {
-    let ended = tasks::spawn_blocking(work).await;
+    let ended = spawn_blocking(work).await;
     ended.map_err(ArchiveError::local)?.map_err(ArchiveError::local)
 }

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use tokio::task::spawn_blocking;
 use walrus_backup::{
     footer::{self, Damage},
     names::{Area, ObjectName, last_part},
     tail::Piece,
 };
-use walrus_broker::{
-    archive::{ArchiveError, read_end},
-    tasks,
-};
+use walrus_broker::archive::{ArchiveError, read_end};
 use walrus_bucket::{Bucket, Listed, Part};
 use walrus_metadata::{Metadata, SnapshotError};
 use walrus_types::{ClusterId, TopicId};
@@ -31,7 +29,7 @@ pub async fn snapshots(bucket: &Bucket, folder: ClusterId) -> Result<Vec<Listed>
 /// The store has failed, or the snapshot is damaged or of a later version.
 pub async fn snapshot(bucket: &Bucket, name: &str) -> Result<Metadata, ArchiveError> {
     let bytes = bucket.get(name, Part::Whole).await?;
-    let decoded = tasks::spawn_blocking(move || Metadata::decode(&bytes)).await;
+    let decoded = spawn_blocking(move || Metadata::decode(&bytes)).await;
     decoded.map_err(ArchiveError::local)?.map_err(|why| match why {
         SnapshotError::Crc { .. } => ArchiveError::of(&name)(Damage("its checksum is wrong")),
         other => ArchiveError::local(format_args!("{name}: {other}")),

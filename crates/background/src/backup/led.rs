@@ -3,11 +3,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use tokio::time::sleep;
+use tokio::{task::spawn_blocking, time::sleep};
 use tracing::debug;
 use walrus_admin::bucket::{EXPOSED_MAX, Exposed};
 use walrus_backup::exposure::Exposure;
-use walrus_broker::{Broker, TopicView, partition::Partition, tasks};
+use walrus_broker::{Broker, TopicView, partition::Partition};
 use walrus_controller::retention::{self, Keep};
 use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
 use walrus_replication::RollReason;
@@ -36,7 +36,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
     let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
     loop {
         let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
-        let look = tasks::spawn_blocking(move || look(&looks, exposures, &sent, is_first));
+        let look = spawn_blocking(move || look(&looks, exposures, &sent, is_first));
         let Ok(Look { exposures: next, drops, prunes, to_load }) = look.await else { return };
         (exposures, is_first) = (next, false);
         for (topic, index) in to_load {

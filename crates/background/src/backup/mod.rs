@@ -22,8 +22,6 @@ pub mod writer;
 
 use std::sync::Arc;
 
-use futures::{FutureExt as _, future::join_all};
-
 use self::common::Backup;
 pub use self::sweeper::purge;
 use walrus_broker::Broker;
@@ -36,19 +34,18 @@ pub async fn run(broker: Arc<Broker>) {
         }
         if let Some(read_only) = broker.metadata().bucket().and_then(|bucket| bucket.read_only) {
             if read_only.follows {
-                follow::run(&broker, read_only.source).boxed().await;
+                follow::run(&broker, read_only.source).await;
             }
             return;
         }
         let backup = &Backup::new(&broker);
-        let parts = [
-            uploads::run(backup).boxed(),
-            tails::run(backup).boxed(),
-            led::run(backup).boxed(),
-            snapshots::run(backup).boxed(),
-            sweeper::run(backup).boxed(),
-        ];
-        join_all(parts).await;
+        tokio::join!(
+            uploads::run(backup),
+            tails::run(backup),
+            led::run(backup),
+            snapshots::run(backup),
+            sweeper::run(backup),
+        );
     };
     tokio::select! {
         () = work => {}

@@ -3,14 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::{
+    task::spawn_blocking,
+    time::{MissedTickBehavior, interval},
+};
 use tracing::debug;
 use walrus_backup::{
     footer,
     names::Area,
     tail::{Piece, TAIL_BYTES_MAX},
 };
-use walrus_broker::{Broker, archive::ArchiveError, tasks};
+use walrus_broker::{Broker, archive::ArchiveError};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, ReadError, Segment};
 use walrus_types::{NodeId, Offset};
 
@@ -43,7 +46,7 @@ async fn upload(backup: &Backup<'_>) -> Result<(), ArchiveError> {
         return Ok(());
     }
     let (bucket, node) = (backup.owned().await?, identity.node);
-    let read = tasks::spawn_blocking(move || read_all(&unsent, node)).await;
+    let read = spawn_blocking(move || read_all(&unsent, node)).await;
     let (mut bytes, pieces, sent) = read.map_err(ArchiveError::local)?;
     if pieces.is_empty() {
         return Ok(());

@@ -7,12 +7,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::{StreamExt as _, stream};
 use tokio::{
     sync::Mutex,
+    task::spawn_blocking,
     time::{Instant, sleep},
 };
 use tracing::{debug, warn};
 use walrus_backup::{names::ObjectName, object::Summary, upload};
 use walrus_broker::{
-    Broker, archive::ArchiveError, partition::aborted::sealed_state, replica::Pace, tasks,
+    Broker, archive::ArchiveError, partition::aborted::sealed_state, replica::Pace,
 };
 use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
@@ -48,7 +49,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
     let mut stored = (Instant::now(), stored_bytes(broker));
     loop {
         let (searcher, now) = (Arc::clone(broker), Instant::now());
-        let Ok(due) = tasks::spawn_blocking(move || search(&searcher)).await else { return };
+        let Ok(due) = spawn_blocking(move || search(&searcher)).await else { return };
         let known = |id| waiting.get(id).copied().unwrap_or(Waiting { seen: now, again: now });
         waiting = due.iter().map(|(_, id)| (*id, known(id))).collect();
         let is_ready = |(turn, id): &&(u32, SegmentId)| {

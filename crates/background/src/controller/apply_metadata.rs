@@ -5,11 +5,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use tokio::task::spawn_blocking;
 use tracing::{debug, info, warn};
 use walrus_broker::{
     Broker, INTERNAL_TOPICS, nodes,
     partition::{follower_events, roll},
-    tasks,
 };
 use walrus_metadata::{
     Difference, Metadata, NodeState, Partition as Chain, ReplicaId, Segment as Link, SegmentKey,
@@ -87,7 +87,7 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             match led.filter(|partition| chain.open().key.epoch > partition.marks().epoch) {
                 Some(partition) => {
                     let broker = Arc::clone(broker);
-                    tasks::spawn(async move {
+                    tokio::spawn(async move {
                         // First: a segment that was sealed empty may have uncommitted batches, which
                         // move to the next one.
                         roll::settle(&broker, &partition, partition.marks().epoch).await;
@@ -98,7 +98,7 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             }
             if old.is_some_and(|old| chain.compaction_run() != old.compaction_run()) {
                 let broker = Arc::clone(broker);
-                tasks::spawn_blocking(move || remove_unused_revisions(&broker, id));
+                spawn_blocking(move || remove_unused_revisions(&broker, id));
             }
         }
         Difference::TopicAdded(_)
@@ -225,7 +225,7 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
     broker.forget_topic(topic);
     broker.replicas.forget_topic(topic.id);
     let (store, id) = (broker.store.clone(), topic.id);
-    tasks::spawn_blocking(move || {
+    spawn_blocking(move || {
         if let Err(why) = store.remove_topic(id) {
             warn!(%id, %why, "cannot remove the files of a deleted topic now; will retry");
         }
@@ -237,7 +237,7 @@ fn prune(broker: &Arc<Broker>, segments: Vec<(SegmentId, Gone)>) {
         return;
     }
     let broker = Arc::clone(broker);
-    tasks::spawn_blocking(move || {
+    spawn_blocking(move || {
         let keeps = gc::keeps_pruned(&broker);
         for (segment, how) in segments {
             // This broker may have become a replica of it again.

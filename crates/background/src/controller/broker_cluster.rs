@@ -15,7 +15,6 @@ use walrus_broker::{
     replica::messages::{
         self as members, CopyOrder, CopyReply, FenceReply, FenceRequest, RepairOrder, RepairReply,
     },
-    tasks,
 };
 use walrus_controller::{liveness::Heartbeat, seal::Report};
 use walrus_metadata::{Address, Command, Metadata, Reply, Topic};
@@ -299,7 +298,7 @@ impl node::RollRequests for RollHandler {
                 (Some(broker), Ok(orders)) => {
                     // Partitions may have to be loaded first; the controller does not wait for
                     // that.
-                    tasks::spawn(async move { carry_out(&broker, orders).await });
+                    tokio::spawn(async move { carry_out(&broker, orders).await });
                     messages::encode(&true)
                 }
                 (_, Err(why)) => {

@@ -3,11 +3,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use tokio::task::spawn_blocking;
 use tracing::{error, info, warn};
 use walrus_admin::{event::Severity, gc::DueSegment};
 use walrus_broker::{
     Broker, INTERNAL_TOPICS, TopicView, clock, node_events, partition::Partition,
-    retention_stats::RetentionPass, tasks,
+    retention_stats::RetentionPass,
 };
 use walrus_config::topic::TopicConfig;
 use walrus_controller::retention::{
@@ -84,7 +85,7 @@ async fn look(broker: &Arc<Broker>) {
         }
     }
     let again = Arc::clone(broker);
-    let looked = tasks::spawn_blocking(move || {
+    let looked = spawn_blocking(move || {
         apply_metadata::remove_leftovers(&again);
         gc::spare(&again);
         if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {

@@ -20,7 +20,6 @@ use walrus_broker::{
     controller::state::{Agreed, ControllerState},
     nodes,
     peer::PeerError,
-    tasks::spawn_in,
 };
 use walrus_controller::{
     placement::Nodes,
@@ -292,7 +291,7 @@ impl<C: Cluster> Seal<C> {
         let fenced = Writer { node: fenced, broker_epoch };
         let fencing = Fencing { fenced, index: self.index, segments };
         let cluster = Arc::clone(&self.cluster);
-        spawn_in(&mut self.under_way, async move {
+        self.under_way.spawn(async move {
             let answer = timeout(FENCE_MAX, cluster.fence(node, fencing)).await;
             let late =
                 |_elapsed| Err(PeerError::NoAnswer(format!("timed out after {FENCE_MAX:?}")));
@@ -302,7 +301,7 @@ impl<C: Cluster> Seal<C> {
 
     fn copy(&mut self, copying: Copying) {
         let (cluster, places) = (Arc::clone(&self.cluster), Arc::clone(&self.copies));
-        spawn_in(&mut self.under_way, async move {
+        self.under_way.spawn(async move {
             let Copying { segment, to_member, .. } = copying;
             // [`ForcedSeal`] measures this time from the request, so waiting for a permit
             // counts.
@@ -353,7 +352,7 @@ impl<C: Cluster> Seal<C> {
             }
         }
         if !proposals.is_empty() {
-            spawn_in(&mut self.under_way, propose_all(Arc::clone(&self.cluster), proposals));
+            self.under_way.spawn(propose_all(Arc::clone(&self.cluster), proposals));
         }
         at_once
     }

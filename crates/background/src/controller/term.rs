@@ -24,9 +24,9 @@ use tokio::{
 use tracing::{debug, error, info, warn};
 use walrus_broker::{
     controller::{messages::Orders, state::ControllerState},
-    nodes::{self, is_alone},
+    nodes,
+    nodes::is_alone,
     peer::PeerError,
-    tasks::spawn_in,
 };
 use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
 use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
@@ -300,7 +300,7 @@ impl<C: Cluster> ControllerTerm<C> {
             self.sealing.insert(leader);
             let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
             let seal = Seal::begin(cluster, state, leader, metadata, unsealed);
-            spawn_in(&mut self.under_way, async move {
+            self.under_way.spawn(async move {
                 seal.run().await;
                 Event::Sealed(leader)
             });
@@ -333,7 +333,7 @@ impl<C: Cluster> ControllerTerm<C> {
                 self.state.settled(node, ended);
             } else if self.probing.insert(broker) {
                 let (cluster, at) = (Arc::clone(&self.cluster), known.addresses.peer.clone());
-                spawn_in(&mut self.under_way, async move {
+                self.under_way.spawn(async move {
                     let gone = probe(&*cluster, at).await;
                     Event::Probed { broker, ended, gone }
                 });
@@ -408,7 +408,7 @@ impl<C: Cluster> ControllerTerm<C> {
         let at = self.cluster.now();
         let command = Command::Fence(walrus_metadata::Fence { node, broker_epoch, at });
         let cluster = Arc::clone(&self.cluster);
-        spawn_in(&mut self.under_way, async move {
+        self.under_way.spawn(async move {
             match cluster.propose(command).await {
                 Ok(Reply::Fenced(Ok(fenced))) => {
                     info!(%node, %broker_epoch, leads = fenced.leads, "broker fenced");
@@ -438,7 +438,7 @@ impl<C: Cluster> ControllerTerm<C> {
         for (node, orders) in self.balance.look(&metadata, (&nodes, &unsequenced), terms, now) {
             info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
             let cluster = Arc::clone(&self.cluster);
-            spawn_in(&mut self.under_way, async move {
+            self.under_way.spawn(async move {
                 let given = timeout(ORDER_MAX, cluster.order(node, orders.clone())).await;
                 let late = |_elapsed| Err(PeerError::NoAnswer("timed out".into()));
                 let given = given.unwrap_or_else(late);
@@ -462,14 +462,14 @@ impl<C: Cluster> ControllerTerm<C> {
         let arrived = Repair::arrived(&metadata);
         if !arrived.is_empty() {
             let cluster = Arc::clone(&self.cluster);
-            spawn_in(&mut self.under_way, async move {
+            self.under_way.spawn(async move {
                 repair::note_arrived(cluster, arrived).await;
                 Event::Arrived
             });
         }
         if !sets.is_empty() {
             let cluster = Arc::clone(&self.cluster);
-            spawn_in(&mut self.under_way, async move {
+            self.under_way.spawn(async move {
                 repair::remove_replicas(cluster, sets).await;
                 Event::Left
             });
@@ -482,7 +482,7 @@ impl<C: Cluster> ControllerTerm<C> {
         for wanted in self.repair.next(&metadata, self.cluster.uptime()) {
             let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
             let segment = wanted.segment;
-            spawn_in(&mut self.under_way, async move {
+            self.under_way.spawn(async move {
                 let is_made = repair::make(cluster, state, wanted).await;
                 Event::Copied { segment, is_made }
             });
@@ -500,7 +500,7 @@ impl<C: Cluster> ControllerTerm<C> {
         };
         self.membership_at = None;
         let cluster = Arc::clone(&self.cluster);
-        spawn_in(&mut self.under_way, async move {
+        self.under_way.spawn(async move {
             let changed = timeout(MEMBERSHIP_MAX, cluster.change_membership(change)).await;
             match &changed {
                 Ok(Ok(())) => log_membership(change),

@@ -14,7 +14,7 @@ use std::{
 
 use bytes::Bytes;
 use futures::FutureExt as _;
-use tokio::{sync::Semaphore, time::Instant};
+use tokio::{sync::Semaphore, task::spawn_blocking, time::Instant};
 use walrus_backup::{
     footer::{self as format, Damage},
     names::{Object, ObjectName},
@@ -28,7 +28,6 @@ use super::{
     ArchiveError,
     cache::{Cache, Wanted},
 };
-use crate::tasks;
 
 /// Concurrent downloads of a node.
 const DOWNLOADS_MAX: usize = 16;
@@ -148,7 +147,7 @@ impl Reader {
         let Some(kept) = cache.wait(key, wanted, until).await? else { return Ok(None) };
         let within = |at: u64| usize::try_from(at - chunk.start).expect("the index is checked");
         let part = within(part.start)..within(part.end);
-        let read = tasks::spawn_blocking(move || {
+        let read = spawn_blocking(move || {
             let bytes = kept.read(part).map_err(|why| cache_error(&why))?;
             let selected = object::select(&bytes, (offset, name.segment.epoch), offsets, bytes_max);
             let (taken, next) = selected.map_err(ArchiveError::of(&name))?;
@@ -204,7 +203,7 @@ impl Reader {
                 if in_memory {
                     return Ok(Arc::new(Kept::Memory(bytes)));
                 }
-                let written = tasks::spawn_blocking(move || {
+                let written = spawn_blocking(move || {
                     let path = folder.join(format!("{:016x}", rand::random::<u64>()));
                     let kept = Arc::new(Kept::File(path.clone()));
                     fs::create_dir_all(folder).and_then(|()| fs::write(path, bytes)).map(|()| kept)

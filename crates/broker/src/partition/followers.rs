@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::task::spawn_blocking;
 use tracing::{debug, warn};
 use walrus_controller::liveness::PartitionLease;
 use walrus_replication::{
@@ -20,12 +21,9 @@ use super::{
     append::Core,
     leader_context::{LeaderContext, SENDER_LIMITS},
 };
-use crate::{
-    peer::{
-        PeerIdentity,
-        append::{AppendAnswer, AppendMessage},
-    },
-    tasks,
+use crate::peer::{
+    PeerIdentity,
+    append::{AppendAnswer, AppendMessage},
 };
 
 #[derive(Debug)]
@@ -326,7 +324,7 @@ async fn read_for(
         return Ok(chunk);
     }
     let id = segment.id();
-    let read = tasks::spawn_blocking(move || segment.read(from, end, bytes_max)).await;
+    let read = spawn_blocking(move || segment.read(from, end, bytes_max)).await;
     // Aborted only when the runtime shuts down.
     read.unwrap_or(Err(ReadError::Pruned(id)))
 }

@@ -13,7 +13,7 @@ use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
 use walrus_types::{BrokerEpoch, NodeId, limits};
 
 use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
-use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams, tasks};
+use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams};
 
 /// Unanswered bytes per follower and segment.
 const WINDOW_BYTES: u64 = 8 << 20;
@@ -161,7 +161,7 @@ impl LeaderContext {
 impl ScheduledTicks {
     /// Starts the task, which runs until all partitions are dropped.
     pub fn spawn(self, clock: Clock) -> JoinHandle<()> {
-        tasks::spawn(self.run(clock))
+        tokio::spawn(self.run(clock))
     }
 
     async fn run(mut self, clock: Clock) {

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use tokio::task::spawn_blocking;
 use tracing::{debug, error, warn};
 use walrus_controller::placement::Occasion;
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
@@ -22,7 +23,6 @@ use crate::{
     broker::{Broker, INTERNAL_TOPICS, TopicView},
     nodes,
     replica::table::feed,
-    tasks,
 };
 
 /// The recovered state of a segment from an earlier broker epoch.
@@ -63,7 +63,7 @@ pub async fn load(
         })?;
         let segment = broker.store.segment(open.key.of(id));
         let found = Arc::clone(&segment);
-        let end = tasks::spawn_blocking(move || found.end()).await;
+        let end = spawn_blocking(move || found.end()).await;
         if !matches!(end, Ok(Ok(end)) if end == open.key.base) {
             error!(partition = %id, ?end, base = %open.key.base,
                 "the open segment already has records of this broker epoch: refusing to lead it again");
@@ -102,7 +102,7 @@ async fn restarted(
 ) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
     let (store, sealed) = (broker.store.clone(), Arc::clone(chain));
     // In the background: readers take the end of a sealed segment from the metadata.
-    tasks::spawn_blocking(move || seal_on_disk(&store, &sealed, id));
+    spawn_blocking(move || seal_on_disk(&store, &sealed, id));
     let before = broker.replicas.fetch_producers(id, chain.open().key.base).await;
     let producers = before.map_err(|why| {
         let why = format!("the producer state of the sealed segments is not available: {why}");
@@ -111,7 +111,7 @@ async fn restarted(
     })?;
     let segment = broker.store.segment(chain.open().key.of(id));
     let now = broker.clock.now();
-    let recovered = tasks::spawn_blocking(move || recover(segment, producers, now))
+    let recovered = spawn_blocking(move || recover(segment, producers, now))
         .await
         .map_err(|stopped| Unavailable::Loading(stopped.to_string().into()))?
         .map_err(|why| {
@@ -122,7 +122,7 @@ async fn restarted(
     let open = restart(broker, id, chain, sealed).await?;
     if sealed.end > chain.open().key.base {
         let (state, end) = (producers.encode(), sealed.end);
-        tasks::spawn_blocking(move || roll::seal_files(&segment, state, end));
+        spawn_blocking(move || roll::seal_files(&segment, state, end));
     }
     let segment = broker.store.segment(open.key.of(id));
     Ok((open, producers, segment))

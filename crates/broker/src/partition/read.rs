@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tokio::task::spawn_blocking;
 use walrus_metadata::{Partition as Chain, ReplicaId, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},
@@ -10,7 +11,6 @@ use walrus_storage::{
 use walrus_types::{Epoch, Offset, SegmentId, TopicPartition};
 
 use super::{Marks, registry::Unavailable};
-use crate::tasks;
 
 /// Why a fetch returns no records of a partition.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -124,7 +124,7 @@ impl ReadSource {
 pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, FetchFailure> + Send + 'static,
 ) -> Result<T, FetchFailure> {
-    match tasks::spawn_blocking(work).await {
+    match spawn_blocking(work).await {
         Ok(outcome) => outcome,
         Err(stopped) => Err(FetchFailure::Storage(stopped.to_string().into())),
     }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use tokio::time::Instant;
 use tracing::debug;
 use walrus_backup::names::Object;
@@ -86,45 +85,41 @@ pub async fn read_anywhere(
 ///
 /// # Errors
 /// [`FetchFailure`].
-pub fn read_until<'a>(
-    broker: &'a Arc<Broker>,
-    place: &'a ReadSource,
+pub async fn read_until(
+    broker: &Arc<Broker>,
+    place: &ReadSource,
     (from, bytes_max): (Offset, usize),
     until: Option<Instant>,
-) -> BoxFuture<'a, Result<Option<Chunk>, FetchFailure>> {
-    Box::pin(async move {
-        let failure = match place.read_async(from, bytes_max).await {
-            Ok(chunk) if chunk.total > 0 => return Ok(Some(chunk)),
-            Ok(_nothing) => match read(broker, place, from, bytes_max).await {
-                Ok(chunk) => return Ok(Some(chunk)),
-                Err(failure) => failure,
-            },
+) -> Result<Option<Chunk>, FetchFailure> {
+    let failure = match place.read_async(from, bytes_max).await {
+        Ok(chunk) if chunk.total > 0 => return Ok(Some(chunk)),
+        Ok(_nothing) => match read(broker, place, from, bytes_max).await {
+            Ok(chunk) => return Ok(Some(chunk)),
             Err(failure) => failure,
-        };
-        let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
-        let (archive, offsets) = (&broker.archive, from..place.end);
-        let bucket = archive.bucket().map_err(from_bucket)?;
-        let read = archive.reader.read((&bucket, object), offsets, bytes_max, until);
-        read.await.map_err(from_bucket)
-    })
+        },
+        Err(failure) => failure,
+    };
+    let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
+    let (archive, offsets) = (&broker.archive, from..place.end);
+    let bucket = archive.bucket().map_err(from_bucket)?;
+    let read = archive.reader.read((&bucket, object), offsets, bytes_max, until);
+    read.await.map_err(from_bucket)
 }
 
 /// Where a search for the timestamp `at` can begin in a segment that this broker does not have.
 ///
 /// # Errors
 /// Only the bucket has the segment, and it has failed.
-pub fn search_start<'a>(
-    broker: &'a Broker,
-    place: &'a ReadSource,
+pub async fn search_start(
+    broker: &Broker,
+    place: &ReadSource,
     at: TimestampMs,
-) -> BoxFuture<'a, Result<Offset, FetchFailure>> {
-    Box::pin(async move {
-        let (id, archive) = (place.segment.id(), &broker.archive);
-        let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
-        let Some(object) = object else { return Ok(id.base) };
-        let bucket = archive.bucket().map_err(from_bucket)?;
-        archive.reader.before_time((&bucket, object), at).await.map_err(from_bucket)
-    })
+) -> Result<Offset, FetchFailure> {
+    let (id, archive) = (place.segment.id(), &broker.archive);
+    let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
+    let Some(object) = object else { return Ok(id.base) };
+    let bucket = archive.bucket().map_err(from_bucket)?;
+    archive.reader.before_time((&bucket, object), at).await.map_err(from_bucket)
 }
 
 /// Never an error after which a client would skip records.

@@ -7,7 +7,10 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::{
+    sync::mpsc,
+    task::{JoinHandle, spawn_blocking},
+};
 use tracing::{debug, error, warn};
 use walrus_controller::placement::{self, Occasion};
 use walrus_metadata::{Command, Coverage, Reason, Reply, Roll, SealedAt};
@@ -19,15 +22,14 @@ use walrus_storage::{
 };
 use walrus_types::{Epoch, Offset, TopicPartition, limits};
 
+pub use super::roll_queue::RollQueue;
 use super::{
     Marks, Partition, SealOutcome, Successor,
     followers::split_batches,
     logged_rolls::LoggedRolls,
     roll_queue::{self, Decided, Order},
 };
-use crate::{broker::Broker, nodes, tasks};
-
-pub use super::roll_queue::RollQueue;
+use crate::{broker::Broker, nodes};
 
 /// Pause before a proposal is repeated.
 const REPEAT_AFTER: Duration = Duration::from_millis(50);
@@ -47,7 +49,7 @@ pub fn orders() -> (RollQueue, RollWorker) {
 impl RollWorker {
     /// Starts the task, which runs until the broker stops.
     pub fn spawn(self, broker: Arc<Broker>) -> JoinHandle<()> {
-        tasks::spawn(self.run(broker))
+        tokio::spawn(self.run(broker))
     }
 
     async fn run(mut self, broker: Arc<Broker>) {
@@ -230,7 +232,7 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         }
         // No append waits for these files. An empty segment has none.
         if end > sealed.id().base {
-            tasks::spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
+            spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
         }
     }
     true
@@ -244,7 +246,7 @@ async fn carried(partition: &Partition, end: Offset) -> Result<Vec<Bytes>, ReadE
         return Ok(Vec::new());
     }
     let gone = segment.id();
-    let reading = tasks::spawn_blocking(move || {
+    let reading = spawn_blocking(move || {
         let (mut from, mut batches) = (end, Vec::new());
         while from < log_end {
             let chunk = segment.read(from, log_end, CARRIED_AT_ONCE_BYTES)?;

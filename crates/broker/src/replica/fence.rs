@@ -8,7 +8,6 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use tokio::{sync::oneshot, time::Instant};
 use tracing::{error, info, warn};
 use walrus_controller::seal::Report;
@@ -54,22 +53,17 @@ pub(super) fn restore(store: &Store) -> Fences {
 
 impl Replicas {
     /// Fences a broker epoch for good, and reports the end of its segments here.
-    pub fn fence<'a>(
-        self: &'a Arc<Self>,
-        request: FenceRequest,
-    ) -> BoxFuture<'a, Result<FenceReply, PeerError>> {
-        Box::pin(async move {
-            let FenceRequest { fenced, index, segments } = request;
-            let metadata = self.applied(index).await?;
-            check(&metadata, fenced)?;
-            self.make_durable(fenced).await?;
-            let _in_memory = self.load_all(&segments).await;
-            let mut reports = Vec::with_capacity(segments.len());
-            for id in segments {
-                reports.push((id, self.report(id).await));
-            }
-            Ok(FenceReply { reports })
-        })
+    pub async fn fence(self: &Arc<Self>, request: FenceRequest) -> Result<FenceReply, PeerError> {
+        let FenceRequest { fenced, index, segments } = request;
+        let metadata = self.applied(index).await?;
+        check(&metadata, fenced)?;
+        self.make_durable(fenced).await?;
+        let _in_memory = self.load_all(&segments).await;
+        let mut reports = Vec::with_capacity(segments.len());
+        for id in segments {
+            reports.push((id, self.report(id).await));
+        }
+        Ok(FenceReply { reports })
     }
 
     /// One at a time: if this broker itself is fenced by two requests, the second one must wait

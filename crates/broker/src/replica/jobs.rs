@@ -7,11 +7,11 @@ use parking_lot::Mutex;
 use tokio::{
     runtime::Handle,
     sync::{OwnedSemaphorePermit, Semaphore},
-    task::JoinSet,
+    task::{JoinSet, spawn_blocking},
 };
 use tracing::error;
 
-use crate::{peer::PeerError, tasks};
+use crate::peer::PeerError;
 
 /// Concurrent tasks that use this disk.
 const TURNS: usize = 8;
@@ -79,5 +79,5 @@ impl Jobs {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PeerError> {
-    tasks::spawn_blocking(work).await.map_err(PeerError::failed)
+    spawn_blocking(work).await.map_err(PeerError::failed)
 }

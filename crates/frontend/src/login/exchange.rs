@@ -1,7 +1,6 @@
 //! The messages of one login.
 
-use tokio::sync::Semaphore;
-use walrus_broker::tasks;
+use tokio::{sync::Semaphore, task::spawn_blocking};
 use walrus_login::{
     Mechanism, Secret, credential,
     oauth::{Bearer, TokenError},
@@ -174,7 +173,7 @@ pub async fn check_password(users: &Users, user: &str, password: Secret) -> Resu
     });
     let _turn = CHECKS.acquire().await.expect("the semaphore is never closed");
     let matches =
-        tasks::spawn_blocking(move || credential::matches(mechanism, &stored, password.expose()));
+        spawn_blocking(move || credential::matches(mechanism, &stored, password.expose()));
     let why = match matches.await {
         Ok(true) if is_known => return Ok(()),
         Ok(_) if is_known => "the password is wrong".to_owned(),

@@ -9,7 +9,7 @@ mod session;
 
 use std::sync::Arc;
 
-use walrus_broker::tasks;
+use tokio::task::spawn_blocking;
 use walrus_login::{Mechanism, Secret, credential};
 use walrus_security::{Change, Security};
 use walrus_types::{ClusterId, TimestampMs};
@@ -61,7 +61,7 @@ pub async fn new_credentials(
     password: String,
 ) -> Result<Vec<Change>, tokio::task::JoinError> {
     let (user, password) = (user.to_owned(), Secret::new(password));
-    let made = tasks::spawn_blocking(move || {
+    let made = spawn_blocking(move || {
         let one = |mechanism| {
             let salt: [u8; credential::SALT_BYTES] = rand::random();
             let iterations = credential::ITERATIONS_DEFAULT;

@@ -29,7 +29,6 @@ use walrus_broker::{
     TopicView,
     nodes::is_alone,
     rpc::{self, Answer, NodeRequest, RequestError},
-    tasks,
 };
 
 use walrus_quotas::Kind;
@@ -235,7 +234,7 @@ async fn get_once(
         (Answer::Entry { partition, offset }, entry) => {
             let settle = NodeRequest::Settle { topic: topic.id(), partition, offset };
             let frontend = Arc::clone(frontend);
-            tasks::spawn(async move {
+            tokio::spawn(async move {
                 // Without this confirmation the coordinator returns the entry again. None is
                 // skipped.
                 let settled = rpc::ask(&frontend, coordinator, &settle, &[], LENT_MAX).await;

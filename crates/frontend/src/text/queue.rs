@@ -16,7 +16,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use parking_lot::Mutex as ShortLock;
 use tokio::{sync::Mutex, time::Instant};
 use tracing::{debug, warn};
@@ -236,40 +235,38 @@ impl Queues {
     }
 
     /// Commits all cursors that moved.
-    pub fn commit<'a>(&'a self, frontend: &'a Arc<Frontend>) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let queues: Vec<_> = self.topics.lock().values().cloned().collect();
-            for queue in queues {
-                let (name, moved) = {
-                    let mut queue = queue.lock().await;
-                    (queue.name.clone(), std::mem::take(&mut queue.moved))
-                };
-                if moved.is_empty() {
-                    continue;
-                }
-                let committed = cursor::keep(frontend, &group_of(&name), &name, &moved).await;
+    pub async fn commit(&self, frontend: &Arc<Frontend>) {
+        let queues: Vec<_> = self.topics.lock().values().cloned().collect();
+        for queue in queues {
+            let (name, moved) = {
                 let mut queue = queue.lock().await;
-                match committed {
-                    Ok(()) => {}
-                    // The new coordinator continues at the last committed offset.
-                    Err(CursorError::NotHere(why)) => {
-                        debug!(topic = name, why, "a GET cursor moved to another node");
-                        queue.coordinator = Weak::new();
-                    }
-                    Err(CursorError::Failed(why)) => {
-                        warn!(
-                            topic = name,
-                            why,
-                            "a GET cursor could not be committed and is tried again; after a crash, GET may return entries twice"
-                        );
-                        for (partition, offset) in moved {
-                            // Keep offsets that moved meanwhile.
-                            queue.moved.entry(partition).or_insert(offset);
-                        }
+                (queue.name.clone(), std::mem::take(&mut queue.moved))
+            };
+            if moved.is_empty() {
+                continue;
+            }
+            let committed = cursor::keep(frontend, &group_of(&name), &name, &moved).await;
+            let mut queue = queue.lock().await;
+            match committed {
+                Ok(()) => {}
+                // The new coordinator continues at the last committed offset.
+                Err(CursorError::NotHere(why)) => {
+                    debug!(topic = name, why, "a GET cursor moved to another node");
+                    queue.coordinator = Weak::new();
+                }
+                Err(CursorError::Failed(why)) => {
+                    warn!(
+                        topic = name,
+                        why,
+                        "a GET cursor could not be committed and is tried again; after a crash, GET may return entries twice"
+                    );
+                    for (partition, offset) in moved {
+                        // Keep offsets that moved meanwhile.
+                        queue.moved.entry(partition).or_insert(offset);
                     }
                 }
             }
-        })
+        }
     }
 
     /// Removes the cursor of a deleted topic.

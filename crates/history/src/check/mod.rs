@@ -112,15 +112,10 @@ impl Checker {
     /// # Errors
     /// See [`check`].
     pub fn read(&mut self, name: &str, mut input: impl BufRead) -> Result<(), Error> {
-        self.read_lines(name, &mut input)
-    }
-
-    /// Not generic, so that it is optimised in this crate and not compiled in its callers.
-    fn read_lines(&mut self, name: &str, input: &mut dyn BufRead) -> Result<(), Error> {
         let mut text = Vec::new();
         for line in 1.. {
             text.clear();
-            let bytes = (&mut *input).take(LINE_BYTES_MAX).read_until(b'\n', &mut text);
+            let bytes = (&mut input).take(LINE_BYTES_MAX).read_until(b'\n', &mut text);
             if bytes.map_err(|why| Error::Read { name: name.to_owned(), why })? == 0 {
                 break;
             }

@@ -13,8 +13,9 @@ mod views;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::sleep;
+use tokio::{task::spawn_blocking, time::sleep};
 use walrus_admin::event::{Event, Seen, derive::elected};
+use walrus_background::controller::monitor;
 use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 
@@ -23,9 +24,6 @@ pub use self::{
     log::{EVENTS_MAX, Log},
     ring::Page,
 };
-use walrus_background::controller::monitor;
-use walrus_broker::tasks;
-
 use crate::operator::Operator;
 
 /// With this many differences or more, events are derived on a thread that may block.
@@ -41,7 +39,7 @@ pub async fn run(operator: Arc<Operator>) {
     let mut known = Arc::clone(&views.borrow_and_update());
     let began = Arc::clone(&known);
     let now = operator.clock.now();
-    let past = tasks::spawn_blocking(move || derive::past(&began, now)).await;
+    let past = spawn_blocking(move || derive::past(&began, now)).await;
     operator.events.begin(past.unwrap_or_default(), &known);
     let mut term = leadership.borrow_and_update().term;
     let mut elects = None;
@@ -92,7 +90,7 @@ async fn differences(
         let keeps = |topic: &Arc<Topic>| keeps(&operator, topic);
         derive::between((&old, &new), differences, seen, &keeps)
     };
-    tasks::spawn_blocking(look).await.ok()
+    spawn_blocking(look).await.ok()
 }
 
 /// The leader of the metadata quorum in a term, if this node has applied an entry of that term. So

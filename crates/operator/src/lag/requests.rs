@@ -11,14 +11,11 @@
 use std::{fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::future::BoxFuture;
-use futures::{FutureExt as _, StreamExt as _, stream};
+use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
 use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
 use walrus_admin::group::{GroupList, GroupStatus};
-use walrus_broker::{
-    rpc::{self, Answer, NodeRequest},
-    tasks,
-};
+use walrus_broker::rpc::{self, Answer, NodeRequest};
 use walrus_controller::consumer_lag::{Known, NextBatch};
 use walrus_storage::segment::Purpose;
 use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition};
@@ -242,7 +239,7 @@ async fn spots_here(
     at: Vec<RecordAt>,
 ) -> Vec<Result<(u64, TimestampMs), Unavailable>> {
     let (store, count) = (operator.store.clone(), at.len().min(ITEMS_MAX));
-    let found = tasks::spawn_blocking(move || {
+    let found = spawn_blocking(move || {
         let find = |RecordAt { segment, offset, end }: RecordAt| {
             let found = store.segment_for(segment, Purpose::Lookup, None).batch_at(offset, end);
             let (position, header) = found.map_err(Unavailable::because)?.ok_or_else(|| {

@@ -27,8 +27,8 @@ mod state;
 
 use std::sync::Arc;
 
+use tokio::task::spawn_blocking;
 use walrus_admin::ApiError;
-use walrus_broker::tasks;
 use walrus_metadata::{Metadata, Topic};
 use walrus_raft::{QuorumMember, RaftId};
 
@@ -54,7 +54,7 @@ impl Look {
         let metadata = operator.metadata();
         let (counting, counted) = (Arc::clone(operator), Arc::clone(&metadata));
         let count = move || census_of(&counting, &counted);
-        let census = tasks::spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
+        let census = spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
         let group = operator.raft.quorum();
         Ok(Self { metadata, census, members: group.members(), leader: group.leader() })
     }

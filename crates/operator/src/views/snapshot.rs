@@ -133,8 +133,7 @@ impl Look {
     }
 }
 
-/// A snapshot as a JSON document. It may be large, so its code is generated in this crate, which is
-/// optimised.
+/// A snapshot as a JSON document.
 pub fn json(snapshot: &Snapshot) -> Vec<u8> {
     serde_json::to_vec(&Document::of(snapshot)).expect("plain data")
 }

@@ -4,11 +4,11 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
+use tokio::task::spawn_blocking;
 use walrus_admin::{
     ApiError, Code,
     bucket::{BucketStatus, BucketTask, TaskRequest},
 };
-use walrus_broker::tasks;
 use walrus_operator::operations::refusal::broken_off;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
@@ -17,7 +17,7 @@ use crate::{bucket, node_stats};
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<BucketStatus> {
     parameters(&uri, &[])?;
     node_stats::gather(&operator).await;
-    let status = tasks::spawn_blocking(move || bucket::status::of(&operator));
+    let status = spawn_blocking(move || bucket::status::of(&operator));
     Ok(Reply(status.await.map_err(|why| broken_off(&why))?))
 }
 

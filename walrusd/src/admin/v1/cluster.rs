@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State as Extract, http::Uri};
+use tokio::task::spawn_blocking;
 use walrus_admin::{
     ApiError, Code,
     cluster::{
@@ -13,7 +14,6 @@ use walrus_admin::{
     health::{ClusterHealth, NodeCheck, judge},
 };
 use walrus_background::gc;
-use walrus_broker::tasks;
 use walrus_config::HostPort;
 use walrus_metadata::FeatureLevel;
 use walrus_operator::{
@@ -89,7 +89,7 @@ pub(super) async fn health(
 
 /// Runs on a thread of its own, because large clusters have many segments to count.
 async fn look(operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
-    let counted = tasks::spawn_blocking(move || of_cluster(&operator)).await;
+    let counted = spawn_blocking(move || of_cluster(&operator)).await;
     counted.map_err(|why| broken_off(&why))
 }
 

@@ -1,6 +1,7 @@
 //! Segment deletion on every node, and resuming time-based retention.
 
 use axum::http::Uri;
+use tokio::task::spawn_blocking;
 use tracing::info;
 use walrus_admin::{
     event::Severity,
@@ -8,7 +9,7 @@ use walrus_admin::{
     snapshot::NodeStats,
 };
 use walrus_background::gc;
-use walrus_broker::{node_events, tasks};
+use walrus_broker::node_events;
 use walrus_metadata::NodeState;
 use walrus_operator::{Operator, node_stats::of_self, operations::refusal::broken_off};
 use walrus_types::NodeId;
@@ -20,7 +21,7 @@ pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
     node_stats::gather(&operator).await;
     // Reads the free space of this node's disk, which may block.
-    let look = tasks::spawn_blocking(move || {
+    let look = spawn_blocking(move || {
         let metadata = operator.metadata();
         let known = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         GcStatus {

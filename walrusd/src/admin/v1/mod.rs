@@ -26,7 +26,6 @@ mod cluster;
 mod events;
 mod gc;
 mod groups;
-mod methods;
 mod nodes;
 mod openapi;
 mod operations;
@@ -39,14 +38,13 @@ mod stream;
 mod transactions;
 mod users;
 
-use axum::{Extension, Router};
+use axum::{
+    Extension, Router,
+    routing::{get, post, put},
+};
 
 pub(super) use self::answer::{Refused, Sent, refusal};
-use self::{
-    methods::{get, post, put},
-    playbooks::Playbooks,
-    stream::Hub,
-};
+use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
 /// All routes, for the error response of unknown paths.

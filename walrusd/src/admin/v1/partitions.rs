@@ -6,11 +6,11 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
+use tokio::task::spawn_blocking;
 use walrus_admin::{
     ApiError, Code,
     partition::{self, Chain, Loss, PAGE_MAX, PartitionList},
 };
-use walrus_broker::tasks;
 use walrus_metadata::{Metadata, Partition, Segment, Topic};
 use walrus_operator::operations::refusal::broken_off;
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};
@@ -41,7 +41,7 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<PartitionList
         topic_of(&metadata, topic)?;
     }
     // Runs on a thread of its own, because the filter may skip very many partitions.
-    let page = tasks::spawn_blocking(move || page(&metadata, &wanted)).await;
+    let page = spawn_blocking(move || page(&metadata, &wanted)).await;
     Ok(Reply(page.map_err(|why| broken_off(&why))?))
 }
 

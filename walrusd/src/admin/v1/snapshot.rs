@@ -1,10 +1,10 @@
 //! Snapshots of the whole cluster, for consoles.
 
 use axum::{http::Uri, response::Response};
+use tokio::task::spawn_blocking;
 use walrus_admin::snapshot::NodeStats;
-use walrus_broker::tasks;
-use walrus_operator::node_stats::of_self;
 use walrus_operator::{
+    node_stats::of_self,
     operations::refusal::broken_off,
     views::snapshot::{self, Look},
 };
@@ -14,7 +14,7 @@ use crate::node_stats;
 
 pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> {
     parameters(&uri, &[])?;
-    let look = tasks::spawn_blocking(move || of_self(&operator)).await;
+    let look = spawn_blocking(move || of_self(&operator)).await;
     Ok(Reply(look.map_err(|why| broken_off(&why))?))
 }
 
@@ -22,7 +22,7 @@ pub(super) async fn snapshot(Live(operator): Live, uri: Uri) -> Result<Response,
     let given = parameters(&uri, &["since"])?;
     let known: Option<u64> = parameter(&given, "since")?;
     node_stats::gather(&operator).await;
-    let look = tasks::spawn_blocking(move || {
+    let look = spawn_blocking(move || {
         let look = Look::take(&operator, operator.metadata());
         let known = known.and_then(|version| look.known(&operator, version));
         operator.events.views.sent(&look.metadata);

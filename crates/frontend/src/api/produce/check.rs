@@ -6,8 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::Semaphore;
-use walrus_broker::tasks;
+use tokio::{sync::Semaphore, task::spawn_blocking};
 use walrus_config::topic::{TimestampType, TopicConfig};
 use walrus_types::{
     Offset, TimestampMs,
@@ -77,7 +76,7 @@ pub(super) async fn judge(
     let failed = |why: String| Refusal::new(ResponseError::UnknownServerError, why);
     let _permit = LOOKS.acquire().await.map_err(|closed| failed(closed.to_string()))?;
     let (bytes, config) = (bytes.clone(), Arc::clone(config));
-    let look = tasks::spawn_blocking(move || check(&bytes, version, &config, now));
+    let look = spawn_blocking(move || check(&bytes, version, &config, now));
     look.await.map_err(|panicked| failed(panicked.to_string()))?
 }
 

@@ -9,8 +9,9 @@ use std::{
     sync::Arc,
 };
 
+use tokio::task::spawn_blocking;
 use tracing::warn;
-use walrus_broker::{disk, tasks};
+use walrus_broker::disk;
 use walrus_frontend::{Frontend, api::Head, net::replies::Reply};
 use walrus_metadata::{Metadata, Partition as Chain, Topic};
 use walrus_types::{PartitionIndex, SegmentId, TopicPartition};
@@ -37,7 +38,7 @@ pub(super) async fn begin(
     let wanted = wanted(request);
     let looking = Arc::clone(frontend);
     // The size of an open segment may have to be read from disk.
-    let looked = tasks::spawn_blocking(move || {
+    let looked = spawn_blocking(move || {
         let open_bytes = |id| open_bytes(&looking, id);
         topics(&looking.metadata(), &wanted, looking.identity.storage, open_bytes)
     });

@@ -14,13 +14,13 @@ use axum::{
     http::Uri,
 };
 use parking_lot::Mutex;
-use tokio::sync::OnceCell;
+use tokio::{sync::OnceCell, task::spawn_blocking};
 use walrus_admin::{
     ApiError, Code,
     event::{Seen, playbook::reported},
     playbook::{PlaybookList, PlaybookRun, StopRequest, StopWanted},
 };
-use walrus_broker::{node_events, tasks};
+use walrus_broker::node_events;
 use walrus_operator::Operator;
 
 use self::{file::RunsFile, runs::Runs};
@@ -45,7 +45,7 @@ impl Playbooks {
             let dir = data_dir::folder_of(&operator.config.node.data_dir, operator.identity.node);
             let file = Arc::new(RunsFile::in_dir(&dir));
             let reads = Arc::clone(&file);
-            let known = tasks::spawn_blocking(move || reads.read()).await;
+            let known = spawn_blocking(move || reads.read()).await;
             let runs = Runs::known(known.unwrap_or_default(), operator.clock.uptime());
             Kept { runs: Mutex::new(runs), file }
         };
@@ -58,7 +58,7 @@ impl Kept {
     /// again.
     fn save(&self) {
         let (runs, file) = (self.runs.lock().all(), Arc::clone(&self.file));
-        drop(tasks::spawn_blocking(move || file.write(&runs)));
+        drop(spawn_blocking(move || file.write(&runs)));
     }
 }
 
