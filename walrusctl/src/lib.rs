@@ -8,6 +8,7 @@ pub mod cmd;
 pub mod consent;
 pub mod failure;
 pub mod follow;
+mod lines;
 pub mod man;
 pub mod out;
 pub mod pace;

@@ -92,7 +92,7 @@ pub(crate) fn assemble(
     peers.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
     peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
     let tls = certificates.map(|all| Arc::clone(&all.server));
-    let frontend = Frontend::new(broker, tls, Arc::clone(provider), walrus_kafka_admin::begin);
+    let frontend = Frontend::new(broker, tls, Arc::clone(provider));
     let operator = Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned());
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
     operator.serve_operators(Arc::<RequestHandler>::downgrade(&requests));

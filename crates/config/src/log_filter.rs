@@ -5,13 +5,13 @@ use std::{fmt, iter, str::FromStr};
 use tracing_subscriber::filter::{ParseError, Targets};
 
 /// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
-const PARTS: [&str; 6] = [
-    "walrus_config",
-    "walrus_broker",
-    "walrus_background",
-    "walrus_frontend",
-    "walrus_kafka_admin",
-    "walrus_operator",
+const PARTS: [&str; 5] =
+    ["walrus_config", "walrus_broker", "walrus_background", "walrus_frontend", "walrus_operator"];
+
+/// Targets of released versions, and where their lines are written.
+const ALIASES: &[(&str, &str)] = &[
+    ("walrus_kafka_admin", "walrus_frontend::api"),
+    ("walrus_kafka_admin::api", "walrus_frontend::api"),
 ];
 
 /// Selects log lines by level and module, in the syntax of `RUST_LOG`.
@@ -71,8 +71,9 @@ fn targets(filter: &str) -> Result<Targets, ParseError> {
     for directive in directives.map(str::trim).filter(|one| !one.is_empty() && !one.contains('[')) {
         // The library accepts `=` as the target "" with the level "error". Make it invalid.
         let directive = if directive.starts_with('=') { "==" } else { directive };
+        let aliases = PARTS.iter().map(|part| ("walrusd", *part)).chain(ALIASES.iter().copied());
         let parts =
-            PARTS.iter().filter_map(|part| Some(format!("{part}{}", of_walrusd(directive)?)));
+            aliases.filter_map(|(alias, to)| Some(format!("{to}{}", after(alias, directive)?)));
         for directive in iter::once(directive.to_owned()).chain(parts) {
             kept.push_str(if kept.is_empty() { "" } else { "," });
             kept.push_str(&directive);
@@ -81,9 +82,9 @@ fn targets(filter: &str) -> Result<Targets, ParseError> {
     if kept.is_empty() { Ok(Targets::new()) } else { kept.parse() }
 }
 
-/// The rest of a directive whose target is `walrusd` or a module of it.
-fn of_walrusd(directive: &str) -> Option<&str> {
-    let rest = directive.strip_prefix("walrusd")?;
+/// The rest of a directive whose target is `target` or a module of it.
+fn after<'a>(target: &str, directive: &'a str) -> Option<&'a str> {
+    let rest = directive.strip_prefix(target)?;
     (rest.is_empty() || rest.starts_with("::") || rest.trim_start().starts_with('='))
         .then_some(rest)
 }
@@ -112,6 +113,7 @@ mod tests {
             ("walrusd::lag=debug", &[("walrus_operator::lag", Some(Level::DEBUG))]),
             ("walrusd", &[("walrus_frontend", Some(Level::TRACE)), ("walrus_raft", None)]),
             ("walrusd,walrus_broker=warn", &[("walrus_broker", Some(Level::WARN))]),
+            ("walrus_kafka_admin=debug", &[("walrus_frontend::api::configs", Some(Level::DEBUG))]),
             ("off", &[("walrusd", None)]),
             ("warn,,", &[("walrusd", Some(Level::WARN))]),
             ("warn,walrusd[ask{a=1,b=2}]=trace", &[("walrusd", Some(Level::WARN))]),

@@ -24,12 +24,11 @@ use walrus_tls::Acceptor;
 use walrus_types::{
     Epoch, NodeId, StorageId, TopicId, TopicPartition, limits::CHANGES_PER_COMMAND_MAX,
 };
-use walrus_wire::{Api, CheckedBody, frame::FrameLimits, kafka_protocol::error::ResponseError};
+use walrus_wire::{Api, frame::FrameLimits, kafka_protocol::error::ResponseError};
 
 use crate::{
     access::{Access, Authorizer},
     api::{
-        Head,
         failed_nodes::ControllerAge,
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
@@ -48,7 +47,6 @@ use crate::{
         client::Client,
         clients::Clients,
         local_endpoint::{ListenerId, LocalEndpoint},
-        replies::Reply,
     },
     producer_ids::ProducerIds,
     text::Queues,
@@ -61,11 +59,6 @@ use crate::{
 const FETCH_BUDGET_WAIT: Duration = Duration::from_millis(500);
 /// How long responses still contain a failed node, to which clients may be connected.
 const SHOWN_LONGER: Duration = Duration::from_secs(5);
-
-/// Processes a request of Kafka's Admin client until the next one of the connection may start.
-/// `walrus-kafka-admin` has this function.
-pub type AdminRequests =
-    for<'a> fn(&'a Arc<Frontend>, &'a Client, Head, CheckedBody) -> BoxFuture<'a, Reply>;
 
 /// Operations of the admin API that Kafka's tools can request too.
 pub trait ServesOperators: Send + Sync {
@@ -127,7 +120,6 @@ pub struct Frontend {
     pub searches: Semaphore,
     /// The identity provider of logins with a token.
     pub provider: Arc<Provider>,
-    pub(crate) admin_requests: AdminRequests,
     fetch_budget: Arc<Semaphore>,
     request_bytes_max: usize,
     /// Indexed by [`ListenerId`].
@@ -152,7 +144,6 @@ impl Frontend {
         broker: Arc<Broker>,
         tls: Option<Arc<Acceptor>>,
         provider: Arc<Provider>,
-        admin_requests: AdminRequests,
     ) -> Arc<Self> {
         let memory = &broker.config.memory;
         let request_bytes = usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX);
@@ -182,7 +173,6 @@ impl Frontend {
             request_bytes_max: request_bytes,
             tls,
             provider,
-            admin_requests,
             listeners: broker.config.client_listeners(),
             operators: OnceLock::new(),
             broker,

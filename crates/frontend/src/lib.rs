@@ -29,4 +29,4 @@ pub mod throttle;
 pub mod transactions;
 pub mod unsupported_requests;
 
-pub use frontend::{AdminRequests, Frontend, ServesOperators};
+pub use frontend::{Frontend, ServesOperators};

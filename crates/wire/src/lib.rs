@@ -24,5 +24,5 @@ pub mod versions;
 
 pub use by_id::OFFSETS_BY_ID_SINCE;
 pub use kafka_protocol;
-pub use request::{AdminBody, Body, CheckedBody, Request, RequestError, ToolBody, decode};
+pub use request::{Body, Request, RequestError, decode};
 pub use versions::Api;

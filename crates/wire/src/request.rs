@@ -6,28 +6,7 @@
 //! batches of a Produce request, `response.rs` and `fetch.rs` for responses.
 
 use bytes::Bytes;
-use kafka_protocol::{
-    messages::{
-        AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AlterClientQuotasRequest,
-        AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterUserScramCredentialsRequest,
-        ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest,
-        CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest,
-        DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
-        DescribeClientQuotasRequest, DescribeClusterRequest, DescribeConfigsRequest,
-        DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
-        DescribeQuorumRequest, DescribeTopicPartitionsRequest, DescribeTransactionsRequest,
-        DescribeUserScramCredentialsRequest, ElectLeadersRequest, EndTxnRequest, FetchRequest,
-        FindCoordinatorRequest, GetTelemetrySubscriptionsRequest, HeartbeatRequest,
-        IncrementalAlterConfigsRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
-        ListConfigResourcesRequest, ListGroupsRequest, ListOffsetsRequest,
-        ListPartitionReassignmentsRequest, ListTransactionsRequest, MetadataRequest,
-        OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, OffsetForLeaderEpochRequest,
-        ProduceRequest, PushTelemetryRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
-        SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest,
-        WriteTxnMarkersRequest,
-    },
-    protocol::Decodable,
-};
+use kafka_protocol::{messages, protocol::Decodable};
 use walrus_types::{fields::DecodeError, limits::CLIENT_ID_BYTES_MAX};
 
 use crate::{
@@ -170,68 +149,20 @@ fn read<T: Decodable>(mut body: Bytes, version: i16) -> Result<T, Malformed> {
     Ok(decoded)
 }
 
-/// The body of a request of Kafka's Admin client. Its lengths are checked, its values are not.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CheckedBody {
-    api: Api,
-    version: i16,
-    bytes: Bytes,
-}
-
-/// Generates the enums of bodies and their decoding, from one line for each [`Api`].
+/// Generates the enum of bodies and their decoding, from one line for each [`Api`].
 macro_rules! bodies {
-    (
-        $($api:ident($request:ident)),+;
-        $($admin:ident($admin_request:ident)),+;
-        $($tool:ident($tool_request:ident)),+
-    ) => {
-        /// The body of a request. There is one variant for each [`Api`], here or in [`AdminBody`],
-        /// so that the compiler checks that each one is handled.
+    ($($api:ident($request:ident)),+) => {
+        /// The body of a request. There is one variant for each [`Api`], so that the compiler checks
+        /// that each one is handled.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Body {
-            $($api($request),)+
-            /// A request of Kafka's Admin client.
-            Admin(CheckedBody),
-        }
-
-        /// The body of a request that producers and consumers do not send.
-        #[derive(Debug, Clone, PartialEq)]
-        pub enum AdminBody {
-            $($admin($admin_request),)+
-            Tool(ToolBody),
-        }
-
-        /// The body of such a request that only administration tools send.
-        #[derive(Debug, Clone, PartialEq)]
-        pub enum ToolBody {
-            $($tool($tool_request),)+
+            $($api(messages::$request),)+
         }
 
         fn decode_body(api: Api, version: i16, bytes: Bytes) -> Result<Body, Malformed> {
             Ok(match api {
                 $(Api::$api => Body::$api(read(bytes, version)?),)+
-                $(| Api::$admin)+ $(| Api::$tool)+ => {
-                    Body::Admin(CheckedBody { api, version, bytes })
-                }
             })
-        }
-
-        impl CheckedBody {
-            /// Decodes the values.
-            ///
-            /// # Errors
-            /// [`RequestError::Malformed`] for a value such as a string that is not UTF-8.
-            // Inline, so that the caller's crate compiles these decoders, with less optimisation.
-            #[inline]
-            pub fn decode(self) -> Result<AdminBody, RequestError> {
-                let Self { api, version, bytes } = self;
-                let body = match api {
-                    $(Api::$admin => read(bytes, version).map(AdminBody::$admin),)+
-                    $(Api::$tool => read(bytes, version).map(ToolBody::$tool).map(AdminBody::Tool),)+
-                    _ => return Err(RequestError::UnknownKey { key: api.key(), version }),
-                };
-                body.map_err(|why| RequestError::Malformed { api, version, why })
-            }
         }
     };
 }
@@ -257,8 +188,7 @@ bodies! {
     AddOffsetsToTxn(AddOffsetsToTxnRequest),
     EndTxn(EndTxnRequest),
     TxnOffsetCommit(TxnOffsetCommitRequest),
-    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest);
-
+    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest),
     DescribeGroups(DescribeGroupsRequest),
     ListGroups(ListGroupsRequest),
     ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
@@ -271,8 +201,7 @@ bodies! {
     DescribeConfigs(DescribeConfigsRequest),
     AlterConfigs(AlterConfigsRequest),
     IncrementalAlterConfigs(IncrementalAlterConfigsRequest),
-    DescribeCluster(DescribeClusterRequest);
-
+    DescribeCluster(DescribeClusterRequest),
     DescribeAcls(DescribeAclsRequest),
     CreateAcls(CreateAclsRequest),
     DeleteAcls(DeleteAclsRequest),
@@ -300,7 +229,7 @@ bodies! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_protocol::messages::{ApiVersionsResponse, RequestHeader};
+    use kafka_protocol::messages::{ApiVersionsResponse, MetadataRequest, RequestHeader};
     use kafka_protocol::protocol::Encodable as _;
 
     /// A frame without its length.

@@ -14,12 +14,12 @@ use tokio::{
 };
 use walrus_client::Client;
 use walrus_kafka::{At, Client as Kafka, Reader};
-use walrus_lines::{PrintError, Printed, Shape, print};
 
 use super::kafka::connect;
 use crate::{
     cli::{Consume, Format, Isolation, Start},
     failure::{Exit, Failure},
+    lines::{PrintError, Printed, Shape, print},
     out::Console,
     tally::{Tally, records},
 };

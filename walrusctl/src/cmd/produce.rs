@@ -13,13 +13,13 @@ use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
 use walrus_admin::Kind;
 use walrus_client::Client;
 use walrus_kafka::{Producer, Writing};
-use walrus_lines::{BLOCKS_AHEAD, Block, SendError, Sender};
 use walrus_types::TimestampMs;
 
 use super::kafka::connect;
 use crate::{
     cli::Produce,
     failure::{Exit, Failure},
+    lines::{BLOCKS_AHEAD, Block, SendError, Sender},
     out::Console,
     tally::{Tally, records},
 };
@@ -115,8 +115,8 @@ fn open(file: Option<&Path>) -> Result<mpsc::Receiver<io::Result<Block>>, Failur
     });
     let file = file.transpose()?;
     thread::spawn(move || match file {
-        Some(file) => walrus_lines::read(file, &sender),
-        None => walrus_lines::read(io::stdin().lock(), &sender),
+        Some(file) => crate::lines::read(file, &sender),
+        None => crate::lines::read(io::stdin().lock(), &sender),
     });
     Ok(blocks)
 }

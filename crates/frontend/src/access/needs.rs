@@ -22,6 +22,16 @@ pub struct Needs {
     pub either: bool,
 }
 
+impl Needs {
+    /// Whether the right to the cluster decides alone.
+    pub const fn is_only_cluster(self) -> bool {
+        matches!(
+            self,
+            Self { cluster: Some(_), topic: None, group: None, transactional_id: None, .. }
+        )
+    }
+}
+
 const NOTHING: Needs =
     Needs { topic: None, group: None, transactional_id: None, cluster: None, either: false };
 

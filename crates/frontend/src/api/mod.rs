@@ -4,6 +4,10 @@
 //! and appending a batch) runs in [`begin`]. The part that may take long (waiting for replicas or
 //! new records) is returned as [`Reply::Later`].
 
+mod changes;
+mod cluster;
+mod configs;
+mod denied;
 pub mod failed_nodes;
 pub mod fetch;
 pub mod find_coordinator;
@@ -14,7 +18,9 @@ pub mod list_offsets;
 pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
-pub mod sasl;
+mod quotas;
+pub mod security;
+mod telemetry;
 pub mod topics;
 pub mod transactions;
 pub mod versions;
@@ -28,7 +34,7 @@ use walrus_quotas::Kind;
 use walrus_wire::{Api, Body, Request, RequestError};
 
 pub use self::head::Head;
-
+use self::security::{acls, sasl, users};
 use crate::{
     frontend::Frontend,
     net::{client::Client, replies::Reply},
@@ -76,7 +82,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
 }
 
 /// Rejects a request that could not be decoded.
-pub fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
+fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
     frontend.metrics.refused_frame();
     if let RequestError::UnknownKey { key, version } = &refused {
         frontend.unsupported_requests.note(client, *key, *version);
@@ -93,7 +99,7 @@ pub fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Re
     }
 }
 
-/// The handlers are boxed, because one function with all of them in it takes seconds to compile.
+#[expect(clippy::too_many_lines, reason = "a table, with a row for each API")]
 async fn dispatch(
     frontend: &Arc<Frontend>,
     client: &mut Client,
@@ -105,45 +111,86 @@ async fn dispatch(
         return Reply::Close;
     };
     let head = Head { api, version, correlation_id, access, throttle };
-    let handler = match body {
-        Body::Produce(body) => return produce::begin(frontend, client, head, body).await,
-        Body::Fetch(body) => return fetch::begin(frontend, client, head, body),
-        Body::ListOffsets(body) => return list_offsets::begin(frontend, head, body),
-        Body::Metadata(body) => metadata::begin(frontend, client, head, body).boxed(),
-        Body::FindCoordinator(body) => {
-            return find_coordinator::begin(frontend, client, head, body);
-        }
-        Body::OffsetCommit(body) => groups::commit(frontend, head, body).boxed(),
-        Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).boxed(),
+    changes::audit(frontend, client, api, &body);
+    if let Some(reply) = denied::check(&head, &body) {
+        return reply;
+    }
+    match body {
+        Body::Produce(body) => produce::begin(frontend, client, head, body).await,
+        Body::Fetch(body) => fetch::begin(frontend, client, head, body),
+        Body::ListOffsets(body) => list_offsets::begin(frontend, head, body),
+        Body::Metadata(body) => metadata::begin(frontend, client, head, body).await,
+        Body::FindCoordinator(body) => find_coordinator::begin(frontend, client, head, body),
+        Body::OffsetCommit(body) => groups::commit(frontend, head, body).await,
+        Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).await,
         Body::JoinGroup(body) => {
-            groups::join(frontend, (client, client_id.as_deref()), head, body).boxed()
+            groups::join(frontend, (client, client_id.as_deref()), head, body).await
         }
-        Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).boxed(),
+        Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
         Body::ConsumerGroupHeartbeat(body) => {
-            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).boxed()
+            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).await
         }
-        Body::LeaveGroup(body) => groups::leave(frontend, head, body).boxed(),
-        Body::SyncGroup(body) => groups::sync(frontend, head, body).boxed(),
-        Body::SaslHandshake(body) => return sasl::handshake(client, &head, &body),
-        Body::SaslAuthenticate(body) => {
-            async move { sasl::authenticate(frontend, client, &head, &body).await }.boxed()
-        }
+        Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
+        Body::SyncGroup(body) => groups::sync(frontend, head, body).await,
+        Body::SaslHandshake(body) => sasl::handshake(client, &head, &body),
+        Body::SaslAuthenticate(body) => sasl::authenticate(frontend, client, &head, &body).await,
         Body::ApiVersions(body) => {
-            return versions::begin(frontend, (client, client_id.as_deref()), head, &body);
+            versions::begin(frontend, (client, client_id.as_deref()), head, &body)
         }
-        Body::InitProducerId(body) => transactions::init(frontend, client, head, body).boxed(),
+        Body::InitProducerId(body) => transactions::init(frontend, client, head, body).await,
         Body::AddPartitionsToTxn(body) => {
-            transactions::add_partitions(frontend, client, head, body).boxed()
+            transactions::add_partitions(frontend, client, head, body).await
         }
         Body::AddOffsetsToTxn(body) => {
-            transactions::add_offsets(frontend, client, head, body).boxed()
+            transactions::add_offsets(frontend, client, head, body).await
         }
-        Body::EndTxn(body) => transactions::end(frontend, client, head, body).boxed(),
-        Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).boxed(),
+        Body::EndTxn(body) => transactions::end(frontend, client, head, body).await,
+        Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).await,
         Body::OffsetForLeaderEpoch(body) => {
-            offset_for_leader_epoch::begin(frontend, head, body, client.is_librdkafka()).boxed()
+            offset_for_leader_epoch::begin(frontend, head, body, client.is_librdkafka()).await
         }
-        Body::Admin(body) => (frontend.admin_requests)(frontend, client, head, body),
-    };
-    handler.await
+        Body::CreateTopics(body) => topics::create(frontend, head, body).await,
+        Body::DeleteTopics(body) => topics::delete(frontend, head, body).await,
+        Body::CreatePartitions(body) => topics::add_partitions(frontend, head, body).await,
+        Body::DeleteRecords(body) => topics::delete_records::begin(frontend, head, body).await,
+        Body::DescribeGroups(body) => groups::describe(frontend, head, body).await,
+        Body::ConsumerGroupDescribe(body) => groups::consumer_describe(frontend, head, body).await,
+        Body::ListGroups(body) => groups::list(frontend, head, body).await,
+        Body::DeleteGroups(body) => groups::delete(frontend, head, body).await,
+        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).await,
+        Body::DescribeConfigs(body) => configs::describe(frontend, head, body),
+        Body::AlterConfigs(body) => configs::alter(frontend, head, body).await,
+        Body::IncrementalAlterConfigs(body) => {
+            configs::alter_incrementally(frontend, head, body).await
+        }
+        Body::DescribeCluster(body) => cluster::describe::begin(frontend, client, head, &body),
+        Body::DescribeAcls(body) => acls::describe(frontend, &head, &body),
+        Body::CreateAcls(body) => acls::create(frontend, &head, &body).await,
+        Body::DeleteAcls(body) => acls::delete(frontend, &head, &body).await,
+        Body::DescribeClientQuotas(body) => quotas::describe(frontend, &head, &body),
+        Body::AlterClientQuotas(body) => quotas::alter(frontend, &head, &body).await,
+        Body::DescribeLogDirs(body) => cluster::log_dirs::begin(frontend, head, body).await,
+        Body::ElectLeaders(body) => cluster::elect::begin(frontend, head, body).await,
+        Body::AlterPartitionReassignments(body) => {
+            cluster::reassign::alter(frontend, head, &body).await
+        }
+        Body::ListPartitionReassignments(body) => cluster::reassign::list(frontend, head, &body),
+        Body::DescribeUserScramCredentials(body) => users::describe(frontend, &head, &body),
+        Body::AlterUserScramCredentials(body) => users::alter(frontend, &head, &body).await,
+        Body::DescribeQuorum(body) => cluster::quorum::begin(frontend, head, &body).await,
+        Body::UpdateFeatures(body) => cluster::features::begin(frontend, head, &body).await,
+        Body::DescribeProducers(body) => transactions::producers::begin(frontend, head, body).await,
+        Body::UnregisterBroker(body) => cluster::unregister::begin(frontend, head, &body).await,
+        Body::DescribeTransactions(body) => {
+            transactions::describe::describe(frontend, head, body).await
+        }
+        Body::ListTransactions(body) => transactions::describe::list(frontend, head, &body).await,
+        Body::WriteTxnMarkers(body) => transactions::markers::begin(frontend, head, &body).await,
+        Body::GetTelemetrySubscriptions(body) => telemetry::subscriptions(head, &body),
+        Body::PushTelemetry(body) => telemetry::push(head, &body),
+        Body::ListConfigResources(body) => configs::resources::begin(frontend, head, &body),
+        Body::DescribeTopicPartitions(body) => {
+            topics::describe_partitions::begin(frontend, client.local, head, &body)
+        }
+    }
 }

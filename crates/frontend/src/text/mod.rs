@@ -15,8 +15,14 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use tokio::time::Instant;
 use walrus_admin::connection::Activity;
+use walrus_broker::{
+    TopicView,
+    nodes::is_alone,
+    rpc::{self, Answer, NodeRequest, RequestError},
+};
 use walrus_config::topic::ROLLOVER_LEADER;
 use walrus_login::Secret;
+use walrus_quotas::Kind;
 use walrus_types::{PartitionIndex, TopicPartition};
 use walrus_wire::{
     Api,
@@ -24,22 +30,13 @@ use walrus_wire::{
 };
 
 pub use self::queue::Queues;
-
-use walrus_broker::{
-    TopicView,
-    nodes::is_alone,
-    rpc::{self, Answer, NodeRequest, RequestError},
-};
-
-use walrus_quotas::Kind;
-
 use self::{
     leader_read::ASK_MAX,
     put::{Put, wait_for_change},
     queue::{LENT_MAX, QueueError},
 };
 use crate::{
-    api::{sasl, topics},
+    api::{security::sasl, topics},
     frontend::Frontend,
     net::{
         client::Client,

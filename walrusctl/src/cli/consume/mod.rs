@@ -79,7 +79,7 @@ pub enum Format {
     Raw,
 }
 
-impl From<Format> for walrus_lines::Format {
+impl From<Format> for crate::lines::Format {
     fn from(format: Format) -> Self {
         match format {
             Format::Text => Self::Text,

@@ -1,17 +1,27 @@
-//! Requests of the members of consumer groups. The coordinator itself is in `groups/`.
+//! Requests about consumer groups. The coordinator itself is in `groups/`.
 
 mod commit;
+mod consumer_describe;
 mod consumer_heartbeat;
 pub mod convert;
+mod delete;
+mod describe;
 mod fetch;
 mod heartbeat;
 mod join;
 mod leave;
+mod list;
 mod sync;
 mod transactional;
 
 pub use self::{
     commit::commit, consumer_heartbeat::consumer_heartbeat, fetch::fetch, heartbeat::heartbeat,
     join::join, leave::leave, sync::sync,
+};
+pub(crate) use self::{
+    consumer_describe::consumer_describe,
+    delete::{delete, delete_offsets},
+    describe::describe,
+    list::list,
 };
 pub use transactional::commit_in_transaction;

@@ -1,14 +1,22 @@
-//! Creates topics, for CreateTopics and for clients that use a topic which does not exist.
+//! Requests about topics. Clients also create a topic by using it.
 //!
 //! New topics are checked with Kafka's rules and messages against this node's copy of the metadata.
 //! The metadata checks the command again when it is applied, so a change in between causes an
 //! error, never a wrong topic. `plan.rs` checks new topics, `place.rs` places their partitions.
 
+mod add_partitions;
+mod create;
 pub mod creation;
+mod delete;
+pub(super) mod delete_records;
+pub(super) mod describe_partitions;
 mod names;
 pub mod place;
 pub mod plan;
 
+pub(crate) use self::{
+    add_partitions::begin as add_partitions, create::begin as create, delete::begin as delete,
+};
 pub use self::{
     creation::{create_with_defaults, find_or_create},
     names::{check as check_name, is_internal},

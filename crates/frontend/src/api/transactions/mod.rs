@@ -1,11 +1,13 @@
-//! The requests of producers to their transaction coordinator.
+//! Requests of producers and tools about transactions.
 //!
-//! TxnOffsetCommit goes to a group coordinator and is in `api/groups/`, the requests of tools are in
-//! `walrus-kafka-admin`.
+//! TxnOffsetCommit goes to a group coordinator and is in `api/groups/`.
 
 mod add;
+pub(super) mod describe;
 mod end;
 mod init;
+pub(super) mod markers;
+pub(super) mod producers;
 mod request;
 
 pub use self::{

@@ -1,0 +1,156 @@
+//! UpdateFeatures, versions 0 to 2: finalises the cluster's feature level. Kafka's tools see it as
+//! the feature `walrus.version`. It cannot be lowered.
+
+use std::sync::Arc;
+
+use walrus_metadata::{FeatureLevel, features::CONFIG};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        UpdateFeaturesRequest, UpdateFeaturesResponse, update_features_request::FeatureUpdateKey,
+        update_features_response::UpdatableFeatureResult,
+    },
+};
+
+use crate::{
+    Frontend,
+    api::{Head, versions::KAFKA_FEATURES},
+    codes::Refusal,
+    net::replies::Reply,
+};
+
+/// The first version with one result for all features.
+const TOGETHER_SINCE: i16 = 2;
+
+/// Finalises the feature level.
+pub(crate) async fn begin(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: &UpdateFeaturesRequest,
+) -> Reply {
+    let finalized = frontend.metadata().features().level();
+    let mut results = Vec::with_capacity(request.feature_updates.len());
+    for update in &request.feature_updates {
+        let done = match wanted(update, finalized) {
+            Ok(level) => {
+                let finished = match frontend.operators() {
+                    Ok(operators) => operators.finish_upgrade(level, request.validate_only).await,
+                    Err(why) => Err(why),
+                };
+                finished.map_err(|why| Refusal::from(&why))
+            }
+            Err(why) => Err(Refusal::new(ResponseError::InvalidUpdateVersion, why.to_string())),
+        };
+        results.push((update, done));
+    }
+    head.ready(&response(head.version, results))
+}
+
+/// Why a feature level cannot be finalised.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum InvalidLevel {
+    #[error("unknown feature {0}: kafka-features describe lists those that Walrus has")]
+    UnknownFeature(String),
+    #[error("{0} has only the level {1}")]
+    OtherLevel(&'static str, i16),
+    #[error(
+        "{CONFIG} {0} is not supported: this node supports levels up to {newest}; upgrade all \
+         nodes first",
+        newest = FeatureLevel::NEWEST
+    )]
+    TooNew(u16),
+    #[error("{CONFIG} is {0} and cannot be lowered")]
+    Lower(FeatureLevel),
+}
+
+/// The requested level, if this version of Walrus can finalise it.
+fn wanted(update: &FeatureUpdateKey, finalized: FeatureLevel) -> Result<u16, InvalidLevel> {
+    if let Some(&(name, level, feature)) =
+        KAFKA_FEATURES.iter().find(|(name, ..)| *update.feature == **name)
+    {
+        // These come with a level of Walrus. No later one is finalised for them.
+        let is_served = update.max_version_level == level;
+        return is_served
+            .then_some(feature.since().max(finalized).0)
+            .ok_or(InvalidLevel::OtherLevel(name, level));
+    }
+    if *update.feature != *CONFIG {
+        return Err(InvalidLevel::UnknownFeature(update.feature.to_string()));
+    }
+    match u16::try_from(update.max_version_level) {
+        Ok(level) if level > FeatureLevel::NEWEST.0 => Err(InvalidLevel::TooNew(level)),
+        Ok(level) if level >= finalized.0 => Ok(level),
+        Ok(_) | Err(_) => Err(InvalidLevel::Lower(finalized)),
+    }
+}
+
+fn response(
+    version: i16,
+    results: Vec<(&FeatureUpdateKey, Result<(), Refusal>)>,
+) -> UpdateFeaturesResponse {
+    let response = UpdateFeaturesResponse::default().with_error_message(None);
+    if version >= TOGETHER_SINCE {
+        return match results.into_iter().find_map(|(_, done)| done.err()) {
+            None => response,
+            Some(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
+        };
+    }
+    let results = results.into_iter().map(|(update, done)| {
+        let result = UpdatableFeatureResult::default()
+            .with_feature(update.feature.clone())
+            .with_error_message(None);
+        match done {
+            Ok(()) => result,
+            Err(why) => result.with_error_code(why.code.code()).with_error_message(why.words()),
+        }
+    });
+    response.with_results(results.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_wire::{kafka_protocol::protocol::StrBytes, response as wire};
+
+    use super::*;
+
+    #[test]
+    fn only_supported_levels_from_the_current_one_on_can_be_finalised() {
+        for (name, level, finalized, expected) in [
+            (CONFIG, 2, 1, Ok(2)),
+            (CONFIG, 2, 2, Ok(2)),
+            (CONFIG, 1, 2, Err("cannot be lowered")),
+            (CONFIG, 0, 1, Err("cannot be lowered")),
+            (CONFIG, -1, 1, Err("cannot be lowered")),
+            (CONFIG, 4, 1, Err("up to 3")),
+            ("transaction.version", 2, 1, Ok(2)),
+            ("transaction.version", 2, 3, Ok(3)),
+            ("transaction.version", 1, 2, Err("only the level 2")),
+            ("metadata.version", 2, 1, Err("unknown feature metadata.version")),
+        ] {
+            let update = FeatureUpdateKey::default()
+                .with_feature(StrBytes::from_static_str(name))
+                .with_max_version_level(level);
+            let found = wanted(&update, FeatureLevel(finalized));
+            match expected {
+                Ok(level) => assert_eq!(found, Ok(level)),
+                Err(words) => {
+                    let why = found.unwrap_err().to_string();
+                    assert!(why.contains(words), "{why}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_error_is_in_the_field_that_the_version_has() {
+        let update = FeatureUpdateKey::default();
+        for version in 0..=2 {
+            let refused = Refusal::new(ResponseError::InvalidUpdateVersion, "why".to_owned());
+            let response = response(version, vec![(&update, Ok(())), (&update, Err(refused))]);
+            wire::encode(1, version, &response).unwrap();
+            let each: Vec<i16> = response.results.iter().map(|one| one.error_code).collect();
+            let expected = if version < 2 { (0, vec![0, 95]) } else { (95, vec![]) };
+            assert_eq!((response.error_code, each), expected);
+        }
+    }
+}

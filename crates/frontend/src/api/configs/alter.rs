@@ -1,0 +1,230 @@
+//! AlterConfigs (0 to 2) and IncrementalAlterConfigs (0 and 1). When the response is sent, this
+//! node already uses the new configs, because it reads them from the metadata.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use walrus_metadata::{
+    Command, ConfigResource, Metadata, Reply as Answer, SetConfigs,
+    features::CONFIG as FEATURE_LEVEL,
+};
+use walrus_wire::kafka_protocol::{
+    messages::{
+        AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest,
+        IncrementalAlterConfigsResponse, alter_configs_response,
+        incremental_alter_configs_response,
+    },
+    protocol::StrBytes,
+};
+
+use super::{Resource, change, permit, resource, topic};
+use crate::{Frontend, access::Access, api::Head, codes::Refusal, net::replies::Reply};
+
+/// Resources per metadata command. With the longest values a command stays below two megabytes.
+const RESOURCES_PER_COMMAND_MAX: usize = 100;
+
+/// One resource of a request: first the planned change, then its result.
+#[derive(Debug)]
+struct ResourceChange {
+    kind: i8,
+    name: StrBytes,
+    outcome: Result<SetConfigs, Refusal>,
+}
+
+/// AlterConfigs: replaces all configs of the resources.
+pub(crate) async fn begin(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: AlterConfigsRequest,
+) -> Reply {
+    let metadata = frontend.metadata();
+    let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
+    let twice = times(names);
+    let parts = request.resources.iter().map(|one| {
+        let key = (one.resource_type, &one.resource_name);
+        let given = one.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
+        let outcome = target((&metadata, &head.access), key, &twice).and_then(|resource| {
+            let (set, rules) =
+                (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
+            Ok(SetConfigs { resource, changes: change::replace(set, rules, given)? })
+        });
+        ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
+    });
+    let parts = carry_out(frontend, parts.collect(), request.validate_only).await;
+    let responses = parts.into_iter().map(|(kind, name, code, message)| {
+        alter_configs_response::AlterConfigsResourceResponse::default()
+            .with_error_code(code)
+            .with_error_message(message)
+            .with_resource_type(kind)
+            .with_resource_name(name)
+    });
+    head.ready(&AlterConfigsResponse::default().with_responses(responses.collect()))
+}
+
+/// IncrementalAlterConfigs: changes single configs of the resources.
+pub(crate) async fn begin_incrementally(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: IncrementalAlterConfigsRequest,
+) -> Reply {
+    let metadata = frontend.metadata();
+    let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
+    let twice = times(names);
+    let parts = request.resources.iter().map(|one| {
+        let key = (one.resource_type, &one.resource_name);
+        let given = one.configs.iter();
+        let given = given.map(|one| (&*one.name, one.config_operation, one.value.as_deref()));
+        let outcome = target((&metadata, &head.access), key, &twice).and_then(|resource| {
+            let (set, rules) =
+                (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
+            let changes = change::alter(set, rules, given)?;
+            Ok(SetConfigs { resource, changes })
+        });
+        ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
+    });
+    let parts = carry_out(frontend, parts.collect(), request.validate_only).await;
+    let responses = parts.into_iter().map(|(kind, name, code, message)| {
+        incremental_alter_configs_response::AlterConfigsResourceResponse::default()
+            .with_error_code(code)
+            .with_error_message(message)
+            .with_resource_type(kind)
+            .with_resource_name(name)
+    });
+    head.ready(&IncrementalAlterConfigsResponse::default().with_responses(responses.collect()))
+}
+
+type Key<'r> = (i8, &'r StrBytes);
+
+/// How often each resource is named.
+fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> BTreeMap<(i8, &'r str), usize> {
+    let mut times = BTreeMap::new();
+    for (kind, name) in keys {
+        *times.entry((kind, name.as_str())).or_insert(0) += 1;
+    }
+    times
+}
+
+/// The resource of the metadata that a request names.
+fn target(
+    (metadata, access): (&Metadata, &Access),
+    (kind, name): Key<'_>,
+    times: &BTreeMap<(i8, &str), usize>,
+) -> Result<ConfigResource, Refusal> {
+    if times.get(&(kind, name.as_str())).is_some_and(|times| *times > 1) {
+        return Err(Refusal::invalid("Each resource must appear at most once."));
+    }
+    let resource = resource(kind, name)?;
+    permit(access, &resource)?;
+    match resource {
+        Resource::Topic(name) => Ok(ConfigResource::Topic(topic(metadata, name)?.id)),
+        Resource::Node(Some(id)) => Ok(ConfigResource::Node(id)),
+        Resource::Node(None) => Ok(ConfigResource::Cluster),
+    }
+}
+
+/// The configs that the resource has now.
+fn set_now(metadata: &Metadata, resource: ConfigResource) -> change::Set {
+    match resource {
+        ConfigResource::Topic(id) => metadata.topic(id).map(|topic| topic.configs().clone()),
+        ConfigResource::Node(id) => metadata.node(id).map(|node| node.configs.clone()),
+        // The feature level is stored there too. Only UpdateFeatures changes it.
+        ConfigResource::Cluster => {
+            let set = metadata.cluster_configs().iter().filter(|(name, _)| *name != FEATURE_LEVEL);
+            Some(set.map(|(name, value)| (name.clone(), value.clone())).collect())
+        }
+    }
+    .unwrap_or_default()
+}
+
+fn rules<'a>(
+    frontend: &'a Frontend,
+    metadata: &'a Metadata,
+    of: ConfigResource,
+) -> change::Rules<'a> {
+    match of {
+        ConfigResource::Topic(_) => change::Rules::Topic(metadata, frontend.topic_defaults()),
+        ConfigResource::Node(_) | ConfigResource::Cluster => change::Rules::Node(&frontend.config),
+    }
+}
+
+/// Proposes the valid changes and returns kind, name, error code and message of each resource.
+async fn carry_out(
+    frontend: &Frontend,
+    mut parts: Vec<ResourceChange>,
+    validate_only: bool,
+) -> Vec<(i8, StrBytes, i16, Option<StrBytes>)> {
+    if !validate_only {
+        let mut sound: Vec<&mut ResourceChange> =
+            parts.iter_mut().filter(|part| part.outcome.is_ok()).collect();
+        for some in sound.chunks_mut(RESOURCES_PER_COMMAND_MAX) {
+            propose(frontend, some).await;
+        }
+    }
+    let results = parts.into_iter().map(|ResourceChange { kind, name, outcome }| match outcome {
+        Ok(_) => (kind, name, 0, None),
+        Err(refusal) => (kind, name, refusal.code.code(), refusal.words()),
+    });
+    results.collect()
+}
+
+async fn propose(frontend: &Frontend, parts: &mut [&mut ResourceChange]) {
+    let sets = parts.iter().filter_map(|part| part.outcome.as_ref().ok().cloned()).collect();
+    let outcomes = match frontend.raft.propose(&Command::SetConfigs(sets)).await {
+        Ok(Answer::ConfigsSet(outcomes)) => outcomes,
+        Ok(other) => return all_refused(parts, &Refusal::unexpected(&other)),
+        Err(why) => return all_refused(parts, &why.into()),
+    };
+    for (part, outcome) in parts.iter_mut().zip(outcomes) {
+        if let Err(refusal) = outcome {
+            part.outcome = Err(refusal.into());
+        }
+    }
+}
+
+fn all_refused(parts: &mut [&mut ResourceChange], refusal: &Refusal) {
+    for part in parts {
+        part.outcome = Err(refusal.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_testing::cluster::TestCluster;
+    use walrus_wire::kafka_protocol::error::ResponseError;
+
+    use super::*;
+
+    #[test]
+    fn a_request_changes_existing_resources_once_each() {
+        use ResponseError::{InvalidRequest, InvalidTopicException, UnknownTopicOrPartition};
+        let TestCluster { metadata, .. } = TestCluster::with_topics(&[("there", 1), ("twice", 1)]);
+        let keys = [
+            (2, "there", None),
+            (2, "twice", Some(InvalidRequest)),
+            (2, "twice", Some(InvalidRequest)),
+            (2, "missing", Some(UnknownTopicOrPartition)),
+            (2, "", Some(InvalidTopicException)),
+            (4, "1", None),
+            (4, "", None),
+            (4, "one", Some(InvalidRequest)),
+            (8, "1", Some(InvalidRequest)),
+        ]
+        .map(|(kind, name, expected)| (kind, StrBytes::from_static_str(name), expected));
+        let times = times(keys.iter().map(|(kind, name, _)| (*kind, name)));
+        for (kind, name, expected) in &keys {
+            let refused = target((&metadata, &Access::default()), (*kind, name), &times)
+                .err()
+                .map(|why| why.code);
+            assert_eq!(refused, *expected, "{kind} {name}");
+        }
+    }
+
+    #[test]
+    fn the_cluster_s_feature_level_is_not_a_broker_config() {
+        let mut world = TestCluster::with_topics(&[]).upgraded();
+        let threads = vec![("num.io.threads".to_owned(), Some("7".to_owned()))];
+        let changes = SetConfigs { resource: ConfigResource::Cluster, changes: threads };
+        world.apply(&Command::SetConfigs(vec![changes]));
+        let set = set_now(&world.metadata, ConfigResource::Cluster);
+        assert_eq!(set, change::Set::from([("num.io.threads".into(), "7".into())]));
+    }
+}

@@ -1,0 +1,297 @@
+//! Computes the config changes of a request from the configs that are set now. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_config::{
+    Config, KafkaKind,
+    topic::{ConfigRefusal, TopicConfig, entry, list},
+};
+use walrus_metadata::Metadata;
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use super::node_configs;
+use crate::{
+    api::topics::{check_config, check_together},
+    codes::Refusal,
+};
+
+/// The configs that a resource sets.
+pub(super) type Set = BTreeMap<String, String>;
+
+/// New values; `None` removes a config.
+pub(super) type Changes = Vec<(String, Option<String>)>;
+
+/// The rules for valid configs.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Rules<'a> {
+    /// Topic configs. A list that the topic does not set starts from its default.
+    Topic(&'a Metadata, &'a TopicConfig),
+    /// Dynamic configs of one broker or of all.
+    Node(&'a Config),
+}
+
+impl Rules<'_> {
+    /// Checks a value and returns it as it is stored.
+    fn check(self, name: &str, value: &str) -> Result<String, Refusal> {
+        match self {
+            Self::Topic(metadata, _) => check_config(metadata, name, value),
+            Self::Node(config) => node_configs::check(config, name, value),
+        }
+    }
+
+    /// Returns the changes, if the configs fit together after them.
+    fn check_all(self, set: &Set, changes: Changes) -> Result<Changes, Refusal> {
+        if let Self::Topic(metadata, defaults) = self {
+            let mut after = set.clone();
+            for (name, value) in changes.iter().cloned() {
+                after.remove(&name);
+                after.extend(value.map(|value| (name, value)));
+            }
+            check_together(metadata, defaults, &after)?;
+        }
+        Ok(changes)
+    }
+
+    /// The current entries of a list.
+    fn words(self, set: &Set, name: &str) -> Result<Vec<String>, Refusal> {
+        match (self, entry(name)) {
+            (Self::Topic(_, defaults), Some(entry)) if entry.kind == KafkaKind::List => {
+                Ok(list(&entry.value(set, defaults)).map(str::to_owned).collect())
+            }
+            (Self::Topic(..), None) => Err(Refusal::from(&ConfigRefusal::Unknown(name.into()))),
+            (Self::Topic(..), Some(_)) | (Self::Node(_), _) => Err(Refusal::new(
+                ResponseError::InvalidConfig,
+                format!("Can't append to or subtract from {name} because its type is not LIST."),
+            )),
+        }
+    }
+}
+
+/// What IncrementalAlterConfigs does with a value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Operation {
+    Set,
+    Delete,
+    Append,
+    Subtract,
+}
+
+impl Operation {
+    fn from_code(code: i8) -> Result<Self, Refusal> {
+        match code {
+            0 => Ok(Self::Set),
+            1 => Ok(Self::Delete),
+            2 => Ok(Self::Append),
+            3 => Ok(Self::Subtract),
+            other => Err(Refusal::invalid(format!(
+                "unknown config operation {other}: use 0 (set), 1 (delete), 2 (append) or 3 \
+                 (subtract)"
+            ))),
+        }
+    }
+}
+
+/// AlterConfigs: sets the given configs and removes all others.
+pub(super) fn replace<'a>(
+    set: &Set,
+    rules: Rules<'_>,
+    given: impl Iterator<Item = (&'a str, Option<&'a str>)>,
+) -> Result<Changes, Refusal> {
+    let mut changes: BTreeMap<String, Option<String>> =
+        set.keys().map(|name| (name.clone(), None)).collect();
+    let mut seen = BTreeSet::new();
+    for (name, value) in given {
+        once(&mut seen, name)?;
+        let value = rules.check(name, some(name, value)?)?;
+        changes.insert(name.to_owned(), Some(value));
+    }
+    rules.check_all(set, changes.into_iter().collect())
+}
+
+/// IncrementalAlterConfigs: changes the given configs only.
+pub(super) fn alter<'a>(
+    set: &Set,
+    rules: Rules<'_>,
+    given: impl Iterator<Item = (&'a str, i8, Option<&'a str>)>,
+) -> Result<Changes, Refusal> {
+    let mut changes = Changes::new();
+    let mut seen = BTreeSet::new();
+    for (name, operation, value) in given {
+        once(&mut seen, name)?;
+        let value = match Operation::from_code(operation)? {
+            // As in Kafka, deleting a config that is not set succeeds, even with an unknown name.
+            Operation::Delete if !set.contains_key(name) => continue,
+            Operation::Delete => None,
+            Operation::Set => Some(some(name, value)?.to_owned()),
+            Operation::Append => {
+                let more = some(name, value)?;
+                let mut words = rules.words(set, name)?;
+                for word in list(more) {
+                    if !words.iter().any(|known| known == word) {
+                        words.push(word.to_owned());
+                    }
+                }
+                Some(words.join(","))
+            }
+            Operation::Subtract => {
+                let gone: Vec<&str> = list(some(name, value)?).collect();
+                let mut words = rules.words(set, name)?;
+                words.retain(|word| !gone.contains(&word.as_str()));
+                Some(words.join(","))
+            }
+        };
+        let value = value.map(|value| rules.check(name, &value)).transpose()?;
+        changes.push((name.to_owned(), value));
+    }
+    rules.check_all(set, changes)
+}
+
+fn once<'a>(seen: &mut BTreeSet<&'a str>, name: &'a str) -> Result<(), Refusal> {
+    let first = seen.insert(name);
+    first.then_some(()).ok_or_else(|| Refusal::invalid("Error due to duplicate config keys"))
+}
+
+fn some<'a>(name: &str, value: Option<&'a str>) -> Result<&'a str, Refusal> {
+    value.ok_or_else(|| Refusal::invalid(format!("Null value not supported for: {name}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_testing::cluster::TestCluster;
+
+    use super::*;
+
+    fn changes(expected: &[(&str, Option<&str>)]) -> Changes {
+        let owned =
+            |(name, value): &(&str, Option<&str>)| ((*name).to_owned(), value.map(str::to_owned));
+        expected.iter().map(owned).collect()
+    }
+
+    type Pairs<'a> = &'a [(&'a str, Option<&'a str>)];
+    type Expected<'a> = Result<Pairs<'a>, ResponseError>;
+
+    #[test]
+    fn a_replacement_removes_all_other_configs() {
+        use ResponseError::{InvalidConfig, InvalidRequest};
+        let set =
+            Set::from([("retention.ms".into(), "1".into()), ("segment.ms".into(), "2".into())]);
+        let cases: &[(Pairs<'_>, Expected<'_>)] = &[
+            (&[], Ok(&[("retention.ms", None), ("segment.ms", None)])),
+            (
+                &[("retention.ms", Some(" 3 "))],
+                Ok(&[("retention.ms", Some("3")), ("segment.ms", None)]),
+            ),
+            (
+                &[("min.insync.replicas", Some("1")), ("segment.ms", Some("2"))],
+                Ok(&[
+                    ("min.insync.replicas", Some("1")),
+                    ("retention.ms", None),
+                    ("segment.ms", Some("2")),
+                ]),
+            ),
+            (&[("retention.ms", None)], Err(InvalidRequest)),
+            (&[("segment.ms", Some("1")), ("segment.ms", Some("2"))], Err(InvalidRequest)),
+            (&[("retention.ms", Some("x"))], Err(InvalidConfig)),
+            (&[("no.such", Some("x"))], Err(InvalidConfig)),
+        ];
+        let TestCluster { metadata, .. } = TestCluster::with_topics(&[]).upgraded();
+        let defaults = TopicConfig::defaults(&Config::default());
+        let rules = Rules::Topic(&metadata, &defaults);
+        for (given, expected) in cases {
+            let replaced = replace(&set, rules, given.iter().copied());
+            let replaced = replaced.map_err(|refusal| refusal.code);
+            assert_eq!(replaced, expected.map(changes), "{given:?}");
+        }
+    }
+
+    #[test]
+    fn an_incremental_change_keeps_other_configs() {
+        use ResponseError::{InvalidConfig, InvalidRequest};
+        const SET: i8 = 0;
+        const DELETE: i8 = 1;
+        const APPEND: i8 = 2;
+        const SUBTRACT: i8 = 3;
+        let set = Set::from([("retention.ms".into(), "1".into())]);
+        let TestCluster { metadata, .. } = TestCluster::with_topics(&[]).upgraded();
+        let defaults = TopicConfig::defaults(&Config::default());
+        let rules = Rules::Topic(&metadata, &defaults);
+        type Given<'a> = (&'a str, i8, Option<&'a str>);
+        let cases: &[(&[Given<'_>], Expected<'_>)] = &[
+            (&[], Ok(&[])),
+            (&[("retention.ms", SET, Some("3 "))], Ok(&[("retention.ms", Some("3"))])),
+            (&[("retention.ms", DELETE, None)], Ok(&[("retention.ms", None)])),
+            (&[("retention.ms", DELETE, Some("x"))], Ok(&[("retention.ms", None)])),
+            (&[("segment.ms", DELETE, None)], Ok(&[])),
+            (&[("no.such", DELETE, None)], Ok(&[])),
+            (
+                &[("segment.ms", SET, Some("1")), ("retention.ms", DELETE, None)],
+                Ok(&[("segment.ms", Some("1")), ("retention.ms", None)]),
+            ),
+            (
+                &[("cleanup.policy", APPEND, Some("delete"))],
+                Ok(&[("cleanup.policy", Some("delete"))]),
+            ),
+            (
+                &[("cleanup.policy", APPEND, Some("compact"))],
+                Ok(&[("cleanup.policy", Some("delete,compact"))]),
+            ),
+            (&[("cleanup.policy", APPEND, Some("keep"))], Err(InvalidConfig)),
+            (
+                &[("cleanup.policy", SUBTRACT, Some("compact"))],
+                Ok(&[("cleanup.policy", Some("delete"))]),
+            ),
+            (&[("cleanup.policy", SUBTRACT, Some("delete"))], Ok(&[("cleanup.policy", Some(""))])),
+            (&[("retention.ms", APPEND, Some("3"))], Err(InvalidConfig)),
+            (&[("retention.ms", SUBTRACT, Some("3"))], Err(InvalidConfig)),
+            (&[("no.such", APPEND, Some("3"))], Err(InvalidConfig)),
+            (&[("retention.ms", SET, None)], Err(InvalidRequest)),
+            (&[("cleanup.policy", APPEND, None)], Err(InvalidRequest)),
+            (&[("retention.ms", 4, Some("3"))], Err(InvalidRequest)),
+            (&[("retention.ms", -1, Some("3"))], Err(InvalidRequest)),
+            (
+                &[("retention.ms", SET, Some("3")), ("retention.ms", DELETE, None)],
+                Err(InvalidRequest),
+            ),
+        ];
+        for (given, expected) in cases {
+            let altered = alter(&set, rules, given.iter().copied()).map_err(|refusal| refusal.code);
+            assert_eq!(altered, expected.map(changes), "{given:?}");
+        }
+    }
+
+    #[test]
+    fn configs_that_older_nodes_do_not_support_are_refused_during_an_upgrade() {
+        let defaults = TopicConfig::defaults(&Config::default());
+        let before = TestCluster::with_topics(&[]).metadata;
+        let after = TestCluster::with_topics(&[]).upgraded().metadata;
+        for (name, value, waits) in [
+            ("cleanup.policy", "compact", true),
+            ("max.message.bytes", "100000000", true),
+            ("cleanup.policy", "delete", false),
+            ("flush.ms", "1", false),
+        ] {
+            let set = |metadata| {
+                let rules = Rules::Topic(metadata, &defaults);
+                alter(&Set::new(), rules, [(name, 0, Some(value))].into_iter())
+            };
+            assert_eq!(set(&before).is_err(), waits, "{name}={value}");
+            assert!(set(&after).is_ok(), "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn broker_configs_change_by_the_same_rules() {
+        let set = Set::from([("num.io.threads".into(), "8".into())]);
+        let config = Config::default();
+        let rules = Rules::Node(&config);
+        let rate = ("leader.replication.throttled.rate", 0, Some(" 7 "));
+        let altered = alter(&set, rules, [rate, ("num.io.threads", 1, None)].into_iter());
+        let expected =
+            changes(&[("leader.replication.throttled.rate", Some("7")), ("num.io.threads", None)]);
+        assert_eq!(altered.unwrap(), expected);
+        let refused = alter(&set, rules, [("log.retention.ms", 0, Some("7"))].into_iter());
+        assert_eq!(refused.unwrap_err().code, ResponseError::InvalidRequest);
+        let replaced = replace(&set, rules, std::iter::empty()).unwrap();
+        assert_eq!(replaced, changes(&[("num.io.threads", None)]));
+    }
+}

@@ -1,0 +1,173 @@
+//! DescribeConfigs, versions 1 to 4: every entry with its value, default or not.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use walrus_config::topic::CLEANUP_POLICY;
+use walrus_types::NodeId;
+use walrus_wire::kafka_protocol::{
+    messages::{
+        DescribeConfigsRequest, DescribeConfigsResponse,
+        describe_configs_request::DescribeConfigsResource,
+        describe_configs_response::{
+            DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
+        },
+    },
+    protocol::StrBytes,
+};
+
+use super::{
+    Resource, permit, resource,
+    show::{self, ConfigView, Synonym},
+    topic,
+};
+use crate::{
+    Frontend,
+    api::{Head, topics},
+    codes::Refusal,
+    net::replies::Reply,
+};
+
+/// Responds from this node's copy of the metadata and its own settings.
+pub(crate) fn begin(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: DescribeConfigsRequest,
+) -> Reply {
+    let mut seen = BTreeSet::new();
+    let mut results = Vec::new();
+    for asked in &request.resources {
+        let resource = resource(asked.resource_type, &asked.resource_name);
+        // Duplicates are ignored, because a response is far larger than its request.
+        if let Ok(resource) = &resource
+            && !seen.insert(resource.clone())
+        {
+            continue;
+        }
+        let shown = resource.and_then(|resource| {
+            permit(&head.access, &resource)?;
+            shown(frontend, &resource)
+        });
+        results.push(result(asked, shown, &request));
+    }
+    head.ready(&DescribeConfigsResponse::default().with_results(results))
+}
+
+fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>, Refusal> {
+    let NodeId(me) = frontend.identity.node;
+    let metadata = frontend.metadata();
+    match resource {
+        Resource::Topic(name) => {
+            let mut set = topic(&metadata, name)?.configs().clone();
+            if topics::is_internal(name) {
+                // Group coordinators rewrite its partitions, which has the effect of compaction.
+                set.entry(CLEANUP_POLICY.into()).or_insert_with(|| "compact".into());
+            }
+            Ok(show::of_topic(frontend, &set))
+        }
+        Resource::Node(None) => Ok(show::of_all_nodes(metadata.cluster_configs())),
+        Resource::Node(Some(id)) if id.0 == me => {
+            let nothing = BTreeMap::new();
+            let own = metadata.node(*id).map_or(&nothing, |node| &node.configs);
+            Ok(show::of_node(&frontend.config, own, metadata.cluster_configs()))
+        }
+        Resource::Node(Some(NodeId(id))) => Err(Refusal::invalid(format!(
+            "Unexpected broker id, expected {me} or empty string, but received {id}"
+        ))),
+    }
+}
+
+fn result(
+    asked: &DescribeConfigsResource,
+    shown: Result<Vec<ConfigView>, Refusal>,
+    request: &DescribeConfigsRequest,
+) -> DescribeConfigsResult {
+    let result = DescribeConfigsResult::default()
+        .with_resource_type(asked.resource_type)
+        .with_resource_name(asked.resource_name.clone());
+    match shown {
+        Ok(shown) => {
+            let keys = asked.configuration_keys.as_deref().unwrap_or_default();
+            let keys: BTreeSet<&str> = keys.iter().map(|key| key.as_str()).collect();
+            let wanted = |shown: &ConfigView| keys.is_empty() || keys.contains(shown.name);
+            let configs = shown.into_iter().filter(wanted).map(|shown| entry(shown, request));
+            result.with_error_message(None).with_configs(configs.collect())
+        }
+        Err(refusal) => {
+            result.with_error_code(refusal.code.code()).with_error_message(refusal.words())
+        }
+    }
+}
+
+fn entry(shown: ConfigView, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
+    let ConfigView { name, value, read_only, source, kind, doc, synonyms } = shown;
+    let synonyms = if request.include_synonyms { synonyms } else { Vec::new() };
+    let synonyms = synonyms.into_iter().map(|Synonym { name, value, source }| {
+        DescribeConfigsSynonym::default()
+            .with_name(StrBytes::from_static_str(name))
+            .with_value(value.map(StrBytes::from_string))
+            .with_source(source.code())
+    });
+    let documentation = request.include_documentation.then(|| StrBytes::from_static_str(doc));
+    DescribeConfigsResourceResult::default()
+        .with_name(StrBytes::from_static_str(name))
+        .with_value(value.map(StrBytes::from_string))
+        .with_read_only(read_only)
+        .with_config_source(source.code())
+        .with_synonyms(synonyms.collect())
+        .with_config_type(kind)
+        .with_documentation(documentation)
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_config::Config;
+    use walrus_wire::response;
+
+    use super::*;
+
+    fn of_node() -> Vec<ConfigView> {
+        show::of_node(&Config::default(), &BTreeMap::new(), &BTreeMap::new())
+    }
+
+    fn described(keys: Option<&[&'static str]>, all: bool) -> DescribeConfigsResult {
+        let keys = keys.map(|keys| keys.iter().map(|key| StrBytes::from_static_str(key)).collect());
+        let asked = DescribeConfigsResource::default().with_configuration_keys(keys);
+        let request = DescribeConfigsRequest::default()
+            .with_include_synonyms(all)
+            .with_include_documentation(all);
+        result(&asked, Ok(of_node()), &request)
+    }
+
+    #[test]
+    fn the_response_has_the_requested_keys_or_all() {
+        let all = of_node().len();
+        for (keys, expected) in [
+            (None, all),
+            (Some(&[][..]), all),
+            (Some(&["node.id"][..]), 1),
+            (Some(&["node.id", "no.such", "log.dirs"][..]), 2),
+            (Some(&["no.such"][..]), 0),
+        ] {
+            assert_eq!(described(keys, false).configs.len(), expected, "{keys:?}");
+        }
+    }
+
+    #[test]
+    fn synonyms_and_documentation_are_returned_on_request() {
+        for all in [false, true] {
+            let result = described(None, all);
+            for config in &result.configs {
+                assert_eq!(!config.synonyms.is_empty(), all, "{}", &*config.name);
+                assert_eq!(config.documentation.is_some(), all, "{}", &*config.name);
+            }
+            for version in 1..=4 {
+                let results = vec![result.clone()];
+                let response = DescribeConfigsResponse::default().with_results(results);
+                response::encode(1, version, &response).unwrap();
+            }
+        }
+    }
+}

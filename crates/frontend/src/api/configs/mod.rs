@@ -1,0 +1,107 @@
+//! Configs of topics and brokers: DescribeConfigs, AlterConfigs, IncrementalAlterConfigs.
+//!
+//! `walrus_config::topic` defines topic configs, `walrus_config` the settings of a node, and
+//! `node_configs.rs` the dynamic broker configs. `show.rs` describes configs, `change.rs` computes
+//! changes.
+
+mod alter;
+mod change;
+mod describe;
+mod node_configs;
+#[cfg(test)]
+mod page;
+pub(super) mod resources;
+pub(crate) mod show;
+
+use std::sync::Arc;
+
+use walrus_metadata::{Metadata, Topic};
+use walrus_types::NodeId;
+
+pub(crate) use self::{
+    alter::{begin as alter, begin_incrementally as alter_incrementally},
+    describe::begin as describe,
+};
+use crate::{access::Access, api::topics, codes::Refusal};
+
+/// Kafka's resource type TOPIC.
+pub(super) const TOPIC: i8 = 2;
+/// Kafka's resource type BROKER.
+pub(super) const BROKER: i8 = 4;
+
+/// A resource that has configs.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Resource<'a> {
+    Topic(&'a str),
+    /// One broker; `None`: the defaults of all brokers.
+    Node(Option<NodeId>),
+}
+
+/// Parses the type and name of a resource. Broker ids are numbers here (`1`, not `n1`).
+///
+/// # Errors
+/// `INVALID_REQUEST` for other types, and for broker names that are not numbers.
+fn resource(kind: i8, name: &str) -> Result<Resource<'_>, Refusal> {
+    match (kind, name) {
+        (TOPIC, name) => Ok(Resource::Topic(name)),
+        (BROKER, "") => Ok(Resource::Node(None)),
+        (BROKER, id) => match id.parse::<i32>() {
+            Ok(id) => Ok(Resource::Node(Some(NodeId(id)))),
+            Err(_) => Err(Refusal::invalid(format!(
+                "invalid broker id {id:?}: use a number, or an empty name for all brokers"
+            ))),
+        },
+        (kind, _) => Err(Refusal::invalid(format!(
+            "Walrus has no configs for resource type {kind} ({}): use TOPIC or BROKER",
+            kind_word(kind)
+        ))),
+    }
+}
+
+/// Whether the client may use the configs of this resource.
+fn permit(access: &Access, resource: &Resource<'_>) -> Result<(), Refusal> {
+    match resource {
+        Resource::Topic(name) => access.topic(name),
+        Resource::Node(_) => access.cluster(),
+    }
+}
+
+fn kind_word(kind: i8) -> &'static str {
+    match kind {
+        8 => "BROKER_LOGGER",
+        16 => "CLIENT_METRICS",
+        32 => "GROUP",
+        _ => "unknown",
+    }
+}
+
+fn topic<'m>(metadata: &'m Metadata, name: &str) -> Result<&'m Arc<Topic>, Refusal> {
+    topics::check_name(name)?;
+    metadata.topic_named(name).ok_or_else(Refusal::unknown_topic)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn resources_are_topics_and_nodes() {
+        for (kind, name, expected) in [
+            (2, "t", Some(Resource::Topic("t"))),
+            (2, "", Some(Resource::Topic(""))),
+            (4, "", Some(Resource::Node(None))),
+            (4, "1", Some(Resource::Node(Some(NodeId(1))))),
+            (4, "01", Some(Resource::Node(Some(NodeId(1))))),
+            (4, "n1", None),
+            (4, "one", None),
+            (4, "99999999999", None),
+            (0, "t", None),
+            (8, "1", None),
+            (16, "m", None),
+            (32, "g", None),
+            (-1, "", None),
+        ] {
+            assert_eq!(resource(kind, name).ok(), expected, "{kind} {name:?}");
+        }
+    }
+}

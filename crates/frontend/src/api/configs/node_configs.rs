@@ -1,0 +1,238 @@
+//! Kafka's dynamic broker configs.
+//!
+//! Configs that only tune Kafka are stored and shown without an effect, as with topics. Configs
+//! that are settings of the node are rejected, with the name of that setting. The broker's defaults
+//! of topic configs follow the table of topic configs.
+
+use walrus_background::compaction;
+use walrus_config::{
+    Config, KafkaKind,
+    topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
+};
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use crate::codes::Refusal;
+
+/// A broker config that is no setting of the node.
+#[derive(Debug, Clone, Copy)]
+struct NodeEntry {
+    /// Kafka's name.
+    name: &'static str,
+    /// The type in DescribeConfigs.
+    kind: KafkaKind,
+    /// The valid values.
+    values: Values,
+    /// Kafka's default; `None` if it has none.
+    default: Option<&'static str>,
+    /// The description in DescribeConfigs and the docs.
+    doc: &'static str,
+}
+
+const BYTES_PER_SECOND: Values = Values::Numbers(&[(0, i64::MAX)]);
+const AT_LEAST_ONE: Values = Values::Numbers(&[(1, i32::MAX as i64)]);
+const COPYING: &str = "No effect: Walrus limits the rate of copies between nodes by itself";
+const THREADS: &str = "No effect: the number of threads follows the number of cores";
+const CLEANER: &str = "No effect: see the settings compaction.* of the node";
+
+const fn kept_entry(
+    name: &'static str,
+    kind: KafkaKind,
+    values: Values,
+    default: Option<&'static str>,
+    doc: &'static str,
+) -> NodeEntry {
+    NodeEntry { name, kind, values, default, doc }
+}
+
+/// The broker configs that are kept in the metadata, by name.
+const KEPT: &[NodeEntry] = &[
+    kept_entry("background.threads", KafkaKind::Int, AT_LEAST_ONE, Some("10"), THREADS),
+    kept_entry(
+        "follower.replication.throttled.rate",
+        KafkaKind::Long,
+        BYTES_PER_SECOND,
+        None,
+        COPYING,
+    ),
+    kept_entry(
+        "leader.replication.throttled.rate",
+        KafkaKind::Long,
+        BYTES_PER_SECOND,
+        None,
+        COPYING,
+    ),
+    kept_entry(
+        "log.cleaner.backoff.ms",
+        KafkaKind::Long,
+        Values::Numbers(&[(0, i64::MAX)]),
+        Some("15000"),
+        CLEANER,
+    ),
+    kept_entry(
+        "log.cleaner.dedupe.buffer.size",
+        KafkaKind::Long,
+        Values::Numbers(&[(0, i64::MAX)]),
+        Some("134217728"),
+        CLEANER,
+    ),
+    kept_entry(
+        "log.cleaner.io.buffer.size",
+        KafkaKind::Int,
+        Values::Numbers(&[(0, i32::MAX as i64)]),
+        Some("524288"),
+        CLEANER,
+    ),
+    kept_entry(
+        compaction::RATE_CONFIG,
+        KafkaKind::Long,
+        Values::Numbers(&[(1 << 20, i64::MAX)]),
+        None,
+        "Bytes per second that compaction reads and writes, in place of compaction.mib-per-second. It also applies to a run in progress",
+    ),
+    kept_entry("log.cleaner.threads", KafkaKind::Int, AT_LEAST_ONE, Some("1"), CLEANER),
+    kept_entry("num.io.threads", KafkaKind::Int, AT_LEAST_ONE, Some("8"), THREADS),
+    kept_entry("num.network.threads", KafkaKind::Int, AT_LEAST_ONE, Some("3"), THREADS),
+    kept_entry(
+        "num.recovery.threads.per.data.dir",
+        KafkaKind::Int,
+        AT_LEAST_ONE,
+        Some("2"),
+        THREADS,
+    ),
+    kept_entry("num.replica.fetchers", KafkaKind::Int, AT_LEAST_ONE, Some("1"), THREADS),
+    kept_entry(
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+        KafkaKind::Long,
+        BYTES_PER_SECOND,
+        None,
+        "No effect: a node has one data folder",
+    ),
+];
+
+/// A dynamic broker config.
+#[derive(Debug, Clone, Copy)]
+enum DynamicConfig {
+    OfNodes(&'static NodeEntry),
+    OfTopics(&'static Entry),
+}
+
+fn known(name: &str) -> Option<DynamicConfig> {
+    let of_nodes = KEPT.iter().find(|entry| entry.name == name).map(DynamicConfig::OfNodes);
+    of_nodes.or_else(|| entry_of_broker(name).map(DynamicConfig::OfTopics))
+}
+
+/// Checks a value and returns it as Kafka writes it.
+///
+/// # Errors
+/// `INVALID_REQUEST` if the config cannot change while the node runs, `INVALID_CONFIG` if the value
+/// is invalid.
+pub(super) fn check(config: &Config, name: &str, value: &str) -> Result<String, Refusal> {
+    if let Some(setting) = config.kafka_entries().into_iter().find(|entry| entry.name == name) {
+        let key = setting.key;
+        return Err(Refusal::invalid(format!(
+            "{name} cannot change while the broker runs: change its setting {key} (flag, \
+             environment variable or configuration file) and restart it"
+        )));
+    }
+    match known(name) {
+        Some(DynamicConfig::OfNodes(entry)) => entry.values.read(value).ok_or_else(|| {
+            let expected = entry.values.expected();
+            let message = format!("Invalid value {value:?} for {name}: expected {expected}");
+            Refusal::new(ResponseError::InvalidConfig, message)
+        }),
+        Some(DynamicConfig::OfTopics(entry)) if entry.is_kept() || entry.is_read_only() => {
+            entry.check(value).map_err(|refusal| Refusal::from(&refusal))
+        }
+        Some(DynamicConfig::OfTopics(entry)) => Err(Refusal::invalid(format!(
+            "{name} cannot be set for a broker: set the topic config {} instead",
+            entry.name
+        ))),
+        None => Err(Refusal::invalid(format!("{name} is not a dynamic broker config"))),
+    }
+}
+
+/// A broker config that is not a setting of the node.
+#[derive(Debug, Clone)]
+pub(super) struct OtherNodeConfig {
+    pub(super) name: &'static str,
+    pub(super) kind: KafkaKind,
+    pub(super) default: Option<String>,
+    pub(super) read_only: bool,
+    pub(super) doc: &'static str,
+}
+
+/// All broker configs that are not settings of the node.
+pub(super) fn all(defaults: &TopicConfig) -> Vec<OtherNodeConfig> {
+    let of_nodes = KEPT.iter().map(|entry| OtherNodeConfig {
+        name: entry.name,
+        kind: entry.kind,
+        default: entry.default.map(str::to_owned),
+        read_only: false,
+        doc: entry.doc,
+    });
+    let of_topics = ENTRIES.iter().filter(|entry| !entry.is_of_some_versions);
+    let of_topics = of_topics.filter_map(|entry| {
+        Some(OtherNodeConfig {
+            name: entry.broker?,
+            kind: entry.kind,
+            default: Some(entry.default(defaults)),
+            read_only: !entry.is_kept(),
+            doc: entry.doc,
+        })
+    });
+    of_nodes.chain(of_topics).collect()
+}
+
+/// Name, default and description of these configs, for the docs.
+#[cfg(test)]
+pub(super) fn kept() -> Vec<(&'static str, &'static str, &'static str)> {
+    KEPT.iter().map(|entry| (entry.name, entry.default.unwrap_or_default(), entry.doc)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dynamic_broker_configs_are_stored_and_settings_of_the_process_are_refused() {
+        use ResponseError::{InvalidConfig, InvalidRequest};
+        let config = Config::default();
+        for (name, value, expected) in [
+            ("leader.replication.throttled.rate", " 1000000 ", Ok("1000000")),
+            ("num.io.threads", "16", Ok("16")),
+            ("num.io.threads", "0", Err((InvalidConfig, "1 to 2147483647"))),
+            ("log.flush.interval.messages", "1000", Ok("1000")),
+            ("compression.type", "zstd", Ok("zstd")),
+            ("compression.type", "brotli", Err((InvalidConfig, "expected one of"))),
+            ("unclean.leader.election.enable", "false", Ok("false")),
+            ("unclean.leader.election.enable", "true", Err((InvalidConfig, "unsafe-seal"))),
+            ("log.retention.ms", "1", Err((InvalidRequest, "topics.retention-ms"))),
+            ("listeners", "PLAINTEXT://:1", Err((InvalidRequest, "client.host"))),
+            (
+                "log.cleanup.policy",
+                "compact",
+                Err((InvalidRequest, "the topic config cleanup.policy")),
+            ),
+            ("no.such", "1", Err((InvalidRequest, "no.such"))),
+        ] {
+            match (check(&config, name, value), expected) {
+                (Ok(read), Ok(expected)) => assert_eq!(read, expected, "{name}"),
+                (Err(refusal), Err((code, part))) => {
+                    assert_eq!(refusal.code, code, "{name}: {}", refusal.message);
+                    assert!(refusal.message.contains(part), "{name}: {}", refusal.message);
+                }
+                (found, expected) => panic!("{name}: {found:?}, expected {expected:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn every_default_is_valid_and_every_name_is_unique() {
+        assert!(KEPT.windows(2).all(|pair| pair[0].name < pair[1].name));
+        for entry in KEPT {
+            let read = entry.default.map(|default| entry.values.read(default));
+            assert!(read.is_none_or(|read| read.as_deref() == entry.default), "{}", entry.name);
+            assert!(entry_of_broker(entry.name).is_none(), "{}", entry.name);
+        }
+    }
+}

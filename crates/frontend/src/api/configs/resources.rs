@@ -1,0 +1,101 @@
+//! ListConfigResources, versions 0 and 1: the resources that have configs (KIP-1142). Version 0
+//! lists client metrics subscriptions, which Walrus does not have.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_metadata::{Metadata, NodeState};
+use walrus_wire::kafka_protocol::{
+    error::ResponseError,
+    messages::{
+        ListConfigResourcesRequest, ListConfigResourcesResponse,
+        list_config_resources_response::ConfigResource,
+    },
+    protocol::StrBytes,
+};
+
+use crate::{
+    Frontend,
+    api::{
+        Head,
+        configs::{BROKER, TOPIC},
+    },
+    net::replies::Reply,
+};
+
+/// The first version with a list of resource types.
+const KINDS_SINCE: i16 = 1;
+/// Resource types of Kafka without configs in Walrus: BROKER_LOGGER, CLIENT_METRICS, GROUP.
+const EMPTY: [i8; 3] = [8, 16, 32];
+
+/// Returns types and names of the resources.
+pub(crate) fn begin(
+    frontend: &Arc<Frontend>,
+    head: Head,
+    request: &ListConfigResourcesRequest,
+) -> Reply {
+    head.ready(&listed(&frontend.metadata(), head.version, request))
+}
+
+fn listed(
+    metadata: &Metadata,
+    version: i16,
+    request: &ListConfigResourcesRequest,
+) -> ListConfigResourcesResponse {
+    let response = ListConfigResourcesResponse::default();
+    if version < KINDS_SINCE {
+        return response;
+    }
+    let asked: BTreeSet<i8> = request.resource_types.iter().copied().collect();
+    let known = |kind: &i8| *kind == TOPIC || *kind == BROKER || EMPTY.contains(kind);
+    if !asked.iter().all(known) {
+        return response.with_error_code(ResponseError::UnsupportedVersion.code());
+    }
+    let wants = |kind: i8| asked.is_empty() || asked.contains(&kind);
+    let mut resources = Vec::new();
+    let resource = |kind: i8, name: String| {
+        ConfigResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(StrBytes::from_string(name))
+    };
+    if wants(TOPIC) {
+        resources.extend(metadata.topics().map(|topic| resource(TOPIC, topic.name.to_string())));
+    }
+    if wants(BROKER) {
+        let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+        resources.extend(here.map(|(id, _)| resource(BROKER, id.0.to_string())));
+    }
+    response.with_config_resources(resources)
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_testing::cluster::TestCluster;
+    use walrus_wire::response;
+
+    use super::*;
+
+    #[test]
+    fn topics_and_nodes_have_configs_and_other_kinds_have_none() {
+        let TestCluster { metadata, .. } = TestCluster::with_topics(&[("a", 1), ("b", 1)]);
+        let all = &[(2, "a"), (2, "b"), (4, "1")][..];
+        for (version, kinds, code, expected) in [
+            (0, &[][..], 0, &[][..]),
+            (1, &[], 0, all),
+            (1, &[2], 0, &all[..2]),
+            (1, &[4, 4, 2], 0, all),
+            (1, &[8, 16, 32], 0, &[]),
+            (1, &[2, 3], 35, &[]),
+            (1, &[-1], 35, &[]),
+        ] {
+            let request = ListConfigResourcesRequest::default().with_resource_types(kinds.to_vec());
+            let response = listed(&metadata, version, &request);
+            response::encode(1, version, &response).unwrap();
+            let told: Vec<_> = response
+                .config_resources
+                .iter()
+                .map(|one| (one.resource_type, &*one.resource_name))
+                .collect();
+            assert_eq!((response.error_code, told.as_slice()), (code, expected), "{kinds:?}");
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Authentication, users and ACLs.
+
+pub(super) mod acls;
+pub(crate) mod sasl;
+pub(super) mod users;
