@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use walrus_background::controller::broker_cluster::RollHandler;
 use walrus_broker::{
     Broker, Parts,
     clock::{Clock, Timekeeper},
-    controller::ControllerState,
+    controller::{ControllerState, broker_cluster::RollHandler},
     counters::Metrics,
     lease::Lease,
     partition::{

@@ -14,14 +14,14 @@ use walrus_metadata::{
     features::CONFIG,
 };
 use walrus_operator::{
-    Operator,
+    Operator, node_stats,
     operations::refusal::{not_proposed, unexpected},
 };
 use walrus_raft::MetadataNode;
 use walrus_storage::store::DirectWrites;
 use walrus_types::{NodeId, StorageId};
 
-use crate::{data_dir::DataDir, node_stats};
+use crate::data_dir::DataDir;
 
 /// Sets the feature level of a new cluster to the one that its first node saved in the data
 /// directory. If that node was killed before, it does this at its next start, unless the cluster
@@ -73,7 +73,7 @@ async fn raise(raft: &MetadataNode, level: FeatureLevel) -> Result<(), ApiError>
 
 /// The feature levels of the cluster and of all nodes that respond.
 pub async fn look(operator: &Arc<Operator>) -> ClusterFeatures {
-    node_stats::gather(operator).await;
+    node_stats::others::gather(operator).await;
     let metadata = operator.metadata();
     let me = operator.identity.node;
     let known = |id: NodeId, node: &Node| {
@@ -174,9 +174,9 @@ pub async fn finish(
 #[cfg(test)]
 mod tests {
     use walrus_metadata::{NodeChange, SetNodeState};
+    use walrus_testing::metadata as fake;
 
     use super::*;
-    use walrus_testing::metadata as fake;
 
     #[test]
     fn an_upgrade_can_be_finished_when_every_node_that_was_not_removed_knows_the_level() {

@@ -3,7 +3,6 @@
 //! ```text
 //!  server ────── start, serve, stop
 //!  startup ───── finds the cluster, opens metadata and log
-//!  bucket ────── checks of a bucket, restores, forks
 //!  admin ─────── the admin port: health, metrics, /v1
 //!  tools ─────── walrusd storage: selftest, inspect, verify, dump
 //!  ───────────────────────────────────────────────
@@ -16,11 +15,9 @@
 //! Read next: [`server`] for start and stop, [`admin`] for what operators use.
 
 pub mod admin;
-mod ask;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;
-mod bucket;
 pub mod data_dir;
 mod exposure;
 pub mod features;
@@ -29,9 +26,7 @@ mod health;
 mod key_set;
 pub mod listeners;
 pub mod logging;
-pub mod node_stats;
 pub mod notify;
-pub mod operations;
 pub mod registration;
 pub mod reload;
 mod requests;
@@ -40,6 +35,5 @@ pub mod server;
 pub mod shutdown;
 pub mod startup;
 pub mod tools;
-pub mod transactions;
 
 pub use server::run;

@@ -5,17 +5,19 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use walrus_admin::{ApiError, Code};
-use walrus_background::compaction;
 use walrus_broker::{
+    compaction,
     peer::PeerIdentity,
     peer_node::RpcHandler,
     rpc::{self, Answer, NodeRequest},
 };
 use walrus_frontend::{ServesOperators, text::forwarded};
-use walrus_operator::{Operator, lag, operations::removal};
+use walrus_operator::{
+    Operator, bucket, lag, node_stats, operations, operations::removal, transactions,
+};
 use walrus_types::NodeId;
 
-use crate::{bucket, features, node_stats, operations, transactions};
+use crate::features;
 
 /// Weak, because the parts of the node hold it.
 #[derive(Debug)]
@@ -60,8 +62,8 @@ async fn carry_out(
 ) -> (Answer, Bytes) {
     let answer = match request {
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
-        NodeRequest::Vitals => node_stats::answer(&operator, &payload).await,
-        NodeRequest::Operator => operations::answer(&operator, &payload).await,
+        NodeRequest::Vitals => node_stats::others::answer(&operator, &payload).await,
+        NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
         NodeRequest::Transaction => return operator.answer_transaction(payload).await,

@@ -20,21 +20,20 @@ use walrus_frontend::{
     net::{listener, local_endpoint::ListenerId},
 };
 use walrus_metadata::NodeState;
-use walrus_operator::{Operator, metrics_source::MetricsSource};
+use walrus_operator::{Operator, bucket::inherited, metrics_source::MetricsSource, transactions};
 
 use crate::{
     admin::{AdminServer, Health},
     assembly::Scheduled,
-    banner::{self, Started},
+    banner,
+    banner::Started,
     bootstrap::REMOVED_NEXT,
-    bucket::inherited,
     data_dir::DataDir,
     features,
     listeners::ClientListeners,
     server::Ended,
     shutdown::Signals,
     startup::{Peers, close_store},
-    transactions,
 };
 
 /// The interval of the checks whether the log or the metadata has failed.
@@ -63,7 +62,7 @@ impl Running {
         let clients = clients.open()?;
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
-        walrus_background::start(&operator.broker, &tasks);
+        walrus_broker::start(&operator.broker, &tasks);
         operator.frontend.start_tasks(&tasks);
         walrus_operator::background::start(&operator);
         tasks.spawn("hanging transactions", transactions::run(Arc::clone(&operator)));

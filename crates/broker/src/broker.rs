@@ -25,7 +25,7 @@ use walrus_types::{
 };
 
 use crate::{
-    archive::Archive,
+    bucket::ClusterBucket,
     clock::{Clock, Timekeeper},
     compaction_stats::Compactions,
     controller::ControllerState,
@@ -110,7 +110,7 @@ pub struct Broker {
     /// What the scrubber has found.
     pub scrubs: Scrubs,
     /// The cluster's bucket.
-    pub archive: Arc<Archive>,
+    pub bucket: Arc<ClusterBucket>,
     /// Events of this broker that are not derived from the metadata.
     pub node_events: NodeEvents,
     /// Replicas of partitions that other brokers lead.
@@ -171,10 +171,10 @@ impl Broker {
     pub fn new(parts: Parts) -> Arc<Self> {
         let Parts { config, identity, clock, store, backend, raft, metrics, .. } = parts;
         let Parts { time, replicas, lease, controller, links, streams, leader_context, .. } = parts;
-        let archive = Archive::new(&config, raft.watch());
-        replicas.set_archive(Arc::clone(&archive));
+        let bucket = ClusterBucket::new(&config, raft.watch());
+        replicas.set_bucket(Arc::clone(&bucket));
         Arc::new(Self {
-            archive,
+            bucket,
             topic_defaults: TopicConfig::defaults(&config),
             config,
             identity,
@@ -244,7 +244,7 @@ impl Broker {
 
     /// Deletes the log of a coordinator before `from` as soon as the bucket has it up to `to`.
     pub fn prune_after_upload(&self, id: TopicPartition, from: Offset, to: Offset) {
-        self.archive.rewritten.lock().entry(id).or_insert((from, to));
+        self.bucket.rewritten.lock().entry(id).or_insert((from, to));
     }
 
     /// The partitions that were loaded since the start.

@@ -4,22 +4,28 @@
 //! ```text
 //!  partition    the leader: appends, rolls, reads        walrus-replication decides
 //!  replica      the follower: batches, fences, copies    walrus-replication decides
-//!  controller   heartbeats that arrive, and their results
+//!  controller   heartbeats, seals, balance, retention    walrus-controller decides
+//!  compaction   replaces segments by smaller ones        walrus-compaction decides
+//!  backup       writes to the bucket                     walrus-backup decides
+//!  bucket       opens the bucket and reads from it
+//!  scrub        checks sealed segments
 //!  peer         the peer port and the connections to it
-//!  archive      reads from the bucket
 //! ```
 //!
-//! This crate does not know clients or operators, nor the work in `walrus-background`. Start reading
-//! at [`Broker`], which names the parts.
+//! This crate does not know clients or operators. Start reading at [`Broker`], which names the
+//! parts, and at [`start`] for what runs by itself.
 
-pub mod archive;
+pub mod backup;
 mod broker;
+pub mod bucket;
 pub mod clock;
+pub mod compaction;
 pub mod compaction_stats;
 pub mod controller;
 pub mod counters;
 pub mod disk;
 pub mod frames;
+pub mod gc;
 pub mod lease;
 pub mod node_events;
 pub mod nodes;
@@ -30,7 +36,9 @@ pub mod process;
 pub mod replica;
 pub mod retention_stats;
 pub mod rpc;
+mod scrub;
 mod scrub_stats;
+mod start;
 pub mod tasks;
 mod waiting_events;
 mod watchers;
@@ -39,3 +47,4 @@ pub use broker::{
     Broker, GROUPS_TOPIC, HeldCursors, INTERNAL_TOPICS, Identity, Parts, ServesClients,
     TRANSACTIONS_TOPIC, TopicView,
 };
+pub use start::start;

@@ -5,11 +5,13 @@ use std::{fmt, iter, str::FromStr};
 use tracing_subscriber::filter::{ParseError, Targets};
 
 /// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
-const PARTS: [&str; 5] =
-    ["walrus_config", "walrus_broker", "walrus_background", "walrus_frontend", "walrus_operator"];
+const PARTS: [&str; 4] = ["walrus_config", "walrus_broker", "walrus_frontend", "walrus_operator"];
 
 /// Targets of released versions, and where their lines are written.
 const ALIASES: &[(&str, &str)] = &[
+    ("walrus_background", "walrus_broker"),
+    ("walrus_broker::archive", "walrus_broker::bucket"),
+    ("walrusd::archive", "walrus_broker::bucket"),
     ("walrus_kafka_admin", "walrus_frontend::api"),
     ("walrus_kafka_admin::api", "walrus_frontend::api"),
 ];

@@ -7,17 +7,18 @@
 //!  node_stats ──── traffic, disks and clients of each node
 //!  events ──────── what has changed
 //!  operations ──── plans, drains and rollovers
-//!  held ────────── partitions that open transactions hold back
+//!  transactions ── lists and aborts them, and finds those that hang
+//!  bucket ──────── checks of a bucket, restores, forks
 //!  metrics ─────── the page for Prometheus
 //! ```
 //!
 //! Read next: [`Operator`].
 
+pub mod ask;
 pub mod background;
-pub mod bucket_tasks;
+pub mod bucket;
 pub mod certificates;
 pub mod events;
-pub mod held;
 pub mod lag;
 pub mod metrics;
 pub mod metrics_source;
@@ -25,6 +26,7 @@ pub mod node_stats;
 pub mod operations;
 mod operator;
 mod state;
+pub mod transactions;
 pub mod unavailable;
 pub mod views;
 

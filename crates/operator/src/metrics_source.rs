@@ -8,9 +8,9 @@ use walrus_raft::MetadataNode;
 use walrus_types::TopicPartition;
 
 use crate::{
-    held,
     metrics::{ClusterFacts, Facts, NodeFacts, PartitionFacts, RaftFacts},
     operator::Operator,
+    transactions::held,
 };
 
 /// Reads the state of the node. Weak, because the admin port stops after the broker.
@@ -63,7 +63,7 @@ fn read(operator: &Operator) -> NodeFacts {
         read_ahead_bytes: Some(stats.read_ahead_bytes),
         scrub: Some(operator.scrubs.view()),
         failing_partitions: Some(operator.failing_partitions().len() as u64),
-        bucket: operator.archive.view(),
+        bucket: operator.bucket.view(),
         throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
     }
 }

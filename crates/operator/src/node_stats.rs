@@ -1,6 +1,7 @@
 //! The stats of this node, and a cache for those of the others.
 
 mod cache;
+pub mod others;
 
 use std::sync::LazyLock;
 
@@ -8,8 +9,7 @@ use walrus_admin::snapshot::{
     BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView, WalView,
     WritesView,
 };
-use walrus_background::gc;
-use walrus_broker::{disk, process::ProcessFacts};
+use walrus_broker::{disk, gc, process::ProcessFacts};
 use walrus_storage::{
     store::{PrunedHeld, StoreStats},
     wal::WalStats,
@@ -17,7 +17,7 @@ use walrus_storage::{
 use walrus_types::UptimeMs;
 
 pub use self::cache::{Cached, StatsCache};
-use crate::{held, operator::Operator};
+use crate::{operator::Operator, transactions::held};
 
 /// The stats of this node. Queries the file system: do not call it on a thread that serves clients.
 pub fn of_self(operator: &Operator) -> NodeStats {
@@ -66,7 +66,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         busiest: Some(busiest(operator, now)),
         security: Some(security(operator)),
         transactions: Some(held::view(operator)),
-        bucket: operator.archive.view(),
+        bucket: operator.bucket.view(),
     }
 }
 

@@ -6,8 +6,8 @@ use walrus_broker::tasks::Tasks;
 use walrus_frontend::Frontend;
 
 use crate::{
-    bucket_tasks::BucketTasks, certificates::Certificates, events, held::Held, lag::Lags,
-    node_stats::StatsCache, operations::Operations,
+    bucket::tasks::BucketTasks, certificates::Certificates, events, lag::Lags,
+    node_stats::StatsCache, operations::Operations, transactions::held::Held,
 };
 
 /// A node that serves clients and operators.

@@ -15,8 +15,8 @@ use super::{
     read::{self, FetchFailure, ReadSource},
 };
 use crate::{
-    archive::ArchiveError,
     broker::Broker,
+    bucket::BucketFailure,
     peer::PeerError,
     replica::{
         Linked, Sources as _,
@@ -100,9 +100,9 @@ pub async fn read_until(
         Err(failure) => failure,
     };
     let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
-    let (archive, offsets) = (&broker.archive, from..place.end);
-    let bucket = archive.bucket().map_err(from_bucket)?;
-    let read = archive.reader.read((&bucket, object), offsets, bytes_max, until);
+    let (bucket, offsets) = (&broker.bucket, from..place.end);
+    let store = bucket.store().map_err(from_bucket)?;
+    let read = bucket.reader.read((&store, object), offsets, bytes_max, until);
     read.await.map_err(from_bucket)
 }
 
@@ -115,17 +115,17 @@ pub async fn search_start(
     place: &ReadSource,
     at: TimestampMs,
 ) -> Result<Offset, FetchFailure> {
-    let (id, archive) = (place.segment.id(), &broker.archive);
+    let (id, bucket) = (place.segment.id(), &broker.bucket);
     let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
     let Some(object) = object else { return Ok(id.base) };
-    let bucket = archive.bucket().map_err(from_bucket)?;
-    archive.reader.before_time((&bucket, object), at).await.map_err(from_bucket)
+    let store = bucket.store().map_err(from_bucket)?;
+    bucket.reader.before_time((&store, object), at).await.map_err(from_bucket)
 }
 
 /// Never an error after which a client would skip records.
-fn from_bucket(why: ArchiveError) -> FetchFailure {
+fn from_bucket(why: BucketFailure) -> FetchFailure {
     let text = format!("a segment cannot be read from the bucket: {why}").into();
-    if matches!(why, ArchiveError::Damaged { .. }) {
+    if matches!(why, BucketFailure::Damaged { .. }) {
         tracing::error!(%why, "corrupt data in the bucket; it is not served to consumers");
         return FetchFailure::Damaged(text);
     }

@@ -56,7 +56,7 @@ use walrus_storage::{segment::Segment, store::Store};
 use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
 use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
-use crate::{archive::Archive, counters::Metrics, peer::PeerError};
+use crate::{bucket::ClusterBucket, counters::Metrics, peer::PeerError};
 
 /// How long a request waits for the metadata that it needs.
 const METADATA_PATIENCE: Duration = Duration::from_secs(5);
@@ -101,7 +101,7 @@ pub struct Replicas {
     /// Segments that are in use, until they are sealed and complete.
     slots: RwLock<BTreeMap<SegmentId, Arc<Slot>>>,
     own: OnceLock<Arc<dyn OwnLeadership>>,
-    archive: OnceLock<Arc<Archive>>,
+    bucket: OnceLock<Arc<ClusterBucket>>,
     /// Producer state for partitions that this broker will lead, as of the base of their open
     /// segments.
     next_tables: Mutex<BTreeMap<TopicPartition, ProducerTable>>,
@@ -131,7 +131,7 @@ impl Replicas {
             fencing: AsyncMutex::default(),
             slots: RwLock::default(),
             own: OnceLock::new(),
-            archive: OnceLock::new(),
+            bucket: OnceLock::new(),
             next_tables: Mutex::default(),
             repairs: RepairCopies::default(),
             jobs: Jobs::start(),
@@ -146,8 +146,8 @@ impl Replicas {
     }
 
     /// Sets where segments without a usable replica are read. Only the first call counts.
-    pub(crate) fn set_archive(&self, archive: Arc<Archive>) {
-        let _there = self.archive.set(archive);
+    pub(crate) fn set_bucket(&self, bucket: Arc<ClusterBucket>) {
+        let _there = self.bucket.set(bucket);
     }
 
     /// Aborts all tasks; the next start finds unfinished work again.

@@ -185,12 +185,12 @@ impl Replicas {
         segment: SegmentId,
         Range { start: from, end: to }: Range<Offset>,
     ) -> Result<Bytes, PeerError> {
-        let source = match (source, self.archive.get()) {
+        let source = match (source, self.bucket.get()) {
             (Source::Replica(replica), _) => replica,
             (Source::Bucket(_), None) => return Err(lacks(from)),
-            (Source::Bucket(object), Some(archive)) => {
-                let bucket = archive.bucket().map_err(PeerError::failed)?;
-                let read = archive.reader.read((&bucket, object), from..to, CHUNK_BYTES_MAX, None);
+            (Source::Bucket(object), Some(bucket)) => {
+                let store = bucket.store().map_err(PeerError::failed)?;
+                let read = bucket.reader.read((&store, object), from..to, CHUNK_BYTES_MAX, None);
                 let chunk = read.await.map_err(PeerError::failed)?;
                 return chunk.map(|chunk| chunk.bytes.concat().into()).ok_or_else(|| lacks(from));
             }

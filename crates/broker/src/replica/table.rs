@@ -21,7 +21,7 @@ use super::{
     messages::{ProducersRequest, Wanted},
     segment::Replica,
 };
-use crate::{archive, peer::PeerError};
+use crate::{bucket, peer::PeerError};
 
 /// Batch headers between two cleanups of the producer state.
 const FEED_STRIDE: u32 = 1_000;
@@ -85,7 +85,7 @@ impl Replicas {
         base: Offset,
     ) -> Result<Option<ProducerTable>, PeerError> {
         let metadata = self.state();
-        let (Some(archive), Some(chain)) = (self.archive.get(), metadata.partition(id)) else {
+        let (Some(bucket), Some(chain)) = (self.bucket.get(), metadata.partition(id)) else {
             return Ok(None);
         };
         let stored = chain.sealed().iter().filter(|(_, one)| one.folder > 0 && one.end <= base);
@@ -93,7 +93,7 @@ impl Replicas {
         else {
             return Ok(None);
         };
-        let footer = async { archive::footer(&archive.bucket()?, object).await }.await;
+        let footer = async { bucket::footer(&bucket.store()?, object).await }.await;
         let state = footer.map_err(|why| PeerError::NotReady(why.to_string()))?.state;
         let mut table = ProducerTable::decode(&state).map_err(PeerError::failed)?;
         if chain.inherited().iter().any(|one| one.end == object.end) {

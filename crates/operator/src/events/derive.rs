@@ -10,7 +10,7 @@ use walrus_admin::{
     node::NodeState,
     operation::{self, OperationState},
 };
-use walrus_background::controller::monitor;
+use walrus_broker::controller::monitor;
 use walrus_controller::retention::{self, Keep, Why};
 use walrus_metadata::{
     Difference, Leader, Metadata, Node, Open, Operation, Outcome, Partition, Topic,

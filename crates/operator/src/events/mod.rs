@@ -15,7 +15,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::{task::spawn_blocking, time::sleep};
 use walrus_admin::event::{Event, Seen, derive::elected};
-use walrus_background::controller::monitor;
+use walrus_broker::controller::monitor;
 use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 

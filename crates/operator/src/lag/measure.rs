@@ -8,8 +8,7 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::join_all};
-use walrus_background::controller::monitor;
-use walrus_broker::{TopicView, partition::read::segment_id};
+use walrus_broker::{TopicView, controller::monitor, partition::read::segment_id};
 use walrus_controller::{
     consumer_lag::{self, ConsumerLag, Growth, Known, NextBatch, Outlook, Partition, Rate, Reader},
     retention,

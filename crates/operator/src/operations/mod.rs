@@ -22,6 +22,7 @@ pub mod plans;
 pub mod progress;
 pub mod refusal;
 pub mod removal;
+pub mod requests;
 pub mod rolling;
 mod state;
 

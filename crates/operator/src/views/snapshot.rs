@@ -11,7 +11,7 @@ use walrus_admin::{
         Snapshot, TopicEntry,
     },
 };
-use walrus_background::controller::monitor;
+use walrus_broker::controller::monitor;
 use walrus_controller::retention;
 use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use peak_alloc::PeakAlloc;
 use walrus_wire::{
-    Body, Request,
     frame::{FrameLimits, measure},
     guard::{ALLOCATION_FLOOR, AMPLIFICATION_MAX},
     text,

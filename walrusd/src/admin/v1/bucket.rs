@@ -9,14 +9,13 @@ use walrus_admin::{
     ApiError, Code,
     bucket::{BucketStatus, BucketTask, TaskRequest},
 };
-use walrus_operator::operations::refusal::broken_off;
+use walrus_operator::{bucket, node_stats, operations::refusal::broken_off};
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{bucket, node_stats};
 
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<BucketStatus> {
     parameters(&uri, &[])?;
-    node_stats::gather(&operator).await;
+    node_stats::others::gather(&operator).await;
     let status = spawn_blocking(move || bucket::status::of(&operator));
     Ok(Reply(status.await.map_err(|why| broken_off(&why))?))
 }

@@ -10,11 +10,12 @@ use walrus_admin::{
     group::Missing,
 };
 use walrus_metadata::NodeState;
-use walrus_operator::{Operator, unavailable::Unavailable};
+use walrus_operator::{
+    Operator, node_stats, node_stats::others::ClientPage, unavailable::Unavailable,
+};
 use walrus_types::NodeId;
 
 use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
-use crate::node_stats::{self, ClientPage};
 
 /// The last connection of the previous page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,7 +42,7 @@ pub(super) async fn page(
     let requests = nodes.into_iter().map(|node| {
         let after = after.filter(|after| after.node == node).map(|after| after.connection);
         let operator = Arc::clone(operator);
-        async move { (node, node_stats::clients_of(&operator, node, after, limit).await) }
+        async move { (node, node_stats::others::clients_of(&operator, node, after, limit).await) }
     });
     let (items, next, missing) = joined(join_all(requests).await, limit);
     Ok(ClientList { answered_by: operator.identity.node, items, next, missing })

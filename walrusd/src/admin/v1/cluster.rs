@@ -13,16 +13,14 @@ use walrus_admin::{
     features::{ClusterFeatures, FinishRequest},
     health::{ClusterHealth, NodeCheck, judge},
 };
-use walrus_background::gc;
+use walrus_broker::gc;
 use walrus_config::HostPort;
 use walrus_metadata::FeatureLevel;
 use walrus_operator::{
-    Operator, held,
+    Operator,
     operations::{census_of, refusal::broken_off},
-    views::{
-        nodes::{self, admin_address},
-        raft,
-    },
+    transactions::held,
+    views::{nodes, nodes::admin_address, raft},
 };
 
 use super::answer::{Answer, Live, Reply, Sent, live, parameters};
@@ -58,7 +56,7 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         failing: operator.map(|operator| operator.failing_partitions()).unwrap_or_default(),
         compaction_problem: operator.and_then(|operator| operator.compactions.problem()),
         erasure_problem: operator.and_then(|operator| operator.store.wal_erasure().problem),
-        bucket_problem: operator.and_then(|operator| operator.archive.problem()),
+        bucket_problem: operator.and_then(|operator| operator.bucket.problem()),
         key_set_problem: operator.and_then(|operator| operator.provider.problem()),
         awaits_restore: operator
             .is_some_and(|operator| operator.awaits_restore(&operator.metadata())),

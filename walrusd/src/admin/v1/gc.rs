@@ -8,18 +8,16 @@ use walrus_admin::{
     gc::{GcStatus, NodeGc, ResumeRequest, Resumed},
     snapshot::NodeStats,
 };
-use walrus_background::gc;
-use walrus_broker::node_events;
+use walrus_broker::{gc, node_events};
 use walrus_metadata::NodeState;
-use walrus_operator::{Operator, node_stats::of_self, operations::refusal::broken_off};
+use walrus_operator::{Operator, node_stats, node_stats::of_self, operations::refusal::broken_off};
 use walrus_types::NodeId;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::node_stats;
 
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
-    node_stats::gather(&operator).await;
+    node_stats::others::gather(&operator).await;
     // Reads the free space of this node's disk, which may block.
     let look = spawn_blocking(move || {
         let metadata = operator.metadata();

@@ -14,16 +14,16 @@ use walrus_admin::{
 };
 use walrus_metadata::security::Role;
 use walrus_operator::{
-    Operator,
-    operations::{Look, documents},
+    Operator, operations,
+    operations::{
+        Look, documents,
+        requests::{Question, ask},
+    },
 };
 use walrus_types::{OperationId, PlanId};
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
-use crate::{
-    admin::caller::Who,
-    operations::{self, Question, ask},
-};
+use crate::admin::caller::Who;
 /// A path parameter.
 type Named = Result<Path<String>, PathRejection>;
 
@@ -42,10 +42,10 @@ pub(super) async fn planned(Live(operator): Live, named: Named, uri: Uri) -> Ans
     Ok(Reply(plan_of(ask(&operator, Question::Planned(id)).await?)?))
 }
 
-fn plan_of(answer: operations::Answer) -> Result<Plan, ApiError> {
+fn plan_of(answer: operations::requests::Answer) -> Result<Plan, ApiError> {
     match answer {
-        operations::Answer::Plan(plan) => Ok(*plan),
-        operations::Answer::Begun(_) => Err(other()),
+        operations::requests::Answer::Plan(plan) => Ok(*plan),
+        operations::requests::Answer::Begun(_) => Err(other()),
     }
 }
 
@@ -66,7 +66,7 @@ pub(super) async fn run(
     }
     let request = RunRequest { actor: who.actor(request.actor), ..request };
     match ask(&operator, Question::Run(id, request)).await? {
-        operations::Answer::Begun(operation) => {
+        operations::requests::Answer::Begun(operation) => {
             // This node may not have applied the entry that starts the operation yet.
             let mut views = operator.raft.watch();
             let has_it = views.wait_for(|view| view.applied() >= operation.0).await;
@@ -75,7 +75,7 @@ pub(super) async fn run(
             })?;
             Ok(Reply(look(&operator, operation).await?))
         }
-        operations::Answer::Plan(_) => Err(other().into()),
+        operations::requests::Answer::Plan(_) => Err(other().into()),
     }
 }
 
@@ -118,6 +118,6 @@ pub(super) async fn cancel(
     Sent(request): Sent<CancelRequest>,
 ) -> Answer<Operation> {
     let id = id(named)?;
-    operations::cancel(&operator, id, who.actor(request.actor)).await?;
+    operations::requests::cancel(&operator, id, who.actor(request.actor)).await?;
     Ok(Reply(look(&operator, id).await?))
 }

@@ -12,11 +12,10 @@ use walrus_admin::{
     partition::{self, Chain, Loss, PAGE_MAX, PartitionList},
 };
 use walrus_metadata::{Metadata, Partition, Segment, Topic};
-use walrus_operator::operations::refusal::broken_off;
+use walrus_operator::{node_stats, operations::refusal::broken_off};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TimestampMs, TopicPartition};
 
 use super::answer::{Answer, Live, Reply, node_id, parameter, parameters};
-use crate::node_stats;
 
 /// The filters of the request.
 #[derive(Debug, Default)]
@@ -142,7 +141,7 @@ pub(super) async fn chain(
     let chain = partition_of(topic, index)?;
     let id = TopicPartition { topic: topic.id, partition: index };
     let end = match before {
-        None => node_stats::open_at(&operator, chain.open().leader.node, id).await,
+        None => node_stats::others::open_at(&operator, chain.open().leader.node, id).await,
         Some(_) => None,
     };
     // The newest segments come first, because a partition may have very many.
@@ -170,7 +169,7 @@ pub(super) async fn chain(
 
 /// A segment for the response. `open` is what the leader reports; it is ignored if the partition
 /// was rolled since.
-fn link(segment: Segment<'_>, open: Option<node_stats::Open>) -> partition::Segment {
+fn link(segment: Segment<'_>, open: Option<node_stats::others::Open>) -> partition::Segment {
     let key = segment.key();
     let (bytes, max_timestamp, digest) = match segment {
         Segment::Sealed(_, sealed) => (

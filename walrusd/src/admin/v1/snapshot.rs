@@ -4,13 +4,13 @@ use axum::{http::Uri, response::Response};
 use tokio::task::spawn_blocking;
 use walrus_admin::snapshot::NodeStats;
 use walrus_operator::{
+    node_stats,
     node_stats::of_self,
     operations::refusal::broken_off,
     views::snapshot::{self, Look},
 };
 
 use super::answer::{Answer, Live, Refused, Reply, json, parameter, parameters};
-use crate::node_stats;
 
 pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> {
     parameters(&uri, &[])?;
@@ -21,7 +21,7 @@ pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> 
 pub(super) async fn snapshot(Live(operator): Live, uri: Uri) -> Result<Response, Refused> {
     let given = parameters(&uri, &["since"])?;
     let known: Option<u64> = parameter(&given, "since")?;
-    node_stats::gather(&operator).await;
+    node_stats::others::gather(&operator).await;
     let look = spawn_blocking(move || {
         let look = Look::take(&operator, operator.metadata());
         let known = known.and_then(|version| look.known(&operator, version));

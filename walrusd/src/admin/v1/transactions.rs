@@ -11,13 +11,13 @@ use walrus_admin::{
         TransactionList, TransactionStatus,
     },
 };
+use walrus_operator::transactions;
 use walrus_types::TopicPartition;
 
 use super::{
     answer::{Answer, Live, Reply, Sent, parameter, parameters},
     partitions::{index_of, partition_of, topic_of},
 };
-use crate::transactions;
 
 fn named<T>(path: Result<Path<T>, PathRejection>) -> Result<T, ApiError> {
     path.map(|Path(name)| name).map_err(|why| ApiError::new(Code::BadRequest, why.body_text()))

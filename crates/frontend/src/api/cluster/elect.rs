@@ -15,8 +15,10 @@ use std::{
 
 use tokio::time::{Instant, timeout_at};
 use tracing::debug;
-use walrus_background::controller::broker_cluster;
-use walrus_broker::controller::messages::{Order, Orders};
+use walrus_broker::controller::{
+    broker_cluster,
+    messages::{Order, Orders},
+};
 use walrus_metadata::{Metadata, Partition, Placement, Reason};
 use walrus_types::{Epoch, NodeId, PartitionIndex, TopicPartition};
 use walrus_wire::kafka_protocol::{

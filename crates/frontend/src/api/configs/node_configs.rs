@@ -4,7 +4,7 @@
 //! that are settings of the node are rejected, with the name of that setting. The broker's defaults
 //! of topic configs follow the table of topic configs.
 
-use walrus_background::compaction;
+use walrus_broker::compaction;
 use walrus_config::{
     Config, KafkaKind,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},

@@ -97,7 +97,7 @@ pub async fn begin(
         version: head.version,
         patient_until: Instant::now() + timeout.min(CROWDED_WAIT_MAX),
     };
-    while planted::is("produce-waits-for-bucket") && frontend.archive.problem().is_some() {
+    while planted::is("produce-waits-for-bucket") && frontend.bucket.problem().is_some() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let mut answers = Vec::with_capacity(request.topic_data.len());

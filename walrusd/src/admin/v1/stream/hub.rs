@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use walrus_admin::{ApiError, event::EVENTS_PAGE_MAX};
 use walrus_operator::{
-    Operator,
+    Operator, node_stats,
     views::snapshot::{self, Known, Look},
 };
 use walrus_types::UptimeMs;
@@ -22,7 +22,6 @@ use super::{
     lists::Lists,
     subscription::Only,
 };
-use crate::node_stats;
 
 /// Open streams, at most.
 pub(super) const WATCHERS_MAX: usize = 64;
@@ -105,7 +104,7 @@ impl Hub {
         {
             return Ok(Arc::clone(look));
         }
-        node_stats::gather(operator).await;
+        node_stats::others::gather(operator).await;
         // The view must not be newer than the events that were derived.
         let derived = operator.events.watch().borrow().clone();
         let metadata = derived.unwrap_or_else(|| operator.metadata());

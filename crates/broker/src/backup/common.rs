@@ -1,0 +1,91 @@
+//! What all that write to the bucket share.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use tokio::{task::spawn_blocking, time::Instant};
+use walrus_bucket::Bucket;
+use walrus_metadata::{BucketChange, Command, Reply};
+use walrus_types::{Offset, SegmentId, TopicPartition, planted};
+
+use crate::{
+    Broker,
+    bucket::{BucketFailure, claims},
+};
+
+/// The longest time for which a broker trusts that its cluster has the highest claim.
+const CLAIM_MS_MAX: u64 = 60_000;
+/// Half of what a command may have.
+const PART_BYTES: usize = 512 << 10;
+
+/// How much of an open segment the tails have.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Sent {
+    pub(super) segment: SegmentId,
+    pub(super) end: Offset,
+    pub(super) bytes: u64,
+}
+
+pub(super) struct Backup<'a> {
+    pub(super) broker: &'a Arc<Broker>,
+    /// For the partitions that this broker leads.
+    pub(super) sent: Mutex<BTreeMap<TopicPartition, Sent>>,
+    claim_seen: Mutex<Option<Instant>>,
+}
+
+impl<'a> Backup<'a> {
+    pub(super) fn new(broker: &'a Arc<Broker>) -> Self {
+        Self { broker, sent: Mutex::default(), claim_seen: Mutex::default() }
+    }
+
+    /// The interval at which the metadata is searched for work.
+    pub(super) fn tick(&self) -> Duration {
+        Duration::from_millis(self.broker.config.segments.check_ms.min(1_000))
+    }
+
+    /// The bucket, if the cluster may still write to it.
+    pub(super) async fn owned(&self) -> Result<Bucket, BucketFailure> {
+        let Broker { bucket, config, identity, .. } = &**self.broker;
+        let trusted = Duration::from_millis(config.bucket.snapshot_ms.min(CLAIM_MS_MAX));
+        let (bucket, now) = (bucket.store()?, Instant::now());
+        if self.claim_seen.lock().is_none_or(|seen| now - seen >= trusted) {
+            if !planted::is("written-without-claim") {
+                claims::check(&bucket, identity.cluster, identity.cluster).await?;
+            }
+            *self.claim_seen.lock() = Some(now);
+        }
+        Ok(bucket)
+    }
+
+    /// Whether the last check of the claim is recent and has succeeded. Sends no request.
+    pub(super) fn was_owned(&self) -> bool {
+        let recent =
+            Duration::from_millis(3 * self.broker.config.bucket.snapshot_ms.min(CLAIM_MS_MAX));
+        self.claim_seen.lock().is_some_and(|seen| seen.elapsed() < recent)
+    }
+}
+
+/// Changes the metadata, with as many commands as the change needs.
+///
+/// # Errors
+/// It was refused, or its outcome is unknown.
+pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), BucketFailure> {
+    for part in change.in_parts(rand::random(), PART_BYTES) {
+        match broker.raft.propose(&Command::Bucket(Box::new(part))).await? {
+            Reply::BucketChanged(result) => result?,
+            other => return Err(BucketFailure::local(format_args!("unexpected reply {other:?}"))),
+        }
+    }
+    Ok(())
+}
+
+/// Runs `work` on a thread that may block.
+///
+/// # Errors
+/// Those of `work`, or the process stops.
+pub async fn blocking<T: Send + 'static, E: std::fmt::Display + Send + 'static>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, BucketFailure> {
+    let ended = spawn_blocking(work).await;
+    ended.map_err(BucketFailure::local)?.map_err(BucketFailure::local)
+}

@@ -1,0 +1,80 @@
+//! Lists and reads what a folder of the bucket has.
+
+use std::collections::BTreeSet;
+
+use tokio::task::spawn_blocking;
+use walrus_backup::{
+    footer::{self, Damage},
+    names::{Area, ObjectName, last_part},
+    tail::Piece,
+};
+use walrus_bucket::{Bucket, Listed, Part};
+use walrus_metadata::{Metadata, SnapshotError};
+use walrus_types::{ClusterId, TopicId};
+
+use crate::bucket::{BucketFailure, read_end};
+
+/// The snapshots of a folder, oldest first.
+///
+/// # Errors
+/// The store has failed.
+pub async fn snapshots(bucket: &Bucket, folder: ClusterId) -> Result<Vec<Listed>, BucketFailure> {
+    let mut all = bucket.list(&Area::Snapshots.of(folder)).await?;
+    all.retain(|one| last_part(&one.name).parse::<u64>().is_ok());
+    Ok(all)
+}
+
+/// Reads one of [`snapshots`].
+///
+/// # Errors
+/// The store has failed, or the snapshot is damaged or of a later version.
+pub async fn snapshot(bucket: &Bucket, name: &str) -> Result<Metadata, BucketFailure> {
+    let bytes = bucket.get(name, Part::Whole).await?;
+    let decoded = spawn_blocking(move || Metadata::decode(&bytes)).await;
+    decoded.map_err(BucketFailure::local)?.map_err(|why| match why {
+        SnapshotError::Crc { .. } => BucketFailure::of(&name)(Damage("its checksum is wrong")),
+        other => BucketFailure::local(format_args!("{name}: {other}")),
+    })
+}
+
+/// The objects of segments in a folder.
+///
+/// # Errors
+/// The store has failed.
+pub async fn objects(
+    bucket: &Bucket,
+    folder: ClusterId,
+) -> Result<impl Iterator<Item = (ObjectName, Listed)> + use<>, BucketFailure> {
+    let all = bucket.list(&Area::Segments.of(folder)).await?;
+    Ok(all.into_iter().filter_map(|one| Some((ObjectName::parse(&one.name)?, one))))
+}
+
+/// The topics that were purged in any of these folders.
+///
+/// # Errors
+/// The store has failed.
+pub async fn purged(
+    bucket: &Bucket,
+    folders: &[ClusterId],
+) -> Result<BTreeSet<TopicId>, BucketFailure> {
+    let mut topics = BTreeSet::new();
+    for folder in folders {
+        let all = bucket.list(&Area::Purged.of(*folder)).await?;
+        topics.extend(all.iter().filter_map(|one| TopicId::parse(last_part(&one.name))));
+    }
+    Ok(topics)
+}
+
+/// The pieces of a tail.
+///
+/// # Errors
+/// The store has failed, or the tail is damaged.
+pub async fn pieces(bucket: &Bucket, tail: &Listed) -> Result<Vec<Piece>, BucketFailure> {
+    let end = read_end(bucket, &tail.name, tail.bytes).await?;
+    let pieces: Vec<Piece> = footer::decode(&end).map_err(BucketFailure::of(&tail.name))?;
+    let fits = |piece: &Piece| piece.position.saturating_add(piece.bytes) <= tail.bytes;
+    let all_fit = pieces.iter().all(fits);
+    all_fit
+        .then_some(pieces)
+        .ok_or_else(|| BucketFailure::of(&tail.name)(Damage("it is too short")))
+}

@@ -1,0 +1,54 @@
+//! Writes to the cluster's bucket. `walrus-backup` decides; no client ever waits for this.
+//!
+//! ```text
+//!  every broker   uploads.rs    sealed segments of which it has a replica
+//!                 tails.rs      the newest records of the partitions that it leads
+//!                 led.rs        for these partitions: rolls by age, local retention, what is at risk
+//!  the controller snapshots.rs  the metadata
+//!                 sweeper.rs    deletes what no restore needs
+//!                 follow.rs     in a read-only cluster, instead of all the others
+//! ```
+
+pub mod common;
+pub mod contents;
+mod follow;
+mod led;
+pub mod placed;
+mod snapshots;
+mod sweeper;
+mod tails;
+mod uploads;
+pub mod writer;
+
+use std::sync::Arc;
+
+use self::common::Backup;
+pub use self::sweeper::purge;
+use crate::Broker;
+
+/// Runs until the broker stops. Does nothing while the cluster has no bucket.
+pub async fn run(broker: Arc<Broker>) {
+    let work = async {
+        if broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await.is_err() {
+            return;
+        }
+        if let Some(read_only) = broker.metadata().bucket().and_then(|bucket| bucket.read_only) {
+            if read_only.follows {
+                follow::run(&broker, read_only.source).await;
+            }
+            return;
+        }
+        let backup = &Backup::new(&broker);
+        tokio::join!(
+            uploads::run(backup),
+            tails::run(backup),
+            led::run(backup),
+            snapshots::run(backup),
+            sweeper::run(backup),
+        );
+    };
+    tokio::select! {
+        () = work => {}
+        () = broker.draining() => {}
+    }
+}

@@ -1,0 +1,66 @@
+//! Claims say which cluster may write and delete in a folder of the bucket: the one with the highest
+//! number. A restore creates the next one, so a cluster that comes back afterwards harms nothing.
+
+use walrus_backup::{
+    footer::Damage,
+    names::{Area, last_part},
+};
+use walrus_bucket::{Bucket, BucketError, Part};
+use walrus_types::{ClusterId, TimestampMs};
+
+use super::BucketFailure;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Claim {
+    pub number: u64,
+    pub owner: ClusterId,
+    pub at: TimestampMs,
+}
+
+fn owner_in(name: &str, bytes: &[u8]) -> Result<ClusterId, BucketFailure> {
+    let owner = str::from_utf8(bytes).ok().and_then(ClusterId::parse);
+    owner.ok_or_else(|| BucketFailure::of(&name)(Damage("it has no cluster id")))
+}
+
+/// The claim that counts.
+///
+/// # Errors
+/// It cannot be read.
+pub async fn highest(bucket: &Bucket, folder: ClusterId) -> Result<Option<Claim>, BucketFailure> {
+    let all = bucket.list(&Area::Claims.of(folder)).await?;
+    let numbered = all.iter().filter_map(|one| Some((last_part(&one.name).parse().ok()?, one)));
+    let Some((number, last)) = numbered.max_by_key(|(number, _)| *number) else { return Ok(None) };
+    let owner = owner_in(&last.name, &bucket.get(&last.name, Part::Whole).await?)?;
+    Ok(Some(Claim { number, owner, at: last.at }))
+}
+
+/// The claim of `me`, if it still counts.
+///
+/// # Errors
+/// Another cluster has a higher one, or it cannot be read.
+pub async fn check(
+    bucket: &Bucket,
+    folder: ClusterId,
+    me: ClusterId,
+) -> Result<Claim, BucketFailure> {
+    match highest(bucket, folder).await? {
+        Some(claim) if claim.owner == me => Ok(claim),
+        Some(claim) => Err(BucketFailure::TakenOver(claim.owner)),
+        None => Err(BucketError::NotFound(Area::Claims.numbered(folder, 1)).into()),
+    }
+}
+
+/// Creates the next claim for `me`, unless it has the highest one. Returns its number.
+///
+/// # Errors
+/// Another cluster was quicker, or the store failed.
+pub async fn take(bucket: &Bucket, folder: ClusterId, me: ClusterId) -> Result<u64, BucketFailure> {
+    let number = match highest(bucket, folder).await? {
+        Some(claim) if claim.owner == me => return Ok(claim.number),
+        Some(claim) => claim.number.saturating_add(1),
+        None => 1,
+    };
+    let name = Area::Claims.numbered(folder, number);
+    let owner = owner_in(&name, &bucket.create(&name, me.to_string().into()).await?)?;
+    if owner == me { Ok(number) } else { Err(BucketFailure::TakenOver(owner)) }
+}

@@ -1,0 +1,40 @@
+//! Why the bucket cannot be used.
+
+use walrus_backup::footer::Damage;
+use walrus_bucket::BucketError;
+use walrus_metadata::BucketRefusal;
+use walrus_raft::ProposeError;
+use walrus_types::ClusterId;
+
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum BucketFailure {
+    #[error("the cluster has no bucket")]
+    NoBucket,
+    #[error(transparent)]
+    Store(#[from] BucketError),
+    #[error("the object {name} is damaged: {damage}")]
+    Damaged { name: String, damage: Damage },
+    #[error(
+        "cluster {0} was restored from the bucket and has taken it over; this cluster writes and \
+         deletes nothing there, and should be switched off"
+    )]
+    TakenOver(ClusterId),
+    /// This node's disk, or another node, did not give what was needed.
+    #[error("{0}")]
+    Local(String),
+    #[error("the metadata cannot be changed: {0}")]
+    Propose(#[from] ProposeError),
+    #[error(transparent)]
+    Refused(#[from] BucketRefusal),
+}
+
+impl BucketFailure {
+    pub fn local(why: impl std::fmt::Display) -> Self {
+        Self::Local(why.to_string())
+    }
+
+    /// For `map_err`.
+    pub fn of(name: &impl std::fmt::Display) -> impl Fn(Damage) -> Self {
+        move |damage| Self::Damaged { name: name.to_string(), damage }
+    }
+}

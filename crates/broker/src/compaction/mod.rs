@@ -1,0 +1,173 @@
+//! Compacts the partitions that this broker leads, one at a time. `walrus-compaction` decides.
+//!
+//! ```text
+//!  Begin ──> read all inputs, mark ──> for each group, oldest first: ──────────────> Finish
+//!                                      read again, send to the replicas, Replace
+//! ```
+//!
+//! A run may stop anywhere: the chain changes only by `Replace`, and a tombstone is removed only
+//! after a finished run has removed the older records of its key.
+
+mod input;
+mod output;
+mod rate;
+mod run;
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::{Instant, sleep};
+use tracing::{debug, info, warn};
+use walrus_compaction::{Plan, Policy};
+use walrus_config::topic::TopicConfig;
+use walrus_metadata::{Command, Compact, CompactStep, Feature, Metadata, Partition as Chain};
+use walrus_types::{Offset, TopicPartition};
+
+pub use self::{output::answer, rate::RATE_CONFIG};
+use crate::{Broker, INTERNAL_TOPICS, TopicView, partition::served::Served};
+
+/// Runs until the broker stops.
+pub async fn run(broker: Arc<Broker>) {
+    let period = Duration::from_millis(broker.config.segments.check_ms);
+    let forever = async {
+        loop {
+            sleep(period).await;
+            look(&broker).await;
+        }
+    };
+    tokio::select! {
+        () = forever => {}
+        () = broker.draining() => {}
+    }
+}
+
+fn policy(config: &TopicConfig) -> Policy {
+    Policy {
+        dirty_ppm: config.dirty_ppm,
+        lag_ms_min: config.compaction_lag_min_ms,
+        lag_ms_max: config.compaction_lag_max_ms,
+        tombstone_ms: config.tombstone_ms,
+    }
+}
+
+/// Compacts every partition that is due.
+async fn look(broker: &Arc<Broker>) {
+    end_failed_runs(broker).await;
+    let due = candidates(broker);
+    broker.compactions.queue(due.iter().map(|(topic, id)| (&topic.topic.name, *id)));
+    for (topic, id) in due {
+        if broker.compactions.pauses(id) {
+            continue;
+        }
+        let (name, partition) = (&topic.topic.name, id.partition);
+        match compact(broker, &topic, id).await {
+            Ok(Some(done)) => {
+                let run::Done { before_bytes, after_bytes, took_ms } = done;
+                info!(topic = %name, %partition, before_bytes, after_bytes, took_ms, "compacted a partition");
+                broker.compactions.done(id, Some(before_bytes.saturating_sub(after_bytes)));
+            }
+            Ok(None) => broker.compactions.done(id, None),
+            Err(why) => {
+                if broker.compactions.failed(id, why.to_string(), why.cause(), Instant::now()) {
+                    warn!(topic = %name, %partition, %why, "cannot compact a partition now; will retry");
+                }
+            }
+        }
+    }
+}
+
+/// Ends the runs of this broker that have stopped, so that their files are deleted and the next
+/// leader may begin one.
+async fn end_failed_runs(broker: &Broker) {
+    let metadata = broker.metadata();
+    let mut ends = Vec::new();
+    for (partition, chain) in
+        metadata.partitions().filter(|(_, chain)| chain.compacted_by() == Some(broker.leader()))
+    {
+        let step = CompactStep::Finish(chain.cleaned().clone());
+        ends.push(Command::Compact(Box::new(Compact {
+            partition,
+            run: chain.compaction_run(),
+            step,
+        })));
+    }
+    for end in ends {
+        if let Err(why) = broker.raft.propose(&end).await {
+            debug!(%why, "cannot end a failed compaction now; will retry");
+        }
+    }
+}
+
+/// The partitions that may be due, by the metadata alone: idle ones are not loaded.
+fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
+    let metadata = broker.metadata();
+    let may_compact = metadata.features().allows(Feature::Compaction) && !metadata.is_read_only();
+    // With a wrong clock tombstones would go too early.
+    let Some(now) = broker.time.retention().filter(|_| may_compact) else {
+        return Vec::new();
+    };
+    let mut due = Vec::new();
+    for topic in metadata.topics().filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name)) {
+        let view = broker.view(topic);
+        for (index, chain) in topic.partitions().iter().filter(|_| view.config.cleanup.compact) {
+            let (id, open) = (TopicPartition { topic: topic.id, partition: *index }, chain.open());
+            // Loading the partition seals a segment that was open before a restart.
+            let is_late = now.0.saturating_sub(open.opened_at.0)
+                > view.config.compaction_lag_max_ms
+                && broker.partitions().loaded(id).is_none();
+            let is_running = is_run_elsewhere(broker, &metadata, chain);
+            if open.leader.node == broker.identity.node
+                && !is_running
+                && (is_late
+                    || Plan::due(chain, policy(&view.config), Offset(i64::MAX), now).is_some())
+            {
+                due.push((view.clone(), id));
+            }
+        }
+    }
+    due
+}
+
+async fn compact(
+    broker: &Arc<Broker>,
+    topic: &TopicView,
+    id: TopicPartition,
+) -> Result<Option<run::Done>, run::RunError> {
+    let partition = broker.leased(topic, id.partition.0).await?;
+    let last_stable = partition.marks().last_stable;
+    // The topic as it is now: this partition may have waited for others.
+    let (metadata, now) = (broker.metadata(), broker.time.retention());
+    let topic = metadata
+        .topic(id.topic)
+        .map(|topic| broker.view(topic))
+        .filter(|topic| topic.config.cleanup.compact);
+    let (Some(topic), Some(chain), Some(now)) = (topic, metadata.partition(id), now) else {
+        return Ok(None);
+    };
+    if is_run_elsewhere(broker, &metadata, chain) {
+        return Ok(None);
+    }
+    let limit = limit(broker, &topic, chain);
+    let Some(plan) = Plan::due(chain, policy(&topic.config), last_stable.min(limit), now) else {
+        let is_held = Plan::due(chain, policy(&topic.config), limit, now).is_some();
+        return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
+    };
+    run::Run::begin(broker, (&topic, Served::Leader(partition)), chain, plan)
+        .await?
+        .carry_out()
+        .await
+        .map(Some)
+}
+
+/// Only records that the bucket has may replace older ones. Otherwise a restore could find neither.
+fn limit(broker: &Broker, topic: &TopicView, chain: &Chain) -> Offset {
+    let mut missing =
+        chain.sealed().iter().filter(|(key, one)| one.folder == 0 && key.revision == 0);
+    let first = broker.is_uploaded(topic).then(|| missing.next()).flatten();
+    first.map_or(Offset(i64::MAX), |(key, _)| key.base)
+}
+
+/// Whether an earlier leader is still compacting the partition. Its run goes on: with a new leader
+/// for every segment, no long run would end otherwise.
+fn is_run_elsewhere(broker: &Broker, metadata: &Metadata, chain: &Chain) -> bool {
+    chain.compacted_by().is_some_and(|by| by != broker.leader() && metadata.may_lead(by))
+}

@@ -1,0 +1,252 @@
+//! Asks leaders to roll segments to other brokers, so that leaders and replicas are spread evenly.
+//!
+//! `walrus-controller` decides. [`Balance`] remembers requests whose effect is not visible yet, so
+//! that none is sent twice. Few rolls per second serve the balance: producers come first.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
+use walrus_metadata::{Metadata, Partition, Reason, Topic};
+use walrus_replication::{ReplicaId, RollReason, UptimeMs};
+use walrus_types::{Epoch, NodeId, TopicPartition};
+
+use crate::{
+    controller::{
+        messages::{Order, Orders},
+        rolls::hotness,
+    },
+    nodes::{TopicTerms, assigned, placement},
+};
+
+/// Rolls requested in one round.
+const MOVES_MAX: usize = 100;
+/// A roll that is not visible after this time has failed.
+const ORDER_MAX_MS: u64 = 10_000;
+/// Interval of the checks while the metadata does not change.
+const IDLE_MS: u64 = 5_000;
+
+/// Requested rolls, and the last check.
+#[derive(Debug, Default)]
+pub struct Balance {
+    ordered: BTreeMap<TopicPartition, Ordered>,
+    /// Metadata index and time of the last check.
+    looked: Option<(u64, UptimeMs)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Ordered {
+    epoch: Epoch,
+    to: NodeId,
+    at: UptimeMs,
+}
+
+impl Balance {
+    /// Whether a check may find something new: the metadata changed, or time has passed.
+    pub fn is_due(&self, metadata: &Metadata, now: UptimeMs) -> bool {
+        let idle = |(applied, at)| applied == metadata.applied() && now.since(at) < IDLE_MS;
+        !self.looked.is_some_and(idle)
+    }
+
+    /// The rolls to request now, by leader. Reads every partition. `unsequenced` are those with
+    /// producers without idempotence.
+    pub fn look(
+        &mut self,
+        metadata: &Metadata,
+        (nodes, unsequenced): (&Nodes, &BTreeSet<TopicPartition>),
+        terms: impl Fn(&Arc<Topic>) -> TopicTerms,
+        now: UptimeMs,
+    ) -> BTreeMap<NodeId, Orders> {
+        self.looked = Some((metadata.applied(), now));
+        self.ordered.retain(|id, ordered| {
+            let chain = metadata.partition(*id);
+            let waits = chain.is_some_and(|chain| chain.open().key.epoch == ordered.epoch);
+            waits && now.since(ordered.at) < ORDER_MAX_MS
+        });
+        let set = |(id, chain): (TopicPartition, &Arc<Partition>)| {
+            (id, chain.open().replicas.to_vec(), assigned(metadata, chain))
+        };
+        let sets: Vec<(TopicPartition, Vec<ReplicaId>, Vec<NodeId>)> =
+            metadata.partitions().map(set).collect();
+        let mut segments = Vec::with_capacity(sets.len());
+        let mut of_topic: Option<(&Arc<Topic>, TopicTerms)> = None;
+        for (id, members, assigned) in &sets {
+            // Partitions are sorted by topic.
+            let topic = match of_topic {
+                Some((topic, terms)) if topic.id == id.topic => Some((topic, terms)),
+                Some(_) | None => metadata.topic(id.topic).map(|topic| (topic, terms(topic))),
+            };
+            of_topic = topic;
+            let Some((topic, terms)) = topic else { continue };
+            let Some(chain) = topic.partition(id.partition) else { continue };
+            let id = (*id, unsequenced.contains(id));
+            segments.push(self.led(id, (members, assigned), (topic, terms), chain));
+        }
+        self.order(rebalance(nodes, &segments, MOVES_MAX), metadata, now)
+    }
+
+    fn led<'a>(
+        &self,
+        (partition, is_unsequenced): (TopicPartition, bool),
+        (members, assigned): (&'a [ReplicaId], &'a [NodeId]),
+        (topic, terms): (&Topic, TopicTerms),
+        chain: &Partition,
+    ) -> LedSegment<'a> {
+        let open = chain.open();
+        LedSegment {
+            partition,
+            epoch: open.key.epoch,
+            replicas: members,
+            write_quorum: usize::from(open.write_quorum),
+            leader: open.leader.node,
+            target: usize::from(topic.replicas_target),
+            min_insync: terms.min_insync,
+            policy: terms.policy,
+            hotness: hotness(topic, chain),
+            moving_to: self.ordered.get(&partition).map(|ordered| ordered.to),
+            assigned,
+            is_unsequenced,
+        }
+    }
+
+    fn order(
+        &mut self,
+        moves: Vec<Move>,
+        metadata: &Metadata,
+        at: UptimeMs,
+    ) -> BTreeMap<NodeId, Orders> {
+        let mut orders: BTreeMap<NodeId, Orders> = BTreeMap::new();
+        for Move { partition, epoch, placed, cause } in moves {
+            let Some(chain) = metadata.partition(partition) else { continue };
+            let leader = chain.open().leader.node;
+            self.ordered.insert(partition, Ordered { epoch, to: placed.leader.node, at });
+            let placement = placement(&placed);
+            let order = Order { partition, epoch, reason: reason(cause), placement };
+            orders.entry(leader).or_default().0.push(order);
+        }
+        orders
+    }
+
+    /// Something other than the metadata changed that matters for leaders.
+    pub const fn look_again(&mut self) {
+        self.looked = None;
+    }
+
+    /// A request did not reach the leader and may be sent again.
+    pub fn lost(&mut self, orders: &Orders) {
+        for order in &orders.0 {
+            self.ordered.remove(&order.partition);
+        }
+        self.looked = None;
+    }
+}
+
+const fn reason(cause: Cause) -> Reason {
+    match cause {
+        Cause::Reshape => Reason::Config,
+        Cause::Widen { .. } => Reason::Widen,
+        Cause::Lease { .. } | Cause::Spread { .. } => Reason::Balance,
+    }
+}
+
+/// Converts the reason of a request; reasons that no request has become `Balance`.
+pub const fn roll_reason(reason: Reason) -> RollReason {
+    match reason {
+        Reason::Config | Reason::Widen | Reason::Narrow => RollReason::Reshape,
+        Reason::Drain => RollReason::Drain,
+        Reason::Operator => RollReason::Operator,
+        Reason::Created
+        | Reason::Entries
+        | Reason::Bytes
+        | Reason::Age
+        | Reason::Restart
+        | Reason::Retention
+        | Reason::Failover
+        | Reason::QuorumLost
+        | Reason::Balance
+        | Reason::Unsafe => RollReason::Balance,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_controller::placement::LeaderPolicy;
+    use walrus_metadata::{Command, Coverage, Reply, Roll, SealedAt};
+    use walrus_types::{Offset, TimestampMs};
+
+    use super::*;
+    use crate::{controller::fake, nodes};
+
+    fn look(balance: &mut Balance, metadata: &Metadata, now: u64) -> BTreeMap<NodeId, Orders> {
+        if !balance.is_due(metadata, UptimeMs(now)) {
+            return BTreeMap::new();
+        }
+        let nodes = nodes::nodes(metadata, &nodes::NodeReports::default(), fake::NOW);
+        let terms = |_: &Arc<Topic>| TopicTerms {
+            min_insync: 1,
+            policy: LeaderPolicy::LeastLoaded,
+            lax: false,
+        };
+        balance.look(
+            metadata,
+            (&nodes, &BTreeSet::from([fake::partition(0)])),
+            terms,
+            UptimeMs(now),
+        )
+    }
+
+    /// Rolls as a leader does on request.
+    fn obey(metadata: &mut Metadata, orders: &Orders) {
+        let roll = |order: &Order| Roll {
+            partition: order.partition,
+            expected: order.epoch,
+            sealed: SealedAt { end: Offset(0), bytes: 0, max_timestamp: TimestampMs::NONE },
+            coverage: Coverage::Quorum,
+            next: order.placement.clone(),
+            reason: order.reason,
+            at: fake::NOW,
+        };
+        let rolls = Command::Roll(orders.0.iter().map(roll).collect());
+        let reply = fake::apply(metadata, &rolls);
+        let Reply::Rolled(each) = reply else { panic!("{reply:?}") };
+        assert!(each.iter().all(Result::is_ok), "{each:?}");
+    }
+
+    #[test]
+    fn leases_are_shared_by_orders_to_who_has_too_many() {
+        let mut metadata = fake::cluster(3, 9);
+        let mut balance = Balance::default();
+        let orders = look(&mut balance, &metadata, 0);
+        assert_eq!(orders.keys().collect::<Vec<_>>(), [&NodeId(1)]);
+        let orders = &orders[&NodeId(1)];
+        assert_eq!(orders.0.len(), 6);
+        let stays = orders.0.iter().all(|order| order.partition != fake::partition(0));
+        assert!(stays, "a partition with producers without idempotence moves last");
+        obey(&mut metadata, orders);
+        let leases: Vec<u32> = (1..=3).map(|node| metadata.leases_of(NodeId(node))).collect();
+        assert_eq!(leases, [3, 3, 3]);
+        assert_eq!(look(&mut balance, &metadata, 1000), BTreeMap::new());
+    }
+
+    #[test]
+    fn nothing_is_ordered_twice_until_it_was_lost_or_is_long_ago() {
+        let metadata = fake::cluster(3, 9);
+        let mut balance = Balance::default();
+        let first = look(&mut balance, &metadata, 0);
+        for now in [1000, 6000] {
+            assert_eq!(look(&mut balance, &metadata, now), BTreeMap::new());
+        }
+        balance.lost(&first[&NodeId(1)]);
+        assert_eq!(look(&mut balance, &metadata, 6001), first);
+        assert_eq!(look(&mut balance, &metadata, 17_000), first);
+    }
+
+    #[test]
+    fn a_reason_of_an_order_is_one_that_leaders_know() {
+        assert_eq!(roll_reason(reason(Cause::Widen { have: 1, next: 3 })), RollReason::Reshape);
+        let (from, to) = (NodeId(1), NodeId(2));
+        assert_eq!(roll_reason(reason(Cause::Lease { from, to })), RollReason::Balance);
+    }
+}

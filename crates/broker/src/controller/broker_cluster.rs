@@ -1,0 +1,323 @@
+//! [`Cluster`] for a running broker.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use tokio::{sync::watch, time::timeout};
+use tracing::{debug, info};
+use walrus_controller::{liveness::Heartbeat, seal::Report};
+use walrus_metadata::{Address, Command, Metadata, Reply, Topic};
+use walrus_raft::{Lane, LeaderAndTerm, MembershipError, ProposeError, RaftId};
+use walrus_replication::{Held, ReplicaId, UptimeMs};
+use walrus_types::{NodeId, SegmentId, StorageId, TimestampMs};
+
+use crate::{
+    Broker,
+    controller::{
+        balance::roll_reason,
+        cluster::{Cluster, Copying, Fencing, MembershipChange},
+        heartbeat, messages,
+        messages::{BeatReply, BeatRequest, Orders},
+        term,
+    },
+    nodes::TopicTerms,
+    peer::{PeerError, PeerIdentity, Subject},
+    peer_node as node,
+    replica::{
+        messages as members,
+        messages::{CopyOrder, CopyReply, FenceReply, FenceRequest, RepairOrder, RepairReply},
+    },
+};
+
+/// Timeout of a heartbeat. The task that sends them gives up earlier.
+const BEAT_MAX: Duration = Duration::from_millis(500);
+/// Timeout for a broker to fence, flush and report.
+const FENCE_MAX: Duration = Duration::from_secs(10);
+/// Timeout for a replica to copy missing records.
+const COPY_MAX: Duration = Duration::from_secs(30);
+/// How long a broker that stops waits for the next controller.
+const HAND_OVER_MAX: Duration = Duration::from_millis(500);
+/// Timeout for one response about the progress of a copy.
+const REPAIR_MAX: Duration = Duration::from_secs(20);
+/// Timeout of a roll request.
+const ORDER_MAX: Duration = Duration::from_secs(5);
+
+/// Sends heartbeats, and is the controller while this broker leads the metadata quorum. When the
+/// broker stops, leadership is transferred at once.
+pub async fn run(broker: Arc<Broker>) {
+    let state = Arc::clone(&broker.controller);
+    let world = Arc::new(BrokerCluster(Arc::clone(&broker)));
+    tokio::select! {
+        () = heartbeat::run(Arc::clone(&world)) => {}
+        () = term::run(world, state) => {}
+        () = broker.draining() => {}
+    }
+    hand_over(&broker).await;
+}
+
+/// Transfers leadership of the metadata quorum to the voter with the least lag.
+async fn hand_over(broker: &Broker) {
+    let (group, me) = (broker.raft.quorum(), RaftId::from(broker.identity.storage));
+    if !group.is_leader() {
+        return;
+    }
+    let members = group.members();
+    let successors = members.iter().filter(|member| member.votes && member.id != me);
+    let Some(successor) = successors.min_by_key(|member| member.lag_entries.unwrap_or(u64::MAX))
+    else {
+        return;
+    };
+    let mut leadership = broker.raft.leadership();
+    if let Err(why) = group.transfer(successor.id).await {
+        debug!(%why, "cannot transfer leadership of the metadata quorum; the quorum elects a leader");
+        return;
+    }
+    let led =
+        timeout(HAND_OVER_MAX, leadership.wait_for(|now| !now.is_self && now.leader.is_some()));
+    if led.await.is_ok() {
+        info!(to = %successor.peer.node, "another node is now the controller");
+    }
+}
+
+struct BrokerCluster(Arc<Broker>);
+
+impl BrokerCluster {
+    fn address_of(&self, node: NodeId) -> Result<(Address, StorageId), PeerError> {
+        let metadata = self.0.metadata();
+        let known = metadata
+            .node(node)
+            .ok_or_else(|| PeerError::Failed(format!("broker {node} is not in the cluster")))?;
+        Ok((known.addresses.peer.clone(), known.storage))
+    }
+
+    async fn ask(
+        &self,
+        node: NodeId,
+        how: (Lane, Subject),
+        body: Bytes,
+        limit: Duration,
+    ) -> Result<Bytes, PeerError> {
+        let (at, storage) = self.address_of(node)?;
+        let asked = self.0.links.ask((&at.host, at.port), Some(storage), how, body, limit).await;
+        Ok(asked?.1)
+    }
+
+    fn identity(&self) -> PeerIdentity {
+        self.0.links.me()
+    }
+}
+
+impl Cluster for BrokerCluster {
+    fn me(&self) -> ReplicaId {
+        ReplicaId { node: self.0.identity.node, storage: self.0.identity.storage }
+    }
+
+    fn uptime(&self) -> UptimeMs {
+        self.0.clock.uptime()
+    }
+
+    fn now(&self) -> TimestampMs {
+        self.0.clock.now()
+    }
+
+    fn views(&self) -> watch::Receiver<Arc<Metadata>> {
+        self.0.raft.watch()
+    }
+
+    fn leadership(&self) -> watch::Receiver<LeaderAndTerm> {
+        self.0.raft.leadership()
+    }
+
+    fn terms_of(&self, topic: &Arc<Topic>) -> TopicTerms {
+        self.0.terms_of(topic)
+    }
+
+    async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
+        self.0.raft.propose(&command).await
+    }
+
+    async fn fence(
+        &self,
+        node: NodeId,
+        fencing: Fencing,
+    ) -> Result<Vec<(SegmentId, Report)>, PeerError> {
+        let Fencing { fenced, index, segments } = fencing;
+        let request = FenceRequest { fenced, index, segments };
+        let reply: FenceReply = if node == self.0.identity.node {
+            self.0.replicas.fence(request).await?
+        } else {
+            let body = members::encode(&request);
+            let how = (Lane::Control, Subject::Fence);
+            members::decode_reply(&self.ask(node, how, body, FENCE_MAX).await?)?
+        };
+        Ok(reply.reports)
+    }
+
+    async fn copy(&self, copying: Copying) -> Result<Option<Held>, PeerError> {
+        let Copying { segment, from_member, to_member, from, to } = copying;
+        let (at, _storage) = self.address_of(from_member.node)?;
+        let order = CopyOrder {
+            segment,
+            from_member,
+            from_addr: (at.host, at.port),
+            to_storage: to_member.storage,
+            from,
+            to,
+        };
+        let reply: CopyReply = if to_member.node == self.0.identity.node {
+            self.0.replicas.copy(order).await?
+        } else {
+            let how = (Lane::Copy, Subject::Copy);
+            let body = members::encode(&order);
+            members::decode_reply(&self.ask(to_member.node, how, body, COPY_MAX).await?)?
+        };
+        Ok(reply.held)
+    }
+
+    async fn repair(&self, node: NodeId, order: RepairOrder) -> Result<RepairReply, PeerError> {
+        if node == self.0.identity.node {
+            return self.0.replicas.repair(order).await;
+        }
+        let how = (Lane::Copy, Subject::Repair);
+        let body = members::encode(&order);
+        members::decode_reply(&self.ask(node, how, body, REPAIR_MAX).await?)
+    }
+
+    async fn order(&self, node: NodeId, orders: Orders) -> Result<(), PeerError> {
+        if node == self.0.identity.node {
+            carry_out(&self.0, orders).await;
+            return Ok(());
+        }
+        let how = (Lane::Control, Subject::Roll);
+        let answer = self.ask(node, how, messages::encode(&orders), ORDER_MAX).await?;
+        if answer.is_empty() {
+            Err(PeerError::not_ready("the broker is still starting"))
+        } else {
+            Ok(())
+        }
+    }
+
+    async fn is_refused(&self, at: Address) -> bool {
+        self.0.links.is_refused(&at.host, at.port).await
+    }
+
+    async fn beat(&self, leader: RaftId) -> Result<BeatReply, PeerError> {
+        let broker = &self.0;
+        let (stats, flush_age) = (broker.store.stats(), broker.flush_age());
+        let (reserve, now) = (broker.config.storage.disk_reserve_bytes, broker.clock.uptime());
+        let metadata = broker.metadata();
+        let others = metadata
+            .nodes()
+            .iter()
+            .filter(|(id, node)| **id != broker.identity.node && node.state.serves());
+        let beat = Heartbeat {
+            broker_epoch: broker.identity.broker_epoch,
+            applied: metadata.applied(),
+            flush_age_ms: u64::try_from(flush_age.as_millis()).unwrap_or(u64::MAX),
+            unreachable: broker
+                .leader_context()
+                .unreached(others.map(|(id, node)| (*id, node.broker_epoch))),
+            is_leaving: broker.controller.is_leaving(),
+            disk_full: broker.controller.disk_is_full(stats.room_bytes, reserve, now),
+            wall_clock: Some(broker.clock.known()),
+        };
+        let lag = broker.controller.tell_lag(now, || {
+            broker.partitions().all().iter().filter_map(|partition| partition.laggards()).collect()
+        });
+        let unsequenced = broker.controller.report_unsequenced(now, || broker.partitions().all());
+        let request = BeatRequest { node: broker.identity.node, beat, lag, unsequenced };
+        if StorageId::from(leader) == broker.identity.storage {
+            let me = self.identity();
+            let answer = broker.controller.heartbeat(me, &request.encode(me.level));
+            return BeatReply::decode(&answer, me.level);
+        }
+        let members = broker.raft.quorum().members();
+        let known = members.into_iter().find(|member| member.id == leader);
+        let unknown = || PeerError::not_ready("the leader of the metadata quorum is unknown");
+        let peer = known.ok_or_else(unknown)?.peer;
+        let (at, how) = ((peer.host.as_str(), peer.port), (Lane::Control, Subject::Heartbeat));
+        let storage = Some(StorageId::from(leader));
+        let body = |to: PeerIdentity| request.encode(to.level);
+        let asked = broker.links.ask_in_form(at, storage, how, body, BEAT_MAX).await;
+        let (peer, answer) = asked?;
+        BeatReply::decode(&answer, peer.level)
+    }
+
+    fn beat_answered(&self, sent: UptimeMs, reply: &BeatReply) {
+        let from_another = reply.controller != Some(self.0.identity.node);
+        if let Some(clock) = reply.clock.filter(|_| from_another) {
+            self.0.time.heard(clock);
+        }
+        self.0.controller.answered(reply);
+        self.0.lease.beat_answered(reply.term, sent, reply.answer);
+    }
+
+    fn quorum_age_ms(&self) -> Option<u64> {
+        let age = self.0.raft.quorum().quorum_ack_age()?;
+        Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX))
+    }
+
+    async fn caught_up(&self, term: u64) -> bool {
+        self.0.raft.quorum().caught_up(term).await.is_ok()
+    }
+
+    async fn elect(&self) -> Result<(), MembershipError> {
+        self.0.raft.quorum().elect().await
+    }
+
+    fn members(&self) -> Vec<walrus_raft::QuorumMember> {
+        self.0.raft.quorum().members()
+    }
+
+    async fn change_membership(&self, change: MembershipChange) -> Result<(), MembershipError> {
+        let group = self.0.raft.quorum();
+        match change {
+            MembershipChange::Promote(member) => group.promote(member).await,
+            MembershipChange::Expel(member) => group.remove(member).await,
+            MembershipChange::HandOver(to) => group.transfer(to).await,
+        }
+    }
+}
+
+/// Asks the leader of partitions to roll them, for the controller or an operator.
+///
+/// # Errors
+/// The broker cannot be reached or is still starting.
+pub async fn order(broker: &Arc<Broker>, node: NodeId, orders: Orders) -> Result<(), PeerError> {
+    BrokerCluster(Arc::clone(broker)).order(node, orders).await
+}
+
+/// Handles roll requests of the controller.
+#[derive(Debug)]
+pub struct RollHandler(pub std::sync::Weak<Broker>);
+
+impl node::RollRequests for RollHandler {
+    fn order(&self, from: PeerIdentity, bytes: Bytes) -> BoxFuture<'static, Bytes> {
+        let broker = self.0.upgrade();
+        Box::pin(async move {
+            match (broker, messages::decode::<Orders>(&bytes)) {
+                (Some(broker), Ok(orders)) => {
+                    // Partitions may have to be loaded first; the controller does not wait for
+                    // that.
+                    tokio::spawn(async move { carry_out(&broker, orders).await });
+                    messages::encode(&true)
+                }
+                (_, Err(why)) => {
+                    tracing::warn!(peer = %from.node, %why, "cannot decode a roll request");
+                    Bytes::new()
+                }
+                (None, Ok(_)) => Bytes::new(),
+            }
+        })
+    }
+}
+
+async fn carry_out(broker: &Arc<Broker>, orders: Orders) {
+    for order in orders.0 {
+        let reason = roll_reason(order.reason);
+        let of = (order.partition, order.epoch);
+        let begun = broker.order_roll(of, reason, order.placement).await;
+        debug!(partition = %order.partition, %reason, begun, "roll requested by the controller");
+    }
+}

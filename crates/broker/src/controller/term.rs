@@ -1,0 +1,551 @@
+//! The work of the controller: it watches the brokers, fences those that failed, and seals the
+//! segments that they left open.
+//!
+//! ```text
+//!   elected ──> new Watch ──> heartbeats ──> silent for a whole lease ──┐
+//!                       └──> connection ended, port refuses ────────────┴─> Fence ──> Seal
+//! ```
+//!
+//! A controller inherits nothing from the previous one: fenced brokers and their open segments are
+//! in the metadata, so a new controller completes at once what the last one began. It starts after
+//! it has applied everything that was committed before: it must not extend the lease of a fenced
+//! broker. Only for silence it waits a whole lease (M6), of which a part has passed if the previous
+//! controller hung: see [`SILENT_BEFORE`].
+
+mod disks;
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, MissedTickBehavior, sleep, sleep_until, timeout},
+};
+use tracing::{debug, error, info, warn};
+use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
+use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
+use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
+use walrus_replication::UptimeMs;
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
+
+use crate::{
+    controller::{
+        balance::Balance,
+        cluster::{Cluster, MembershipChange},
+        messages::Orders,
+        quorum,
+        repair::{self, Repair},
+        rolls,
+        seal::{Seal, whole},
+        state::ControllerState,
+    },
+    nodes,
+    nodes::is_alone,
+    peer::PeerError,
+};
+
+/// Interval of the timer.
+const TICK: Duration = Duration::from_millis(50);
+/// Milliseconds before each probe of the peer port: a process that ends closes its ports one after
+/// the other.
+const PROBES_MS: [u64; 8] = [0, 5, 10, 20, 40, 80, 160, 320];
+/// A connection attempt without a result for this time proves nothing.
+const PROBE_MAX: Duration = Duration::from_millis(300);
+/// Voters reject an election for this long after they heard the leader; the rest allows for clock
+/// differences.
+const SUCCESSOR_FIRST: Duration = VOTE_LEASE.saturating_add(Duration::from_millis(10));
+/// Each further voter waits this much longer before it starts an election.
+const SUCCESSOR_EACH: Duration = Duration::from_millis(40);
+/// A controller that no majority of voters has answered for this long extends no leases, well
+/// before there can be another controller.
+const QUORUM_AGE_MAX: Duration = Duration::from_millis(200);
+/// The previous controller extended its last lease at least this long ago: voters waited
+/// [`VOTE_LEASE`] after they last heard it, and it stopped after [`QUORUM_AGE_MAX`]. After a
+/// transfer they did not wait; a broker that hangs at that moment serves reads for that much
+/// longer.
+const SILENT_BEFORE: Duration = VOTE_LEASE.saturating_sub(QUORUM_AGE_MAX);
+/// Interval of the checks of the metadata quorum.
+const MEMBERSHIP_EACH_MS: u64 = 200;
+/// Pause after a failed change of the metadata quorum.
+const MEMBERSHIP_AGAIN_MS: u64 = 1_000;
+/// Interval of the balance checks.
+const BALANCE_EACH_MS: u64 = 1_000;
+/// Interval of the checks for missing replicas.
+const REPAIR_EACH_MS: u64 = 1_000;
+/// Timeout of a roll request.
+const ORDER_MAX: Duration = Duration::from_secs(2);
+/// Timeout of a change of the metadata quorum.
+const MEMBERSHIP_MAX: Duration = Duration::from_secs(10);
+
+/// The facts about a broker whose changes matter here.
+type Seen = (NodeId, BrokerEpoch, NodeState, StorageId);
+
+/// Runs the controller while this broker leads the metadata quorum.
+pub async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>) {
+    let mut leadership = cluster.leadership();
+    let mut before = None;
+    while let Some(term) = elected(&*cluster, &state, (&mut leadership, &mut before)).await {
+        tokio::select! {
+            ended = serve_term(&cluster, &state, (term, before)) => return ended,
+            () = deposed(&mut leadership, term) => {}
+        }
+        info!(term, "this node is no longer the controller");
+    }
+}
+
+/// Is the controller in a Raft term, after `before`, while it is polled and the metadata quorum
+/// runs.
+async fn serve_term<C: Cluster>(
+    cluster: &Arc<C>,
+    state: &Arc<ControllerState>,
+    (term, before): (u64, Option<RaftId>),
+) {
+    if !cluster.caught_up(term).await {
+        return;
+    }
+    let metadata = Arc::clone(&cluster.views().borrow());
+    let before = before.and_then(|leader| metadata.node_of(StorageId::from(leader)));
+    info!(term, after = ?before, "this node is now the controller");
+    state.begin(term, before.map(|node| (node, ms(SILENT_BEFORE))), cluster.uptime());
+    let _ends = EndTerm(state);
+    ControllerTerm::new(Arc::clone(cluster), Arc::clone(state)).run().await;
+}
+
+fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Ends the term in [`ControllerState`], however its task ends.
+struct EndTerm<'a>(&'a ControllerState);
+
+impl Drop for EndTerm<'_> {
+    fn drop(&mut self) {
+        self.0.end();
+    }
+}
+
+/// Waits until this broker leads, and returns the term; `None` when the metadata quorum has
+/// stopped. Remembers the last leader.
+async fn elected<C: Cluster>(
+    cluster: &C,
+    state: &ControllerState,
+    (leadership, before): (&mut watch::Receiver<LeaderAndTerm>, &mut Option<RaftId>),
+) -> Option<u64> {
+    let mut leads_here = |leads: &LeaderAndTerm| {
+        if !leads.is_self {
+            *before = leads.leader.or(*before);
+        }
+        leads.is_self
+    };
+    loop {
+        tokio::select! {
+            leads = leadership.wait_for(&mut leads_here) => return leads.ok().map(|leads| leads.term),
+            () = succeed(cluster, state) => {}
+        }
+    }
+}
+
+/// When the process of the leader is gone, starts an election as soon as the voters may agree. By
+/// themselves they would wait as long again.
+async fn succeed<C: Cluster>(cluster: &C, state: &ControllerState) {
+    state.a_peer_ended().await;
+    let leader = cluster.leadership().borrow().leader;
+    let metadata = Arc::clone(&cluster.views().borrow());
+    let node = leader.and_then(|leader| metadata.node_of(StorageId::from(leader)));
+    let Some((node, broker_epoch)) =
+        state.ended().into_iter().find(|(ended, _)| Some(*ended) == node)
+    else {
+        return;
+    };
+    let Some(known) = metadata.node(node) else { return };
+    let wait_until = Instant::now() + SUCCESSOR_FIRST;
+    if probe(cluster, known.addresses.peer.clone()).await == Gone::NotKnown {
+        state.settled(node, broker_epoch);
+        return;
+    }
+    let me = cluster.me().storage;
+    let members = cluster.members();
+    let mut successors = members.iter().filter(|member| member.votes && Some(member.id) != leader);
+    let Some(rank) = successors.position(|member| StorageId::from(member.id) == me) else { return };
+    // The first voter is enough; the others take over if it fails too.
+    sleep_until(wait_until + SUCCESSOR_EACH * u32::try_from(rank).unwrap_or(u32::MAX)).await;
+    if cluster.leadership().borrow().leader == leader {
+        info!(leader = %node, "the controller's process ended: starting an election");
+        if let Err(why) = cluster.elect().await {
+            warn!(%why, "cannot start an election");
+        }
+    }
+}
+
+async fn deposed(leadership: &mut watch::Receiver<LeaderAndTerm>, term: u64) {
+    drop(leadership.wait_for(|leads| !leads.is_self || leads.term != term).await);
+}
+
+/// The end of a task.
+enum Event {
+    Fenced((NodeId, BrokerEpoch)),
+    Probed { broker: (NodeId, BrokerEpoch), ended: BrokerEpoch, gone: Gone },
+    Sealed(Leader),
+    MembershipChanged { done: bool },
+    Ordered { orders: Orders, given: bool },
+    Copied { segment: SegmentId, is_made: bool },
+    Left,
+    Arrived,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Gone {
+    Yes,
+    NotKnown,
+}
+
+/// One term as controller. Dropping it aborts everything in progress.
+struct ControllerTerm<C> {
+    cluster: Arc<C>,
+    state: Arc<ControllerState>,
+    seen: Vec<Seen>,
+    under_way: JoinSet<Event>,
+    fencing: BTreeSet<(NodeId, BrokerEpoch)>,
+    probing: BTreeSet<(NodeId, BrokerEpoch)>,
+    sealing: BTreeSet<Leader>,
+    /// The next check of the metadata quorum; `None` while a change is in progress.
+    membership_at: Option<UptimeMs>,
+    balance: Balance,
+    balance_at: UptimeMs,
+    /// Brokers with full or slow disks, at the last check.
+    troubled: BTreeSet<NodeId>,
+    repair: Repair,
+    repair_at: UptimeMs,
+}
+
+impl<C: Cluster> ControllerTerm<C> {
+    fn new(cluster: Arc<C>, state: Arc<ControllerState>) -> Self {
+        let now = cluster.uptime();
+        note_quorum(&*cluster, &state, now);
+        Self {
+            cluster,
+            state,
+            seen: Vec::new(),
+            under_way: JoinSet::new(),
+            fencing: BTreeSet::new(),
+            probing: BTreeSet::new(),
+            sealing: BTreeSet::new(),
+            membership_at: Some(now),
+            balance: Balance::default(),
+            balance_at: UptimeMs(now.0 + BALANCE_EACH_MS),
+            troubled: BTreeSet::new(),
+            repair: Repair::default(),
+            repair_at: UptimeMs(now.0 + REPAIR_EACH_MS),
+        }
+    }
+
+    /// Runs while it is polled and the metadata quorum runs.
+    async fn run(mut self) {
+        let mut views = self.cluster.views();
+        let mut ticks = tokio::time::interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let state = Arc::clone(&self.state);
+        let metadata = Arc::clone(&views.borrow_and_update());
+        self.review(&metadata);
+        let mut alone = is_alone(&metadata);
+        loop {
+            tokio::select! {
+                changed = views.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                    let metadata = Arc::clone(&views.borrow_and_update());
+                    self.review(&metadata);
+                    alone = is_alone(&metadata);
+                }
+                () = state.a_peer_ended() => self.probe(),
+                Some(event) = self.under_way.join_next() => self.ended(whole(event)),
+                // A gap in the ticks looks like a suspended process: the watch then starts to
+                // count again.
+                _ = ticks.tick(), if !alone => self.tick(),
+            }
+        }
+    }
+
+    fn metadata(&self) -> Arc<Metadata> {
+        Arc::clone(&self.cluster.views().borrow())
+    }
+
+    fn review(&mut self, metadata: &Metadata) {
+        let node = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
+            (*id, node.broker_epoch, node.state, node.storage)
+        };
+        let seen: Vec<Seen> = metadata.nodes().iter().map(node).collect();
+        if seen == self.seen {
+            return;
+        }
+        self.seen = seen;
+        self.state.review(metadata, self.cluster.uptime());
+        self.begin_seals(metadata);
+        self.probe();
+    }
+
+    /// Seals what fenced broker epochs left open, unless that is in progress. No new segments can
+    /// name such an epoch as leader.
+    fn begin_seals(&mut self, metadata: &Metadata) {
+        let over = metadata.leases().map(|(leader, _)| leader);
+        let over: Vec<Leader> = over.filter(|leader| !metadata.may_lead(*leader)).collect();
+        for leader in over {
+            if self.sealing.contains(&leader) {
+                continue;
+            }
+            let unsealed = self.unsealed(metadata, leader);
+            if unsealed.is_empty() {
+                continue;
+            }
+            self.sealing.insert(leader);
+            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
+            let seal = Seal::begin(cluster, state, leader, metadata, unsealed);
+            self.under_way.spawn(async move {
+                seal.run().await;
+                Event::Sealed(leader)
+            });
+        }
+    }
+
+    fn unsealed(&self, metadata: &Metadata, leader: Leader) -> Vec<UnsealedSegment> {
+        let open = metadata.led_by(|other| other == leader);
+        let open = open.filter(|(_, chain)| !metadata.is_left_to_its_node(chain));
+        let unsealed_segment = |(id, chain): (TopicPartition, &Arc<walrus_metadata::Partition>)| {
+            let topic = metadata.topic(id.topic)?;
+            let lax = self.cluster.terms_of(topic).lax;
+            Some(rolls::unsealed_segment(id, chain, topic, lax))
+        };
+        open.filter_map(unsealed_segment).collect()
+    }
+
+    /// Probes brokers whose connections ended. The connection may be of an earlier broker epoch of
+    /// a running process, so only a refusing port proves anything.
+    fn probe(&mut self) {
+        let metadata = self.metadata();
+        for (node, ended) in self.state.ended() {
+            let Some(known) = metadata.node(node).filter(|known| known.broker_epoch >= ended)
+            else {
+                // It has not registered yet. This runs again when it does.
+                continue;
+            };
+            let broker = (node, known.broker_epoch);
+            if !known.state.serves() {
+                self.state.settled(node, ended);
+            } else if self.probing.insert(broker) {
+                let (cluster, at) = (Arc::clone(&self.cluster), known.addresses.peer.clone());
+                self.under_way.spawn(async move {
+                    let gone = probe(&*cluster, at).await;
+                    Event::Probed { broker, ended, gone }
+                });
+            }
+        }
+    }
+
+    fn ended(&mut self, event: Event) {
+        match event {
+            Event::Fenced(broker) => {
+                self.fencing.remove(&broker);
+            }
+            Event::Probed { broker, ended, gone } => {
+                self.probing.remove(&broker);
+                self.state.settled(broker.0, ended);
+                if gone == Gone::Yes
+                    && let Some(fence) = self.state.process_gone(broker, self.cluster.uptime())
+                {
+                    self.fence(fence);
+                }
+            }
+            Event::Sealed(leader) => {
+                self.sealing.remove(&leader);
+                let metadata = self.metadata();
+                self.begin_seals(&metadata);
+            }
+            Event::MembershipChanged { done } => {
+                let wait_ms = if done { MEMBERSHIP_EACH_MS } else { MEMBERSHIP_AGAIN_MS };
+                self.membership_at = Some(UptimeMs(self.cluster.uptime().0 + wait_ms));
+            }
+            Event::Ordered { orders, given } => {
+                if !given {
+                    self.balance.lost(&orders);
+                }
+            }
+            Event::Copied { segment, is_made } => {
+                self.repair.ended(segment, is_made, self.cluster.uptime());
+                self.make_copies();
+            }
+            Event::Left => self.repair.is_set(),
+            // The rest is in the metadata.
+            Event::Arrived => {}
+        }
+    }
+
+    fn tick(&mut self) {
+        let now = self.cluster.uptime();
+        note_quorum(&*self.cluster, &self.state, now);
+        for fence in self.state.tick(now) {
+            self.fence(fence);
+        }
+        self.look_at_disks(now);
+        if self.membership_at.is_some_and(|at| now >= at) {
+            self.look_at_members(now);
+        }
+        // Partitions that are being sealed get new leaders anyway.
+        if now >= self.balance_at && self.sealing.is_empty() {
+            self.look_at_balance(now);
+        }
+        if now >= self.repair_at && self.sealing.is_empty() {
+            self.look_at_copies(now);
+        }
+        self.make_copies();
+    }
+
+    fn fence(&mut self, fence: Fence) {
+        let Fence { node, broker_epoch, why } = fence;
+        if !self.fencing.insert((node, broker_epoch)) {
+            return;
+        }
+        warn!(%node, %broker_epoch, %why, "fencing a broker");
+        let at = self.cluster.now();
+        let command = Command::Fence(walrus_metadata::Fence { node, broker_epoch, at });
+        let cluster = Arc::clone(&self.cluster);
+        self.under_way.spawn(async move {
+            match cluster.propose(command).await {
+                Ok(Reply::Fenced(Ok(fenced))) => {
+                    info!(%node, %broker_epoch, leads = fenced.leads, "broker fenced");
+                }
+                Ok(Reply::Fenced(Err(why))) => {
+                    debug!(%node, %broker_epoch, %why, "fence not needed");
+                }
+                Ok(other) => error!(?other, "unexpected reply to a fence"),
+                // The watch returns the fence again until the metadata has it.
+                Err(why) => warn!(%node, %broker_epoch, %why, "cannot fence a broker; will retry"),
+            }
+            Event::Fenced((node, broker_epoch))
+        });
+    }
+
+    /// Asks leaders to roll segments that should be on other brokers.
+    fn look_at_balance(&mut self, now: UptimeMs) {
+        self.balance_at = UptimeMs(now.0 + BALANCE_EACH_MS);
+        let metadata = self.metadata();
+        if !self.balance.is_due(&metadata, now) {
+            return;
+        }
+        let held = nodes::held(&metadata);
+        let nodes = self.state.nodes(&metadata, &held, (now, self.cluster.now()));
+        let terms = |topic: &_| self.cluster.terms_of(topic);
+        let unsequenced = self.state.unsequenced();
+        for (node, orders) in self.balance.look(&metadata, (&nodes, &unsequenced), terms, now) {
+            info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
+            let cluster = Arc::clone(&self.cluster);
+            self.under_way.spawn(async move {
+                let given = timeout(ORDER_MAX, cluster.order(node, orders.clone())).await;
+                let late = |_elapsed| Err(PeerError::NoAnswer("timed out".into()));
+                let given = given.unwrap_or_else(late);
+                if let Err(why) = &given {
+                    debug!(%node, %why, "cannot reach the leader to move its partitions; will retry");
+                }
+                Event::Ordered { orders, given: given.is_ok() }
+            });
+        }
+    }
+
+    /// Looks for sealed segments with too few replicas, and for replicas to remove.
+    fn look_at_copies(&mut self, now: UptimeMs) {
+        self.repair_at = UptimeMs(now.0 + REPAIR_EACH_MS);
+        let metadata = self.metadata();
+        if !self.repair.is_due(&metadata, now) {
+            return;
+        }
+        let nodes = repair::view(&*self.cluster, &self.state, &metadata);
+        let sets = self.repair.look(&metadata, nodes, now);
+        let arrived = Repair::arrived(&metadata);
+        if !arrived.is_empty() {
+            let cluster = Arc::clone(&self.cluster);
+            self.under_way.spawn(async move {
+                repair::note_arrived(cluster, arrived).await;
+                Event::Arrived
+            });
+        }
+        if !sets.is_empty() {
+            let cluster = Arc::clone(&self.cluster);
+            self.under_way.spawn(async move {
+                repair::remove_replicas(cluster, sets).await;
+                Event::Left
+            });
+        }
+    }
+
+    /// Starts the copies that are due.
+    fn make_copies(&mut self) {
+        let metadata = self.metadata();
+        for wanted in self.repair.next(&metadata, self.cluster.uptime()) {
+            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
+            let segment = wanted.segment;
+            self.under_way.spawn(async move {
+                let is_made = repair::make(cluster, state, wanted).await;
+                Event::Copied { segment, is_made }
+            });
+        }
+    }
+
+    /// Changes the metadata quorum if necessary, one change at a time.
+    fn look_at_members(&mut self, now: UptimeMs) {
+        self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
+        let (members, me) = (self.cluster.members(), self.cluster.me());
+        let hears = |node| self.state.hears(node, now);
+        let Some(change) = quorum::next_change(&members, me.storage, &self.metadata(), hears)
+        else {
+            return;
+        };
+        self.membership_at = None;
+        let cluster = Arc::clone(&self.cluster);
+        self.under_way.spawn(async move {
+            let changed = timeout(MEMBERSHIP_MAX, cluster.change_membership(change)).await;
+            match &changed {
+                Ok(Ok(())) => log_membership(change),
+                Ok(Err(why)) => {
+                    warn!(?change, %why, "cannot change the metadata quorum; will retry");
+                }
+                Err(_elapsed) => warn!(?change, "changing the metadata quorum takes too long"),
+            }
+            Event::MembershipChanged { done: matches!(changed, Ok(Ok(()))) }
+        });
+    }
+}
+
+/// Extends the time until which this broker is certainly the only controller.
+fn note_quorum<C: Cluster>(cluster: &C, state: &ControllerState, now: UptimeMs) {
+    if let Some(age_ms) = cluster.quorum_age_ms() {
+        state.quorum_until(UptimeMs((now.0 + ms(QUORUM_AGE_MAX)).saturating_sub(age_ms)));
+    }
+}
+
+fn log_membership(change: MembershipChange) {
+    match change {
+        MembershipChange::Promote(member) => {
+            info!(storage = %member, "broker became a voter of the metadata quorum");
+        }
+        MembershipChange::Expel(member) => {
+            info!(storage = %member, "removed broker left the metadata quorum");
+        }
+        MembershipChange::HandOver(member) => {
+            info!(storage = %member, "transferring leadership of the metadata quorum");
+        }
+    }
+}
+
+/// Tries several times whether the port refuses connections.
+async fn probe<C: Cluster>(cluster: &C, at: Address) -> Gone {
+    for wait_ms in PROBES_MS {
+        sleep(Duration::from_millis(wait_ms)).await;
+        if timeout(PROBE_MAX, cluster.is_refused(at.clone())).await == Ok(true) {
+            return Gone::Yes;
+        }
+    }
+    Gone::NotKnown
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,362 @@
+//! The controller in a cluster that answers by script.
+
+use walrus_controller::liveness::{Answer, Heartbeat};
+use walrus_raft::RaftPeer;
+use walrus_replication::isr::LagReport;
+use walrus_types::ClusterId;
+
+use super::*;
+use crate::{
+    clock::Clock,
+    controller::{
+        fake::{self, Fake, Fate},
+        messages::BeatRequest,
+    },
+    peer::PeerIdentity,
+};
+
+fn controller(cluster: &Arc<Fake>) -> ControllerTerm<Fake> {
+    let state = ControllerState::new(NodeId(1), Clock::start());
+    controller_of(cluster, state)
+}
+
+fn controller_of(cluster: &Arc<Fake>, state: Arc<ControllerState>) -> ControllerTerm<Fake> {
+    state.begin(3, None, cluster.uptime());
+    let mut controller = ControllerTerm::new(Arc::clone(cluster), state);
+    controller.review(&cluster.metadata());
+    controller
+}
+
+/// Waits for the end of all tasks.
+async fn settle(controller: &mut ControllerTerm<Fake>) {
+    while let Some(event) = controller.under_way.join_next().await {
+        controller.ended(whole(event));
+        let metadata = controller.metadata();
+        controller.review(&metadata);
+    }
+}
+
+fn beat(controller: &ControllerTerm<Fake>, node: i32, broker_epoch: u64) -> Answer {
+    let beat =
+        Heartbeat { broker_epoch: BrokerEpoch(broker_epoch), applied: 1, ..Heartbeat::default() };
+    let request =
+        BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), unsequenced: None };
+    controller.state.heard(request, controller.cluster.uptime()).answer
+}
+
+fn identity(node: i32, broker_epoch: u64) -> PeerIdentity {
+    PeerIdentity {
+        cluster: Some(ClusterId::default()),
+        node: NodeId(node),
+        storage: fake::member(node).storage,
+        broker_epoch: BrokerEpoch(broker_epoch),
+        level: walrus_metadata::FeatureLevel::NEWEST,
+    }
+}
+
+fn voters(nodes: &[i32]) -> Vec<walrus_raft::QuorumMember> {
+    let member = |node: &i32| walrus_raft::QuorumMember {
+        id: RaftId::from(fake::member(*node).storage),
+        peer: RaftPeer { node: NodeId(*node), host: "h".into(), port: 1 },
+        votes: true,
+        lag_entries: Some(0),
+    };
+    nodes.iter().map(member).collect()
+}
+
+fn fences(cluster: &Fake) -> Vec<i32> {
+    let fenced = |command: &Command| match command {
+        Command::Fence(fence) => Some(fence.node.0),
+        _ => None,
+    };
+    cluster.log.lock().commands.iter().filter_map(fenced).collect()
+}
+
+fn state_of(cluster: &Fake, node: i32) -> NodeState {
+    cluster.metadata().node(NodeId(node)).unwrap().state
+}
+
+#[tokio::test]
+async fn a_killed_process_is_fenced_and_sealed_without_waiting_for_silence() {
+    let cluster = Fake::of({
+        let mut metadata = fake::cluster(3, 0);
+        fake::add_topic(&mut metadata, fake::partition(0).topic, &[2, 1, 3], 8);
+        metadata
+    });
+    let mut controller = controller(&cluster);
+    assert_eq!(beat(&controller, 2, 1), Answer::Extended);
+    cluster.down(2);
+    controller.state.peer_ended(identity(2, 1));
+    controller.probe();
+    settle(&mut controller).await;
+    assert_eq!((fences(&cluster), state_of(&cluster, 2)), (vec![2], NodeState::Fenced));
+    assert_eq!(cluster.metadata().left_open().count(), 0);
+    assert_eq!(controller.state.ended(), []);
+    assert_eq!(beat(&controller, 2, 1), Answer::Fenced);
+}
+
+#[tokio::test]
+async fn a_process_that_still_listens_is_left_alone() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    let mut controller = controller(&cluster);
+    controller.state.peer_ended(identity(2, 1));
+    controller.probe();
+    settle(&mut controller).await;
+    assert_eq!(cluster.log.lock().probes.len(), PROBES_MS.len());
+    assert_eq!((fences(&cluster), controller.state.ended()), (vec![], vec![]));
+}
+
+#[tokio::test]
+async fn what_is_fenced_or_not_there_yet_is_not_looked_for() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    cluster.apply(&fake::fence(2, 1));
+    let mut controller = controller(&cluster);
+    cluster.down(2);
+    cluster.down(3);
+    controller.state.peer_ended(identity(2, 1));
+    controller.state.peer_ended(identity(3, 2));
+    controller.probe();
+    settle(&mut controller).await;
+    assert_eq!(cluster.log.lock().probes, [] as [i32; 0]);
+    assert_eq!(controller.state.ended(), [(NodeId(3), BrokerEpoch(2))]);
+    // It registers and then fails.
+    cluster.apply(&fake::register(3, 2));
+    controller.review(&cluster.metadata());
+    settle(&mut controller).await;
+    assert_eq!(fences(&cluster), [3]);
+}
+
+#[tokio::test]
+async fn a_restarted_process_that_ends_is_noticed_too() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    cluster.apply(&fake::register(2, 2));
+    let mut controller = controller(&cluster);
+    cluster.down(2);
+    // The connection is from the earlier broker epoch.
+    controller.state.peer_ended(identity(2, 1));
+    controller.probe();
+    settle(&mut controller).await;
+    assert_eq!((fences(&cluster), state_of(&cluster, 2)), (vec![2], NodeState::Fenced));
+}
+
+#[tokio::test]
+async fn a_new_controller_looks_at_once_for_those_whose_connections_ended_before() {
+    let cluster = Fake::of(fake::cluster(3, 4));
+    let state = ControllerState::new(NodeId(2), Clock::start());
+    state.peer_ended(identity(1, 1));
+    cluster.down(1);
+    let mut controller = controller_of(&cluster, state);
+    settle(&mut controller).await;
+    assert_eq!((fences(&cluster), cluster.metadata().left_open().count()), (vec![1], 0));
+}
+
+#[tokio::test]
+async fn a_new_controller_seals_what_lives_that_are_over_have_left() {
+    let mut metadata = fake::cluster(3, 4);
+    fake::apply(&mut metadata, &fake::fence(1, 1));
+    let cluster = Fake::of(metadata);
+    cluster.down(1);
+    let mut controller = controller(&cluster);
+    settle(&mut controller).await;
+    assert_eq!(cluster.metadata().left_open().count(), 0);
+    assert!(controller.sealing.is_empty());
+}
+
+#[tokio::test]
+async fn segments_of_an_earlier_broker_epoch_of_a_restarted_node_are_sealed() {
+    let cluster = Fake::of(fake::cluster(3, 4));
+    let mut controller = controller(&cluster);
+    cluster.apply(&fake::register(1, 2));
+    controller.review(&cluster.metadata());
+    settle(&mut controller).await;
+    assert_eq!(cluster.metadata().left_open().count(), 0);
+    assert_eq!(fences(&cluster), [] as [i32; 0]);
+}
+
+#[tokio::test]
+async fn single_copies_are_left_to_their_node() {
+    let cluster = Fake::of(fake::cluster(1, 4));
+    let mut controller = controller(&cluster);
+    cluster.apply(&fake::register(1, 2));
+    controller.review(&cluster.metadata());
+    settle(&mut controller).await;
+    assert_eq!(cluster.metadata().left_open().count(), 4);
+    assert_eq!(cluster.log.lock().commands, []);
+}
+
+#[tokio::test]
+async fn who_is_not_heard_for_a_whole_ttl_is_fenced_and_not_before() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    let mut controller = controller(&cluster);
+    for _ in 0..22 {
+        cluster.pass(50);
+        beat(&controller, 1, 1);
+        beat(&controller, 2, 1);
+        controller.tick();
+        settle(&mut controller).await;
+        assert_eq!(fences(&cluster), [] as [i32; 0]);
+    }
+    cluster.pass(50);
+    controller.tick();
+    settle(&mut controller).await;
+    assert_eq!(fences(&cluster), [3]);
+}
+
+#[tokio::test]
+async fn a_fence_that_was_not_applied_is_asked_for_again() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    cluster.log.lock().fates.extend([Fate::Dropped, Fate::NotLeader]);
+    let mut controller = controller(&cluster);
+    cluster.down(1);
+    controller.state.peer_ended(identity(1, 1));
+    controller.probe();
+    settle(&mut controller).await;
+    let mut waited = 0;
+    while state_of(&cluster, 1) != NodeState::Fenced {
+        cluster.pass(50);
+        waited += 50;
+        for node in [2, 3] {
+            beat(&controller, node, 1);
+        }
+        controller.tick();
+        settle(&mut controller).await;
+    }
+    assert_eq!((fences(&cluster), waited), (vec![1, 1, 1], 1000));
+    assert_eq!(cluster.metadata().left_open().count(), 0);
+}
+
+#[tokio::test]
+async fn a_controller_that_hears_no_majority_extends_nothing_until_it_does() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    cluster.pass(1000);
+    let mut controller = controller(&cluster);
+    for (age_ms, answer) in
+        [(100, Answer::Extended), (201, Answer::Withheld), (100, Answer::Extended)]
+    {
+        cluster.log.lock().quorum_age_ms = age_ms;
+        controller.tick();
+        assert_eq!(beat(&controller, 2, 1), answer);
+    }
+}
+
+#[tokio::test]
+async fn the_heirs_of_a_controller_whose_process_is_gone_ask_for_an_election_in_turn() {
+    for (of_group, turn) in [([1, 3, 4], 0), ([2, 3, 1], 1)] {
+        let cluster = Fake::of(fake::cluster(4, 0));
+        cluster.leads(3, 7);
+        cluster.log.lock().members = voters(&of_group);
+        let state = ControllerState::new(NodeId(1), Clock::start());
+        // The connection of another broker, and one of a running process.
+        state.peer_ended(identity(2, 1));
+        succeed(&*cluster, &state).await;
+        assert!(cluster.log.lock().elections.is_empty());
+        cluster.down(3);
+        let began = Instant::now();
+        state.peer_ended(identity(3, 1));
+        succeed(&*cluster, &state).await;
+        let waited = cluster.log.lock().elections[0].duration_since(began.into_std());
+        assert!(waited >= SUCCESSOR_FIRST + SUCCESSOR_EACH * turn, "{waited:?}");
+        assert_eq!(state.ended().len(), 2, "whoever leads looks again");
+    }
+}
+
+#[tokio::test]
+async fn a_learner_that_is_heard_is_given_a_vote_one_at_a_time() {
+    let cluster = Fake::of(fake::cluster(3, 0));
+    let mut members = voters(&[1, 2, 3]);
+    members[1..].iter_mut().for_each(|member| member.votes = false);
+    cluster.log.lock().members = members;
+    let mut controller = controller(&cluster);
+    controller.tick();
+    settle(&mut controller).await;
+    assert_eq!(cluster.log.lock().membership_changes, [], "nobody was heard yet");
+    beat(&controller, 2, 1);
+    beat(&controller, 3, 1);
+    cluster.pass(MEMBERSHIP_EACH_MS);
+    controller.tick();
+    controller.tick();
+    settle(&mut controller).await;
+    let promoted = MembershipChange::Promote(RaftId::from(fake::member(2).storage));
+    assert_eq!(cluster.log.lock().membership_changes, [promoted]);
+}
+
+#[tokio::test]
+async fn a_reign_begins_with_the_lead_and_ends_with_it() {
+    let cluster = Fake::of(fake::cluster(3, 0));
+    let state = ControllerState::new(NodeId(1), Clock::start());
+    let running = tokio::spawn(run(Arc::clone(&cluster), Arc::clone(&state)));
+    for (leader, here) in [(2, false), (1, true), (3, false), (1, true)] {
+        cluster.leads(leader, 4);
+        while state.is_controller() != here {
+            tokio::task::yield_now().await;
+        }
+    }
+    running.abort();
+    drop(running.await);
+    assert!(!state.is_controller());
+}
+
+#[tokio::test]
+async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    let state = ControllerState::new(NodeId(1), Clock::start());
+    let running = tokio::spawn(run(Arc::clone(&cluster), Arc::clone(&state)));
+    let beat = || {
+        let beat = Heartbeat { broker_epoch: BrokerEpoch(1), applied: 1, ..Heartbeat::default() };
+        state.heard(
+            BeatRequest { node: NodeId(2), beat, lag: LagReport::default(), unsequenced: None },
+            cluster.uptime(),
+        )
+    };
+    cluster.caught_up_to(3);
+    // It becomes leader, loses that and becomes leader again, before it has applied anything.
+    for (leader, term) in [(1, 4), (3, 5), (1, 6)] {
+        cluster.leads(leader, term);
+        for _ in 0..100 {
+            tokio::task::yield_now().await;
+        }
+        assert!(!state.is_controller() && beat().controller.is_none(), "in term {term}");
+    }
+    // A fence that it has not applied yet.
+    cluster.apply(&fake::fence(2, 1));
+    cluster.caught_up_to(6);
+    while !state.is_controller() {
+        tokio::task::yield_now().await;
+    }
+    assert_eq!((beat().answer, beat().term), (Answer::Fenced, 6));
+    running.abort();
+}
+
+#[tokio::test]
+async fn a_controller_knows_whom_it_follows() {
+    let cluster = Fake::of(fake::cluster(3, 1));
+    let state = ControllerState::new(NodeId(1), Clock::start());
+    let (mut leadership, mut before) = (cluster.leadership(), None);
+    for (leader, term) in [(2, 4), (3, 5), (1, 6)] {
+        cluster.leads(leader, term);
+        let elected = elected(&*cluster, &state, (&mut leadership, &mut before));
+        tokio::select! {
+            biased;
+            leads = elected => assert_eq!((leader, leads), (1, Some(6))),
+            () = tokio::task::yield_now() => assert_ne!(leader, 1),
+        }
+    }
+    assert_eq!(before, Some(RaftId::from(fake::member(3).storage)));
+}
+
+#[tokio::test]
+async fn a_node_that_has_too_many_leases_is_asked_to_give_some_away() {
+    let cluster = Fake::of(fake::cluster(3, 9));
+    let mut controller = controller(&cluster);
+    for _ in 0..25 {
+        cluster.pass(50);
+        for node in 1..=3 {
+            beat(&controller, node, 1);
+        }
+        controller.tick();
+        settle(&mut controller).await;
+    }
+    let log = cluster.log.lock();
+    let orders: Vec<_> = log.orders.iter().map(|(node, orders)| (*node, orders.0.len())).collect();
+    assert_eq!(orders, [(1, 6)]);
+}

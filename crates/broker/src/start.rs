@@ -1,0 +1,31 @@
+//! The tasks that a broker runs beside the requests of its clients.
+
+use std::sync::Arc;
+
+use tokio::task::spawn_blocking;
+use tracing::warn;
+
+use crate::{
+    Broker, backup, compaction,
+    controller::{apply_metadata, broker_cluster, monitor},
+    partition::follower_events::probe,
+    scrub,
+    tasks::Tasks,
+};
+
+/// Starts them. They end when the broker drains.
+pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
+    tasks.spawn("apply metadata", apply_metadata::run(Arc::clone(broker)));
+    tasks.spawn("controller", broker_cluster::run(Arc::clone(broker)));
+    tasks.spawn("probe followers", probe(Arc::clone(broker)));
+    tasks.spawn("monitor", monitor::run(Arc::clone(broker)));
+    tasks.spawn("compaction", compaction::run(Arc::clone(broker)));
+    tasks.spawn("scrubber", scrub::run(Arc::clone(broker)));
+    tasks.spawn("backup", backup::run(Arc::clone(broker)));
+    let broker = Arc::clone(broker);
+    tasks.spawn("delete leftover files", async move {
+        if let Err(why) = spawn_blocking(move || apply_metadata::sweep(&broker)).await {
+            warn!(%why, "the search for leftover files on disk was aborted");
+        }
+    });
+}

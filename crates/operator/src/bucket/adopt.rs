@@ -1,0 +1,201 @@
+//! Turns plans into topics for the metadata. Only the tails are downloaded: the pieces of each
+//! partition become one more segment in this cluster's folder.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, File},
+    io::Write as _,
+    os::unix::fs::FileExt as _,
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use futures::{FutureExt as _, StreamExt as _, stream};
+use walrus_backup::{
+    footer::Damage,
+    names::ObjectName,
+    object::{self, Summary},
+    restore::{Adoption, Plan},
+    tail::Piece,
+};
+use walrus_broker::{
+    Broker,
+    backup::{common::blocking, placed, writer::ObjectWriter},
+    bucket::BucketFailure,
+};
+use walrus_bucket::Part;
+use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
+use walrus_replication::ProducerTable;
+use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
+
+use super::survey::{Planned, Survey, each, usable};
+use crate::bucket::tasks::Task;
+
+/// Tails that are downloaded at the same time.
+const DOWNLOADS_MAX: usize = 4;
+
+/// Plans, stores the tails, and returns the topics, each under the id and the name that `rename`
+/// gives it. `folder` is the number of this cluster's folder. A partition ends before a damaged piece.
+pub(super) async fn adopt(
+    (broker, task): (&Broker, &Task),
+    survey: &mut Survey,
+    (how, folder): (Adoption, u8),
+    rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
+) -> Result<Vec<AdoptedTopic>, BucketFailure> {
+    loop {
+        let planned = survey.plan();
+        task.set_plan(survey.shown(&planned));
+        let adopter = Adopter::download((broker, task), survey, &planned).await?;
+        let damaged = adopter.damaged(task, &planned).await?;
+        if damaged.is_empty() {
+            return adopter.topics((task, &planned), (how, folder), rename).await;
+        }
+        for pieces in survey.holdings.pieces.values_mut() {
+            pieces.retain(|piece| !damaged.contains(piece));
+        }
+    }
+}
+
+/// The tails that plans need, in a file without a name.
+struct Adopter<'a> {
+    broker: &'a Broker,
+    survey: &'a Survey,
+    file: Arc<File>,
+    /// Where each tail begins in the file.
+    positions: BTreeMap<usize, u64>,
+}
+
+impl<'a> Adopter<'a> {
+    async fn download(
+        (broker, task): (&'a Broker, &Task),
+        survey: &'a Survey,
+        planned: &[Planned],
+    ) -> Result<Self, BucketFailure> {
+        let path = broker.config.node.data_dir.join(format!(".restore-{}", broker.identity.node));
+        let file = Arc::new(
+            blocking(move || {
+                let mut options = File::options();
+                let file =
+                    options.read(true).write(true).create(true).truncate(true).open(&path)?;
+                fs::remove_file(&path).map(|()| file)
+            })
+            .await?,
+        );
+        let pieces = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.tail);
+        let numbers: BTreeSet<usize> = pieces.map(|(number, _)| *number).collect();
+        task.step("downloading tails", numbers.len());
+        let get = |number: usize| {
+            let tail = &survey.tails[number];
+            survey
+                .bucket
+                .get(&tail.name, Part::Range(0..tail.bytes))
+                .map(move |read| (number, read))
+        };
+        let mut downloads = stream::iter(numbers).map(get).buffered(DOWNLOADS_MAX).boxed();
+        let (mut positions, mut end) = (BTreeMap::new(), 0);
+        while let Some((number, read)) = downloads.next().await {
+            let (bytes, file) = (read?, Arc::clone(&file));
+            positions.insert(number, end);
+            end += bytes.len() as u64;
+            blocking(move || (&*file).write_all(&bytes)).await?;
+            task.advance();
+        }
+        Ok(Self { broker, survey, file, positions })
+    }
+
+    async fn topics(
+        &self,
+        (task, planned): (&Task, &[Planned]),
+        (how, folder): (Adoption, u8),
+        rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
+    ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
+        let mut chains = Vec::new();
+        for (topic, plans) in planned {
+            let rename = &rename;
+            chains.extend(plans.iter().map(|plan| {
+                let tail = self.tail(plan, rename(topic), folder);
+                tail.map(move |tail| Ok(plan.chain(tail?, how))).boxed()
+            }));
+        }
+        let mut chains = each(task, "storing the newest records", chains).await?.into_iter();
+        let nodes = self.broker.nodes();
+        let adopted = |(topic, plans): &Planned| {
+            let new = placed::topic((self.broker, &nodes), topic, rename(topic))?;
+            let chains = chains.by_ref().take(plans.len()).collect();
+            Ok(AdoptedTopic { topic: new, first_epoch: topic.first_epoch, chains })
+        };
+        planned.iter().map(adopted).collect()
+    }
+
+    /// Uploads the pieces of a plan as a segment of `topic`.
+    async fn tail(
+        &self,
+        plan: &Plan,
+        (topic, topic_name): (TopicId, String),
+        folder: u8,
+    ) -> Result<Option<Archived>, BucketFailure> {
+        let Some((_, Piece { segment: id, leader, .. })) = plan.tail.first().copied() else {
+            return Ok(None);
+        };
+        let mut table = match plan.sealed.last() {
+            Some((name, _)) => ProducerTable::decode(&self.survey.footer(*name).await?.state)
+                .map_err(|_why| BucketFailure::of(name)(Damage("its producer state is invalid")))?,
+            None => ProducerTable::starting_at(id.base),
+        };
+        table.begin_segment(id.base);
+        let mut summary = Summary::new(id);
+        for (number, piece) in &plan.tail {
+            let batches = self.read(*number, piece, summary.end()).await?;
+            summary.add(&batches).map_err(BucketFailure::of(&self.survey.tails[*number].name))?;
+            batch::batches(&batches).flatten().for_each(|(header, _)| table.appended(&header));
+            table.all_committed();
+        }
+        let segment = SegmentId { partition: TopicPartition { topic, ..id.partition }, ..id };
+        let (digest, bytes, key) = (summary.digest(), summary.bytes(), id.into());
+        let name = ObjectName { folder: self.broker.identity.cluster, segment, digest };
+        let (mut writer, mut from) = (ObjectWriter::new(&self.survey.bucket, name), id.base);
+        for (number, piece) in &plan.tail {
+            writer.write(self.read(*number, piece, from).await?).await?;
+            from = piece.to;
+        }
+        let (end, reason) = (plan.end, Reason::Created);
+        let max_timestamp = believed(summary.max_timestamp(), self.broker.clock.now());
+        let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
+        writer.complete(archived, (topic_name, table.encode())).await?;
+        Ok(Some(archived))
+    }
+
+    /// The batches of a piece from offset `from` on.
+    async fn read(
+        &self,
+        number: usize,
+        piece: &Piece,
+        from: Offset,
+    ) -> Result<Bytes, BucketFailure> {
+        let (file, position) = (Arc::clone(&self.file), self.positions[&number] + piece.position);
+        let mut bytes = vec![0; usize::try_from(piece.bytes).map_err(BucketFailure::local)?];
+        let bytes =
+            blocking(move || file.read_exact_at(&mut bytes, position).map(|()| bytes)).await?;
+        let start = (piece.from, piece.segment.epoch);
+        let whole = object::select(&bytes, start, from..piece.to, usize::MAX).and_then(|found| {
+            (found.1 == piece.to).then_some(found.0).ok_or(Damage("a batch is damaged"))
+        });
+        Ok(Bytes::from(bytes)
+            .slice(whole.map_err(BucketFailure::of(&self.survey.tails[number].name))?))
+    }
+
+    /// The planned pieces whose batches are damaged.
+    async fn damaged(
+        &self,
+        task: &Task,
+        planned: &[Planned],
+    ) -> Result<Vec<(usize, Piece)>, BucketFailure> {
+        let pieces = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.tail);
+        let checks = pieces.map(|(number, piece)| {
+            let read = self.read(*number, piece, piece.from);
+            read.map(move |read| Ok(usable(task, read)?.is_none().then_some((*number, *piece))))
+                .boxed()
+        });
+        Ok(each(task, "checking tails", checks.collect()).await?.into_iter().flatten().collect())
+    }
+}

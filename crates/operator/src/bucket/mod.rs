@@ -1,0 +1,21 @@
+//! What operators do with the bucket. The uploads are in `walrus_broker::backup`.
+//!
+//! | file | |
+//! |---|---|
+//! | `status.rs` | what the bucket has, and what it lacks |
+//! | `start.rs`, `tasks.rs` | work that takes longer than a request |
+//! | `check.rs` | tries a bucket from every node, and adds it |
+//! | `survey.rs`, `adopt.rs` | plan what comes back, and turn a plan into topics |
+//! | `restore.rs`, `fork.rs`, `verify.rs` | the tasks that use these two |
+//! | `inherited.rs` | aborts the transactions that were open where a partition was cut |
+
+mod adopt;
+pub mod check;
+mod fork;
+pub mod inherited;
+mod restore;
+pub mod start;
+pub mod status;
+mod survey;
+pub mod tasks;
+mod verify;
