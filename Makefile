@@ -140,7 +140,7 @@ cluster-test: cluster-test-logs cluster-test-rollover cluster-test-resilience cl
 
 cluster-test-logs: ## Entries and records, written at any node and read at any other
 	$(TESTS) --test nodes -- text:: text_cluster::
-	$(TESTS) --test compose
+	$(TESTS) --test nodes -- compose::
 
 cluster-test-rollover: ## Rolls under load
 	$(TESTS) --test nodes -- segments::

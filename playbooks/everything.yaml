@@ -179,7 +179,7 @@ rounds:
       quiet: 3s
       shown-by: withheld records of writers
 
-    # These two are left out unless their programs are installed: tests/playbooks/libraries.
+    # These two are left out unless their programs are installed: tests/interop/playbooks/libraries.
     Java:
       workloads:
         java-writer: {produce: orders, library: java, rate: 10/s, keys: 900}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the data folders of a released walrusd, for tests/tests/nodes/released_data.rs.
+"""Makes the data folders of a released walrusd, for tests/nodes/released_data.rs.
 
   python3 tests/released/make.py WALRUSD OUT
 

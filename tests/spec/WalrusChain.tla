@@ -9,7 +9,7 @@
    controller may fence it at any moment, so what holds here holds for every
    lease, pause and clock. What leases promise on top is in WalrusLease.tla.
 
-   Names, and where the code has them (crates/metadata, crates/replication, crates/controller):
+   Names, and where the code has them (crates/core/metadata, crates/core/replication, crates/core/controller):
      chain[e]   Partition: the segment of epoch e with its leader (node and
                 life), members, write quorum w, base, end, whether it is sealed
      life[n]    Node.broker_epoch: counts the starts of node n

@@ -6,7 +6,7 @@
    Safety never rests on this (WalrusChain has no clock): a lease lets a leader
    answer reads by itself, and what it bounds is how old such an answer is.
 
-   Names, and where the code has them (crates/controller, liveness):
+   Names, and where the code has them (crates/core/controller, liveness):
      mine, theirs  the leader's clock and the controllers'. They drift: either
                    may stand still for a tick while the other goes on, but they
                    are never more than Margin apart

@@ -46,7 +46,9 @@ const NOBODY: u8 = 253;
 /// # Errors
 /// When the body fails, and when there are no namespaces to be had.
 #[expect(clippy::print_stdout, reason = "what the body tells is passed on")]
-pub fn inside(test: &str, programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()> {
+pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()> {
+    let thread = std::thread::current();
+    let test = thread.name().context("the thread of a test has its name")?;
     let (entered, done) = (format!("lab: {test} begins"), format!("lab: {test} is done"));
     if std::env::var_os(INSIDE).is_some() {
         println!("{entered}");
@@ -63,7 +65,7 @@ pub fn inside(test: &str, programs: &[&str], body: impl FnOnce() -> Result<()>) 
         .args(["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child"])
         .arg("--")
         .arg(std::env::current_exe()?)
-        .args([test, "--exact", "--nocapture", "--test-threads=1"])
+        .args([test, "--exact", "--include-ignored", "--nocapture", "--test-threads=1"])
         .env(INSIDE, "1");
     for name in programs {
         command.env(name.to_uppercase(), program(name)?);

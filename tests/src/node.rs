@@ -494,7 +494,7 @@ pub fn program(name: &str) -> Result<PathBuf> {
 /// Cargo's flags that select a program with the features that `cargo test --workspace` has built it
 /// with; with others cargo builds most of the workspace a second time.
 pub fn selection(name: &str) -> [&str; 4] {
-    ["-p", name, "--features", "walrus-admin/openapi"]
+    ["-p", name, "--features", "walrus-admin-api/openapi"]
 }
 
 fn build(name: &str) -> Result<PathBuf> {

@@ -47,7 +47,7 @@ pub fn data(name: &str, folder: &Path) -> Result<Value> {
     serde_json::from_str(&held).with_context(|| format!("{name}.json"))
 }
 
-/// What the released version offered to programs and scripts: see `tests/tests/nodes/interface.rs`.
+/// What the released version offered to programs and scripts: see `tests/nodes/interface.rs`.
 ///
 /// # Errors
 /// When the file is damaged.

@@ -18,7 +18,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code, Document, ErrorDocument, Kind,
     event::{Event, EventList, derive},
     snapshot::{LONG_EVERY_MS, NodeStatsEntry, NodeStatsList, Snapshot},

@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand, ValueEnum};
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 
 use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use walrus_admin::{
+use walrus_admin_api::{
     connection::ClientList,
     event::{Event, Severity},
     group::{GroupList, GroupStatus},

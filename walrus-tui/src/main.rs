@@ -9,8 +9,8 @@ use std::{
 };
 
 use clap::{CommandFactory as _, Parser as _};
-use walrus_admin::printable_lines;
-use walrus_client::context::Config;
+use walrus_admin_api::printable_lines;
+use walrus_admin_client::context::Config;
 use walrus_tui::{
     app::{App, Effect},
     args::{Args, Command, Output, Replay},

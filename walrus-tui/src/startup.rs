@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use walrus_client::context::{self, Asked, Chosen, Config, ConfigError, NoContext, default_path};
+use walrus_admin_client::context::{
+    self, Asked, Chosen, Config, ConfigError, NoContext, default_path,
+};
 
 use crate::{
     app::{App, Place, Target, command, guard::Guard},

@@ -3,7 +3,7 @@
 
 use ratatui::style::{Color, Modifier, Style};
 
-use walrus_client::context::Colour;
+use walrus_admin_client::context::Colour;
 
 use crate::model::change::Level;
 

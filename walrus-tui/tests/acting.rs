@@ -1,7 +1,7 @@
 //! Changing the cluster from the console: what is asked of it by which keys, and when nothing is.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     operation::OperationState,
     plan::{ROLLOVER_PER_MINUTE, TopicOrPartition as Part, Wanted, Which},

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use proptest::prelude::*;
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 use walrus_tui::{
     app::{
         App, Effect, Message, Typing,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 use walrus_tui::{
     app::lists::{Listing, Lists, RowOf},
     model::{Model, PartitionName, figures::Figures},

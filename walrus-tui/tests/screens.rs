@@ -8,7 +8,7 @@ use std::{
 };
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use walrus_admin::playbook::PlaybookList;
+use walrus_admin_api::playbook::PlaybookList;
 use walrus_testing::docs;
 use walrus_tui::{
     app::{App, Effect, Message, Place, Target, guard::Guard},

@@ -25,7 +25,7 @@ mod txn;
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand, ValueEnum};
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 use walrus_types::{NodeId, OperationId};
 
 pub use self::{

@@ -3,8 +3,8 @@
 use std::{fmt, process::ExitCode};
 
 use serde_json::json;
-use walrus_admin::{API_VERSION, ApiError, Code, printable};
-use walrus_client::ClientError;
+use walrus_admin_api::{API_VERSION, ApiError, Code, printable};
+use walrus_admin_client::ClientError;
 
 /// The exit statuses; `walrusctl --help` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

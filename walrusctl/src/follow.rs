@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use walrus_client::ClientError;
+use walrus_admin_client::ClientError;
 
 use crate::failure::{Exit, Failure};
 

@@ -20,8 +20,8 @@ use std::{
     time::Duration,
 };
 
-use walrus_admin::Endpoint;
-use walrus_client::{
+use walrus_admin_api::Endpoint;
+use walrus_admin_client::{
     Client, Credentials,
     context::{Asked, Chosen},
 };

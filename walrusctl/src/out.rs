@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::{Document, Kind, printable, printable_lines};
+use walrus_admin_api::{Document, Kind, printable, printable_lines};
 use walrus_types::{TimestampMs, time::Utc};
 
 use crate::{

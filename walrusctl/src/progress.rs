@@ -7,7 +7,7 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use walrus_admin::printable;
+use walrus_admin_api::printable;
 
 use crate::out::Console;
 

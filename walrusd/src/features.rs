@@ -5,7 +5,7 @@ use std::{future::pending, sync::Arc};
 
 use tokio::task::block_in_place;
 use tracing::{info, warn};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     features::{ClusterFeatures, NodeFeatures},
 };

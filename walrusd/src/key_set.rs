@@ -12,7 +12,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use tracing::{info, warn};
-use walrus_admin::{Endpoint, settings};
+use walrus_admin_api::{Endpoint, settings};
 use walrus_config::{KeySetSource, OauthConfig};
 use walrus_frontend::login::Provider;
 use walrus_login::oauth::KeySet;

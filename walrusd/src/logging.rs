@@ -24,7 +24,7 @@ use tracing_subscriber::{
     reload,
     util::SubscriberInitExt as _,
 };
-use walrus_admin::printable;
+use walrus_admin_api::printable;
 use walrus_config::{LogConfig, LogFilter, LogFormat};
 
 /// Why logging cannot start.

@@ -1,6 +1,6 @@
 //! `walrusd`: loads the settings, then runs the node or a command.
 //!
-//! Read next: `crates/config` for the settings, `lib.rs` for what runs.
+//! Read next: `crates/node/config` for the settings, `lib.rs` for what runs.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use std::{
 };
 
 use clap::Parser as _;
-use walrus_admin::printable_lines;
+use walrus_admin_api::printable_lines;
 use walrus_config::{Args, Command, Config, ConfigCommand, keys, man_page, print};
 use walrusd::tools::{self, Verdict};
 

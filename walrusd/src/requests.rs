@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use walrus_admin::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
     compaction,
     peer::PeerIdentity,

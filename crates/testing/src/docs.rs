@@ -26,7 +26,7 @@ pub fn check(page: &str, tables: &[(&str, String)]) {
 }
 
 /// The checkout that is tested.
-fn checkout() -> PathBuf {
+pub fn checkout() -> PathBuf {
     let is_root = |folder: &&Path| folder.join("Cargo.lock").is_file();
     let package = package();
     package.ancestors().find(is_root).expect("a package is in a checkout").to_owned()

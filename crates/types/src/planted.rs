@@ -13,7 +13,7 @@ pub fn is(name: &str) -> bool {
 }
 
 /// Planted bugs that real nodes can have, each with its effect. The playbooks and
-/// `tests/bucket/planted` must catch them; simulations catch all others.
+/// `tests/interop/bucket/planted` must catch them; simulations catch all others.
 pub const OF_NODES: [(&str, &str); 13] = [
     ("ack-before-flush", "a node acknowledges records before they are written and flushed"),
     ("fence-one-too-few", "a segment is sealed with one vote less than its write quorum needs"),

@@ -1,7 +1,7 @@
 //! Actions for the selected row: offers them, sends them to the cluster and handles the response.
 
 use crossterm::event::{KeyEvent, KeyModifiers};
-use walrus_admin::{
+use walrus_admin_api::{
     node::{Node, NodeState},
     operation::OperationState,
     plan::{TopicOrPartition as Part, Wanted, Which},
@@ -118,7 +118,7 @@ impl App {
             }
             (Some(RowOf::Operation(id)), _) => {
                 let all = told_operations(&self.model).iter();
-                let running = |one: &&walrus_admin::operation::Operation| {
+                let running = |one: &&walrus_admin_api::operation::Operation| {
                     one.id == *id && one.state == OperationState::Running
                 };
                 all.filter(running).map(MenuItem::cancel).collect()

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum as _;
 
-use walrus_admin::{
+use walrus_admin_api::{
     operation::OperationState,
     plan::{ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use walrus_admin::connection::Client;
+use walrus_admin_api::connection::Client;
 
 use super::lists::passes;
 

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use walrus_admin::{
+use walrus_admin_api::{
     compaction::PendingCompaction,
     gc::{DueSegment, GcView, HeldSegment, Leftover, NextSegment},
     snapshot::{NodeEntry, Snapshot},

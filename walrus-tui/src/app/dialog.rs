@@ -10,7 +10,7 @@
 //! after the plan was visible for a moment. A dangerous one needs the name of its target, typed.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError,
     operation::Operation,
     plan::{Danger, Plan, Wanted, Which},
@@ -304,7 +304,7 @@ pub(super) fn was_read(since: UptimeMs, key: &KeyEvent, now: UptimeMs) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::{
+    use walrus_admin_api::{
         Code,
         plan::{Impact, TopicOrPartition},
     };

@@ -4,7 +4,7 @@ mod partitions;
 
 use std::cmp::Reverse;
 
-use walrus_admin::{
+use walrus_admin_api::{
     group::{GroupList, GroupSummary},
     operation::Operation,
     playbook::PlaybookRun,

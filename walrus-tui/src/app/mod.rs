@@ -23,7 +23,7 @@ mod typing;
 pub mod window;
 
 use crossterm::event::KeyEvent;
-use walrus_client::context::{Chosen, Colour};
+use walrus_admin_client::context::{Chosen, Colour};
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::{

@@ -5,7 +5,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 
 use crate::{
     model::Model,

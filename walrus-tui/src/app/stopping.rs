@@ -1,7 +1,7 @@
 //! The question before a playbook run is stopped.
 
 use crossterm::event::{KeyCode, KeyEvent};
-use walrus_admin::playbook::PlaybookRun;
+use walrus_admin_api::playbook::PlaybookRun;
 use walrus_types::UptimeMs;
 
 use super::dialog::{ChangeRequest, Dialog, DialogResult, MenuItem, was_read};

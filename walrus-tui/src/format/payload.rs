@@ -1,7 +1,7 @@
 //! Formats keys, values and headers of records as text, JSON or hex.
 
 use unicode_width::UnicodeWidthChar as _;
-use walrus_admin::printable_bytes;
+use walrus_admin_api::printable_bytes;
 
 use super::text;
 use crate::source::latest::{PAYLOAD_BYTES_MAX, Payload};

@@ -1,7 +1,7 @@
 //! Formats numbers, times and names.
 
 use unicode_width::UnicodeWidthChar as _;
-use walrus_admin::printable;
+use walrus_admin_api::printable;
 use walrus_types::TimestampMs;
 
 /// Makes a name safe to draw: escapes control and invisible characters, and replaces characters of

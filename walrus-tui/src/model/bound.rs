@@ -1,6 +1,6 @@
 //! What limits the writes of a node at this moment.
 
-use walrus_admin::snapshot::WritesView;
+use walrus_admin_api::snapshot::WritesView;
 
 use super::rates::Rate;
 

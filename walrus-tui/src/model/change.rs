@@ -1,9 +1,9 @@
 //! Changes of the cluster for the events screen.
 //!
 //! They come from the events of the nodes. Without events, and for the simulated cluster, they are
-//! derived from two snapshots by the same rules that the nodes use (`walrus_admin::event`).
+//! derived from two snapshots by the same rules that the nodes use (`walrus_admin_api::event`).
 
-use walrus_admin::{
+use walrus_admin_api::{
     event::{Event, EventKind, derive},
     node::Node,
     snapshot::Snapshot,
@@ -13,7 +13,7 @@ use walrus_types::TimestampMs;
 use crate::data::PartitionName;
 
 /// Severity of a change.
-pub use walrus_admin::event::Severity as Level;
+pub use walrus_admin_api::event::Severity as Level;
 
 /// The subject of a change.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 use walrus_types::{NodeId, UptimeMs};
 
 /// Minimum time between two samples.
@@ -46,7 +46,7 @@ impl Disks {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::snapshot::DiskView;
+    use walrus_admin_api::snapshot::DiskView;
 
     use super::*;
     use crate::source::simulated::{Simulated, Size};

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_admin::snapshot::{PartitionEntry, Snapshot, TopicEntry, unshared};
+use walrus_admin_api::snapshot::{PartitionEntry, Snapshot, TopicEntry, unshared};
 use walrus_types::NodeId;
 
 /// Identifies a version of some data. Only copies of the same mark are equal.

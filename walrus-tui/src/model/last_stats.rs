@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_admin::snapshot::{NodeEntry, NodeStats, Snapshot};
+use walrus_admin_api::snapshot::{NodeEntry, NodeStats, Snapshot};
 use walrus_types::{NodeId, UptimeMs};
 
 /// The latest stats of each node, with their time on the console's clock.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_admin::snapshot::{Busy, Snapshot};
+use walrus_admin_api::snapshot::{Busy, Snapshot};
 use walrus_types::{Epoch, NodeId};
 
 use crate::data::PartitionName;

@@ -16,7 +16,7 @@ pub mod verdict;
 
 use std::{collections::VecDeque, sync::Arc};
 
-use walrus_admin::{
+use walrus_admin_api::{
     connection::{Client, ClientList},
     event::Event,
     group::{GroupList, GroupStatus},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use walrus_admin::snapshot::{NodeStats, Snapshot};
+use walrus_admin_api::snapshot::{NodeStats, Snapshot};
 use walrus_types::{BrokerEpoch, NodeId};
 
 /// Rates of one node, per second.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use walrus_admin::{
+use walrus_admin_api::{
     event::{Event, EventKind},
     snapshot::Snapshot,
 };
@@ -61,7 +61,7 @@ impl Terms {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::event::{Seen, derive::elected};
+    use walrus_admin_api::event::{Seen, derive::elected};
 
     use super::*;
     use crate::source::simulated::{Simulated, Size};

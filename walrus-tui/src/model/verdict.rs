@@ -1,6 +1,6 @@
 //! The verdict on the cluster's health, with its reasons.
 
-use walrus_admin::node::NodeState;
+use walrus_admin_api::node::NodeState;
 use walrus_types::UptimeMs;
 
 use super::{Link, Model, change::Level, figures::Figures};

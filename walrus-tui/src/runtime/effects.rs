@@ -10,8 +10,8 @@ use std::{
 };
 
 use tokio::sync::{oneshot, watch};
-use walrus_admin::Endpoint;
-use walrus_client::{CredentialsError, context::NoContext};
+use walrus_admin_api::Endpoint;
+use walrus_admin_client::{CredentialsError, context::NoContext};
 use walrus_types::UptimeMs;
 
 use super::{

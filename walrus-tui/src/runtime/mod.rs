@@ -18,7 +18,7 @@ use std::{
 };
 
 use crossterm::event::{self, Event, KeyEventKind};
-use walrus_client::context::Config;
+use walrus_admin_client::context::Config;
 use walrus_types::UptimeMs;
 
 use self::{effects::Effects, terminal::Screen};

@@ -1,6 +1,6 @@
 //! Requests for changes of the cluster, and the responses.
 
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     operation::Operation,
     plan::{Plan, Wanted},

@@ -4,7 +4,7 @@
 //! a [`Update`](super::Update), because those are recorded in memory and by `--record`.
 
 use serde::de::IgnoredAny;
-use walrus_kafka::{Record, Uncommitted};
+use walrus_kafka_client::{Record, Uncommitted};
 use walrus_types::TimestampMs;
 
 use crate::data::PartitionName;

@@ -18,13 +18,13 @@ use tokio::{
     sync::watch,
     time::{sleep, timeout},
 };
-use walrus_admin::{
+use walrus_admin_api::{
     Code, Endpoint,
     event::{Event, EventList, Repeats},
     node::Addresses,
     snapshot::Snapshot,
 };
-use walrus_client::{
+use walrus_admin_client::{
     Client, ClientError, Credentials, CredentialsError,
     context::Chosen,
     stream::{Following, News},

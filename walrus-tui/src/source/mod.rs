@@ -17,7 +17,7 @@ use std::{
 };
 
 use tokio::sync::{oneshot, watch};
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 
 use self::{
     change::{ChangeRequest, ChangeResponse},

@@ -1,7 +1,7 @@
 //! Draws the segments of a partition along the offsets: a bar per segment in the colour of its
 //! leader, and below it a line per replica.
 
-use walrus_admin::{partition::Segment, snapshot::Snapshot};
+use walrus_admin_api::{partition::Segment, snapshot::Snapshot};
 use walrus_types::NodeId;
 
 use super::paint::Canvas;

@@ -1,6 +1,6 @@
 //! Draws the dialog for changes of the cluster: menu, plan and confirmation.
 
-use walrus_admin::plan::{Impact, Plan};
+use walrus_admin_api::plan::{Impact, Plan};
 
 use super::{overlay::boxed, paint::Canvas, text};
 use crate::{

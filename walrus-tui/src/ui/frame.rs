@@ -157,7 +157,7 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
         let known = snapshot
             .nodes
             .iter()
-            .filter(|entry| entry.node.state != walrus_admin::node::NodeState::Removed);
+            .filter(|entry| entry.node.state != walrus_admin_api::node::NodeState::Removed);
         let leads = snapshot.group.leader.map_or("none".to_owned(), |leader| leader.to_string());
         right.push(format!("controller {leads}, term {}", snapshot.group.term));
         right.push(format!("{}/{} nodes", serve.count(), known.count()));

@@ -1,7 +1,7 @@
 //! The heat map of write load: a row per node with a field for each of its busiest partitions.
 //! Colour and height show the rate relative to the busiest partition of the cluster.
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 
 use super::{paint::Canvas, text};
 use crate::{app::App, model::loads::Load};

@@ -1,6 +1,6 @@
 //! Draws the leaders of the metadata quorum over time: a bar per term in the colour of its leader.
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 
 use super::{
     chain::{place_of, share},

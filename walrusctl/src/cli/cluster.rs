@@ -1,7 +1,7 @@
 //! The command line of `walrusctl cluster`.
 
 use clap::Subcommand;
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 
 use super::{
     bucket::Restore,

@@ -4,7 +4,7 @@ use clap::{
     Subcommand,
     builder::{PossibleValuesParser, TypedValueParser},
 };
-use walrus_admin::event::EventKind;
+use walrus_admin_api::event::EventKind;
 use walrus_types::NodeId;
 
 /// `walrusctl event`.
@@ -75,7 +75,7 @@ impl EventFilter {
     }
 
     /// Whether this event passes.
-    pub fn wants(&self, event: &walrus_admin::event::Event) -> bool {
+    pub fn wants(&self, event: &walrus_admin_api::event::Event) -> bool {
         let is_kind = self.kinds.is_empty() || self.kinds.contains(&event.kind);
         is_kind && self.node.is_none_or(|node| event.node == Some(node))
     }

@@ -1,6 +1,6 @@
 //! The client port, and the names of topics and groups, on the command line.
 
-use walrus_kafka::Endpoint;
+use walrus_kafka_client::Endpoint;
 
 /// The flag for clusters whose admin port cannot be reached.
 #[derive(Debug, Clone, Default, clap::Args)]

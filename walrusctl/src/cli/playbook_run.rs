@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 
 use super::playbook::Chosen;
 use crate::pace::duration;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
-use walrus_kafka::Codec;
+use walrus_kafka_client::Codec;
 
 use super::kafka::{Bootstrap, topic};
 

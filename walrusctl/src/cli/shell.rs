@@ -1,7 +1,7 @@
 //! `walrusctl shell`.
 
 use clap::Args;
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 
 /// `walrusctl shell`.
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Subcommand, builder::RangedU64ValueParser};
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 use walrus_authority::AUTHORITY_DAYS;
 
 use super::security::Role;

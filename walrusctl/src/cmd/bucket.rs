@@ -2,14 +2,14 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use walrus_admin::{
+use walrus_admin_api::{
     bucket::{
         Amount, BucketStatus, BucketTask, NodeBucket, RestorePlan, RestoredTopic, TaskRequest,
     },
     health::count,
     printable,
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 use walrus_types::time::Utc;
 
 use super::drill;

@@ -1,7 +1,7 @@
 //! `walrusctl client`.
 
-use walrus_admin::connection::{CLIENTS_PAGE_MAX, Client as Connected, ClientList};
-use walrus_client::Client;
+use walrus_admin_api::connection::{CLIENTS_PAGE_MAX, Client as Connected, ClientList};
+use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
 use crate::{

@@ -1,10 +1,10 @@
 //! `walrusctl cluster`.
 
-use walrus_admin::{
+use walrus_admin_api::{
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     health::{ClusterHealth, Severity, Verdict},
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 use super::{features, node};
 use crate::{

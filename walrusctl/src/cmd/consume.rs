@@ -12,8 +12,8 @@ use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep_until},
 };
-use walrus_client::Client;
-use walrus_kafka::{At, Client as Kafka, Reader};
+use walrus_admin_client::Client;
+use walrus_kafka_client::{At, Client as Kafka, Reader};
 
 use super::kafka::connect;
 use crate::{
@@ -215,7 +215,7 @@ async fn show(
                 break;
             }
         }
-        Ok::<(), walrus_kafka::Error>(())
+        Ok::<(), walrus_kafka_client::Error>(())
     });
     thread::spawn(move || print(&shape, count, pages, &tell));
     let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);

@@ -6,8 +6,8 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::Kind;
-use walrus_client::context::{self, Asked, Config, ConfigError, NoContext, default_path};
+use walrus_admin_api::Kind;
+use walrus_admin_client::context::{self, Asked, Config, ConfigError, NoContext, default_path};
 
 use crate::{
     cli::Context,

@@ -7,12 +7,12 @@ use std::{
 
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
-use walrus_admin::{
+use walrus_admin_api::{
     Kind,
     bucket::{RestorePlan, RestoredPartition, TaskRequest},
     health::count,
 };
-use walrus_kafka::{Client as Kafka, Error, Reader};
+use walrus_kafka_client::{Client as Kafka, Error, Reader};
 use walrus_runner::local::TemporaryNode;
 use walrus_types::{TimestampMs, time::Span};
 
@@ -74,7 +74,7 @@ async fn drill(
         only_plan: false,
     };
     let task = bucket::carry_out(&admin, console, &request).await?;
-    task.notes.iter().for_each(|note| console.note(walrus_admin::printable(note)));
+    task.notes.iter().for_each(|note| console.note(walrus_admin_api::printable(note)));
     let (plan, restored_ms) = (task.plan.unwrap_or_default(), ms());
     let (kafka, sample) = (connect(&admin, &Default::default()).await?, sample(&plan));
     let (mut progress, mut first_read_ms) =

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use serde_json::json;
-use walrus_admin::{
+use walrus_admin_api::{
     API_VERSION,
     event::{EVENTS_PAGE_MAX, Event, EventList, Repeats},
     printable,
 };
-use walrus_client::{
+use walrus_admin_client::{
     Client, ClientError,
     stream::{Following, News, SILENT_MAX},
 };

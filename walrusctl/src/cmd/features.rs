@@ -1,7 +1,7 @@
 //! `walrusctl cluster features` and `walrusctl cluster upgrade`.
 
-use walrus_admin::features::{ClusterFeatures, FinishRequest};
-use walrus_client::Client;
+use walrus_admin_api::features::{ClusterFeatures, FinishRequest};
+use walrus_admin_client::Client;
 
 use crate::{
     cli::Consent,
@@ -63,7 +63,7 @@ fn text(found: &ClusterFeatures) -> String {
         text += "next           walrusctl cluster upgrade finish\n";
     }
     let unknown = || "unknown".to_owned();
-    let row = |node: &walrus_admin::features::NodeFeatures| {
+    let row = |node: &walrus_admin_api::features::NodeFeatures| {
         let version = node.version.clone().unwrap_or_else(unknown);
         vec![node.node.to_string(), version, node.level.map_or_else(unknown, |l| l.to_string())]
     };
@@ -73,7 +73,7 @@ fn text(found: &ClusterFeatures) -> String {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::features::NodeFeatures;
+    use walrus_admin_api::features::NodeFeatures;
     use walrus_types::NodeId;
 
     use super::*;

@@ -1,9 +1,9 @@
 //! `walrusctl gc`.
 
-use walrus_admin::gc::{
+use walrus_admin_api::gc::{
     DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc, ResumeRequest, Resumed, RetentionPause,
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 use walrus_types::{
     NodeId, TimestampMs,
     time::{Span, Utc},
@@ -267,7 +267,7 @@ fn next(one: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook};
+    use walrus_admin_api::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook};
     use walrus_types::{Epoch, Offset, PartitionIndex};
 
     use super::*;

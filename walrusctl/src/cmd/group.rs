@@ -3,12 +3,12 @@
 mod change;
 mod plan;
 
-use walrus_admin::{
+use walrus_admin_api::{
     escape,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
     printable,
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 use crate::{
     failure::Failure,

@@ -9,7 +9,7 @@ use tokio::{
     task::JoinSet,
     time::timeout,
 };
-use walrus_admin::Kind;
+use walrus_admin_api::Kind;
 use walrus_authority::{
     hosts_of,
     join::{Invitation, JoinError, MESSAGE_BYTES_MAX, NewNode, Token},

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use walrus_client::Client;
-use walrus_kafka::{Error, Limits, ResponseError, Security};
+use walrus_admin_client::Client;
+use walrus_kafka_client::{Error, Limits, ResponseError, Security};
 
 use crate::{
     cli::Bootstrap,
@@ -17,7 +17,7 @@ use crate::{
 pub(super) async fn connect(
     client: &Client,
     bootstrap: &Bootstrap,
-) -> Result<walrus_kafka::Client, Failure> {
+) -> Result<walrus_kafka_client::Client, Failure> {
     let addresses = if bootstrap.addresses.is_empty() {
         client.kafka_addresses().await?
     } else {
@@ -31,7 +31,7 @@ pub(super) async fn connect(
     let answer = client.answer_max();
     let limits =
         Limits { answer, retry: answer.max(Duration::from_secs(1)) * 2, ..Limits::default() };
-    Ok(walrus_kafka::Client::new(addresses, limits).secured(security_of(client)))
+    Ok(walrus_kafka_client::Client::new(addresses, limits).secured(security_of(client)))
 }
 
 /// TLS and login for the client port, as for the admin port.

@@ -32,8 +32,8 @@ pub(crate) mod tls;
 mod topic;
 mod txn;
 
-use walrus_admin::{operation::OperationState, plan::Wanted};
-use walrus_client::Client;
+use walrus_admin_api::{operation::OperationState, plan::Wanted};
+use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
 use self::operation::{Agreed, Asked};

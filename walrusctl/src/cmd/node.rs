@@ -1,12 +1,12 @@
 //! `walrusctl node`.
 
-use walrus_admin::{
+use walrus_admin_api::{
     cluster::{Readiness, SelfStatus},
     node::{Addresses, Holding, Node, NodeList, NodeState},
     operation::OperationState,
     plan::Wanted,
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
 use super::operation::{Agreed, Asked, begun, carry_out};

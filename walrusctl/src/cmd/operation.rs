@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use walrus_admin::{
+use walrus_admin_api::{
     Code,
     operation::{CancelRequest, Operation, OperationList, OperationState},
     plan::{Danger, Impact, Plan, RunRequest, Wanted},
     printable,
 };
-use walrus_client::{Client, actor};
+use walrus_admin_client::{Client, actor};
 use walrus_types::OperationId;
 
 use super::plan::{print_plan, refused};

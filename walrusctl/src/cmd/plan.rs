@@ -1,6 +1,6 @@
 //! Shows the plan of a change: its effects, warnings and refusals.
 
-use walrus_admin::{ApiError, printable};
+use walrus_admin_api::{ApiError, printable};
 
 use crate::{failure::Failure, out::Console};
 

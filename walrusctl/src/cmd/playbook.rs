@@ -8,7 +8,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::Kind;
+use walrus_admin_api::Kind;
 use walrus_playbook::{
     explain::Explained,
     parse::{Mistake, Mistakes, load},

@@ -7,8 +7,8 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::Kind;
-use walrus_client::Client;
+use walrus_admin_api::Kind;
+use walrus_admin_client::Client;
 use walrus_playbook::{
     spec::{self, Target},
     verdict::{Outcome, Verdict},
@@ -147,7 +147,7 @@ fn read(chosen: &Chosen, console: &Console) -> Result<spec::Playbook, Failure> {
         let what = format!("cannot read {}", chosen.file.display());
         Failure::new(Exit::Usage, what, why)
     };
-    let text = walrus_admin::settings::read(&chosen.file).map_err(|why| failed(&why))?;
+    let text = walrus_admin_api::settings::read(&chosen.file).map_err(|why| failed(&why))?;
     if let Some(name) = chosen.variables.variables().keys().next() {
         return Err(failed(&format_args!(
             "a playbook.json has no variables, so --set {name} cannot be used"

@@ -1,10 +1,10 @@
 //! `walrusctl playbook list` and `stop`: playbook runs that report to the cluster.
 
-use walrus_admin::{
+use walrus_admin_api::{
     playbook::{PlaybookList, PlaybookRun, RunState, StopRequest},
     printable,
 };
-use walrus_client::{Client, actor};
+use walrus_admin_client::{Client, actor};
 
 use crate::{
     consent::confirm,

@@ -3,7 +3,7 @@
 use std::{ops::ControlFlow, thread, time::Duration};
 
 use serde::Serialize;
-use walrus_admin::Kind;
+use walrus_admin_api::Kind;
 use walrus_playbook::spec::Playbook;
 use walrus_sim::playbook::{Limit, Parameters, Plan, ProgressLine, Shrunk, search, shrink};
 

@@ -10,9 +10,9 @@ use std::{
 
 use serde::Serialize;
 use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
-use walrus_admin::Kind;
-use walrus_client::Client;
-use walrus_kafka::{Producer, Writing};
+use walrus_admin_api::Kind;
+use walrus_admin_client::Client;
+use walrus_kafka_client::{Producer, Writing};
 use walrus_types::TimestampMs;
 
 use super::kafka::connect;

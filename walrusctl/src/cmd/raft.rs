@@ -1,7 +1,7 @@
 //! `walrusctl raft`.
 
-use walrus_admin::{operation::OperationState, plan::Wanted, raft::RaftStatus};
-use walrus_client::Client;
+use walrus_admin_api::{operation::OperationState, plan::Wanted, raft::RaftStatus};
+use walrus_admin_client::Client;
 use walrus_types::NodeId;
 
 use super::{

@@ -1,10 +1,10 @@
 //! `walrusctl rollover`: seals open segments and opens their successors, at a rate.
 
-use walrus_admin::{
+use walrus_admin_api::{
     operation::{Operation, OperationState},
     plan::{self, Wanted, Which},
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
 use super::operation::{Agreed, Asked, begun, carry_out, ended};

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use walrus_admin::{
+use walrus_admin_api::{
     escape,
     security::{
         DeleteRequest, Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged,
@@ -13,7 +13,7 @@ use walrus_admin::{
     },
     settings,
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 use crate::{
     cli::{self, Role, RoleOrNone, Who},
@@ -108,7 +108,7 @@ fn settings_of(name: &str, has_tls: bool) -> String {
 }
 
 /// Sends a PUT request to the first endpoint that responds.
-async fn put<T: walrus_admin::Kind + serde::de::DeserializeOwned>(
+async fn put<T: walrus_admin_api::Kind + serde::de::DeserializeOwned>(
     client: &Client,
     path: &str,
     body: &impl serde::Serialize,

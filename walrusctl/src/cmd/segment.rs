@@ -1,7 +1,7 @@
 //! `walrusctl segment`.
 
-use walrus_admin::partition::Chain;
-use walrus_client::Client;
+use walrus_admin_api::partition::Chain;
+use walrus_admin_client::Client;
 
 use super::addresses::addresses;
 use crate::{
@@ -91,7 +91,7 @@ fn chain_text(chain: &Chain) -> String {
         .collect();
     let mut text = table(&head, &rows);
     for loss in &chain.losses {
-        let walrus_admin::partition::Loss { epoch, from, seen } = loss;
+        let walrus_admin_api::partition::Loss { epoch, from, seen } = loss;
         text += &if seen > from {
             format!(
                 "records from offset {from} to {seen} may be lost: epoch {epoch} was sealed \

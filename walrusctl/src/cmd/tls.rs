@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde::Serialize;
-use walrus_admin::Kind;
+use walrus_admin_api::Kind;
 use walrus_authority::{
     Authority, Purpose, Wanted, client_files, hosts_of, make_authorities, write_both,
 };

@@ -1,12 +1,12 @@
 //! `walrusctl txn`.
 
-use walrus_admin::{
+use walrus_admin_api::{
     escape, printable,
     transaction::{
         AbortHangingRequest, AbortRequest, HangingTransaction, TransactionList, TransactionStatus,
     },
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 use crate::{
     cli::{Consent, Place, Txn},

@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 
 use tokio::sync::mpsc;
-use walrus_kafka::{Page, Uncommitted};
+use walrus_kafka_client::{Page, Uncommitted};
 
 use super::shape::Shape;
 
@@ -16,7 +16,7 @@ pub(crate) enum PrintError {
     /// Standard output cannot be written.
     Output(io::Error),
     /// A batch is damaged.
-    Records(walrus_kafka::Error),
+    Records(walrus_kafka_client::Error),
 }
 
 /// The written part of one page.

@@ -1,7 +1,7 @@
 //! Makes a record of each line and gives it to a producer.
 
 use memchr::memmem::Finder;
-use walrus_kafka::{NewRecord, Producer};
+use walrus_kafka_client::{NewRecord, Producer};
 use walrus_types::TimestampMs;
 
 use super::input::lines;
@@ -12,7 +12,7 @@ pub(crate) enum SendError {
     /// The line does not contain the separator between key and value.
     NoSeparator,
     /// The producer failed.
-    Kafka(walrus_kafka::Error),
+    Kafka(walrus_kafka_client::Error),
 }
 
 /// Sends the lines of one input.

@@ -2,8 +2,8 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde::{Serialize, Serializer, ser::SerializeMap as _};
-use walrus_admin::printable_bytes;
-use walrus_kafka::{Record, Uncommitted};
+use walrus_admin_api::printable_bytes;
+use walrus_kafka_client::{Record, Uncommitted};
 
 /// The format of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,7 +122,7 @@ fn part<M: serde::ser::SerializeMap>(
 
 #[cfg(test)]
 mod tests {
-    use walrus_kafka::NewRecord;
+    use walrus_kafka_client::NewRecord;
     use walrus_types::TimestampMs;
     use walrus_wire::records::{Records, build_batch};
 

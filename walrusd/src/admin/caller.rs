@@ -20,7 +20,7 @@ use axum::{
     serve::IncomingStream,
 };
 use parking_lot::Mutex;
-use walrus_admin::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code};
 use walrus_config::Tls;
 use walrus_frontend::login::{self, Identity};
 use walrus_metadata::security::{Role, Security, user};

@@ -14,7 +14,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures::StreamExt as _;
-use walrus_admin::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code};
 use walrus_config::{Config, Tls};
 use walrus_frontend::audit::Event;
 use walrus_metadata::security::{PrincipalRules, Role};

@@ -12,7 +12,7 @@ use axum::{
     http::StatusCode,
     routing::{get, post},
 };
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     fault::{ClockFaults, DiskFaults, NodeFaults},
 };

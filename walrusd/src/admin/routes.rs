@@ -12,7 +12,7 @@ use axum::{
 };
 use serde_json::json;
 use tokio::task::spawn_blocking;
-use walrus_admin::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code};
 use walrus_operator::{
     lag,
     metrics::{self, Format, NodeFacts},

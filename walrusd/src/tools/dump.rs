@@ -4,7 +4,7 @@ use std::{fmt, io, sync::Arc};
 
 use anyhow::{Context as _, Result, bail};
 use serde::Serialize;
-use walrus_admin::{printable, printable_bytes};
+use walrus_admin_api::{printable, printable_bytes};
 use walrus_metadata::Metadata;
 use walrus_storage::{
     segment::{CHUNK_BYTES_MAX, ReadError, Segment},

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf};
 
 use anyhow::Result;
 use serde::Serialize;
-use walrus_admin::printable;
+use walrus_admin_api::printable;
 use walrus_metadata::{Digest, Metadata, Sealed, SegmentKey};
 use walrus_storage::{
     segment::{ReadError, SideFile},

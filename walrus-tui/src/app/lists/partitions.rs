@@ -3,7 +3,7 @@
 
 use std::{cmp::Reverse, fmt::Write as _};
 
-use walrus_admin::snapshot::{PartitionEntry, Snapshot};
+use walrus_admin_api::snapshot::{PartitionEntry, Snapshot};
 use walrus_types::NodeId;
 
 use super::Listed;

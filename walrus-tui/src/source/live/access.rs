@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use walrus_admin::{
+use walrus_admin_api::{
     Endpoint,
     operation::{CancelRequest, Operation},
     plan::{Plan, RunRequest},
     playbook::{PlaybookRun, StopRequest},
 };
-use walrus_client::{Client, ClientError, Credentials, actor};
+use walrus_admin_client::{Client, ClientError, Credentials, actor};
 
 use super::{ANSWER_MAX, records};
 use crate::source::{

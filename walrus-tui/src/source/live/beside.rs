@@ -4,8 +4,8 @@
 use std::{future::pending, pin::Pin, sync::Arc};
 
 use serde::de::DeserializeOwned;
-use walrus_admin::{Endpoint, Kind, escape};
-use walrus_client::{
+use walrus_admin_api::{Endpoint, Kind, escape};
+use walrus_admin_client::{
     Client,
     stream::{Following, News, SILENT_MAX},
 };

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use walrus_client::Client;
-use walrus_kafka::{
+use walrus_admin_client::Client;
+use walrus_kafka_client::{
     At, Client as Kafka, Error, Isolation, Limits, Reader, ResponseError, Security,
 };
 

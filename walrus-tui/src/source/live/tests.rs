@@ -5,7 +5,7 @@ use std::{
     thread,
 };
 
-use walrus_admin::{ApiError, Document, ErrorDocument};
+use walrus_admin_api::{ApiError, Document, ErrorDocument};
 
 use super::*;
 use crate::{

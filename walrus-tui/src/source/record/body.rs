@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use walrus_admin::{
+use walrus_admin_api::{
     connection::ClientList,
     event::Event,
     group::{GroupList, GroupStatus},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use walrus_admin::snapshot::{
+use walrus_admin_api::snapshot::{
     NodeEntry, NodeStats, PartitionEntry, Snapshot, TopicEntry, unshared,
 };
 

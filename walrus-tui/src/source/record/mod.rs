@@ -13,7 +13,7 @@ pub mod tape;
 
 use std::sync::Arc;
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::body::Packer;

@@ -1,6 +1,6 @@
 //! Clients of the simulated cluster: producers, consumers and others with several libraries.
 
-use walrus_admin::{
+use walrus_admin_api::{
     connection::{Activity, Client, ClientList, Protocol},
     security::{User, UserList},
 };
@@ -27,7 +27,7 @@ impl Simulated {
         let up = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_none());
         let items = up.flat_map(|at| (0..CLIENTS.len()).map(move |one| self.client(at, one)));
         let down = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_some());
-        let missing = down.map(|at| walrus_admin::group::Missing {
+        let missing = down.map(|at| walrus_admin_api::group::Missing {
             node: node_id(at),
             why: "connection refused".to_owned(),
         });

@@ -1,7 +1,7 @@
 //! Segment deletions of the simulated cluster. One node has two segments that are still in use,
 //! another has a failed removal.
 
-use walrus_admin::gc::{
+use walrus_admin_api::gc::{
     DueSegment, GcView, HeldSegment, Holder, Kept, Leftover, NEXT_MAX, NextSegment, Purpose,
     RetentionLook,
 };

@@ -9,7 +9,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::timeout_at,
 };
-use walrus_admin::Endpoint;
+use walrus_admin_api::Endpoint;
 use walrus_types::UptimeMs;
 
 use super::{STEP_MS, Simulated};

@@ -1,6 +1,6 @@
 //! Consumer groups of the simulated cluster: one without lag, a slow one and a stopped one.
 
-use walrus_admin::group::{
+use walrus_admin_api::group::{
     GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk,
 };
 use walrus_types::{Offset, TimestampMs};

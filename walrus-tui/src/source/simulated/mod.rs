@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use walrus_admin::{
+use walrus_admin_api::{
     cluster::MetadataQuorum,
     node::NodeState,
     partition::{Chain, Segment},

@@ -1,6 +1,6 @@
 //! The nodes of the simulated cluster with their stats.
 
-use walrus_admin::{
+use walrus_admin_api::{
     node::{Addresses, Holding, Node, RaftPart},
     scrub::ScrubView,
     snapshot::{

@@ -1,6 +1,6 @@
 //! Plans and operations of the simulated cluster.
 
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     health::count,
     node::NodeState,

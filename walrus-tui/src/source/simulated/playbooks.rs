@@ -1,7 +1,7 @@
 //! Playbook runs of the simulated cluster: a running one and past ones. They depend only on the
 //! time, so that they do not affect the rest of the simulation.
 
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     playbook::{
         PlaybookList, PlaybookRun, RunFault, RunRates, RunState, RunTotals, StopWanted, Verdict,

@@ -1,6 +1,6 @@
 //! The clients screen: connections per node, and each connection.
 
-use walrus_admin::{
+use walrus_admin_api::{
     connection::{Client, ClientList},
     snapshot::Snapshot,
 };

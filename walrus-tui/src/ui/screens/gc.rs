@@ -1,7 +1,7 @@
 //! The GC screen: deleted segments, pending deletions and what blocks them, and the retention of
 //! each topic.
 
-use walrus_admin::{
+use walrus_admin_api::{
     gc::{HeldSegment, NextSegment},
     snapshot::{Keeps, NodeEntry, Snapshot, TopicEntry},
 };

@@ -1,6 +1,6 @@
 //! The screen of one group: its lag in each partition, and its members.
 
-use walrus_admin::group::{GroupStatus, PartitionLag, ReadState};
+use walrus_admin_api::group::{GroupStatus, PartitionLag, ReadState};
 
 use super::{groups::loss, notice::said, title::aged};
 use crate::{

@@ -1,6 +1,6 @@
 //! The groups screen: lag in records, bytes and time, and records that retention deletes unread.
 
-use walrus_admin::group::{GroupList, GroupSummary, Risk};
+use walrus_admin_api::group::{GroupList, GroupSummary, Risk};
 
 use super::{
     notice::said,

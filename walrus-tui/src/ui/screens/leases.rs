@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use ratatui::style::Style;
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 use walrus_types::{NodeId, PartitionIndex};
 
 use super::{notice::nothing_yet, topics};

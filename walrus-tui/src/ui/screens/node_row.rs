@@ -1,7 +1,7 @@
 //! Rows of nodes, as the tables of several screens show them.
 
 use ratatui::style::Style;
-use walrus_admin::snapshot::{DiskView, NodeEntry, NodeStats, Snapshot};
+use walrus_admin_api::snapshot::{DiskView, NodeEntry, NodeStats, Snapshot};
 
 use crate::{
     app::App,

@@ -1,6 +1,6 @@
 //! The nodes screen: load and state of each node, and details of the selected one.
 
-use walrus_admin::{
+use walrus_admin_api::{
     node::NodeState,
     snapshot::{NodeEntry, NodeStats, Snapshot},
 };

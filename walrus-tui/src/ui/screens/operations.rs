@@ -1,6 +1,6 @@
 //! The operations screen: running and recent operations, and details of the selected one.
 
-use walrus_admin::operation::{Operation, OperationState};
+use walrus_admin_api::operation::{Operation, OperationState};
 
 use super::{notice::nothing_yet, title::title};
 use crate::{

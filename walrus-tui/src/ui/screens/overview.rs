@@ -1,6 +1,6 @@
 //! The overview: the verdict with its reasons, traffic, nodes and recent changes.
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 
 use super::{changes::changes_where, notice::nothing_yet};
 use crate::{

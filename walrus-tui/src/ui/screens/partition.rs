@@ -1,6 +1,6 @@
 //! The screen of one partition: its segments along the offsets, and as a table.
 
-use walrus_admin::partition::{Chain, Segment};
+use walrus_admin_api::partition::{Chain, Segment};
 
 use super::{
     notice::{nothing_yet, said},

@@ -1,6 +1,6 @@
 //! The playbooks screen: running and past runs; verdict, faults and load of the selected run.
 
-use walrus_admin::playbook::{PlaybookRun, RunFault, RunState, Verdict};
+use walrus_admin_api::playbook::{PlaybookRun, RunFault, RunState, Verdict};
 use walrus_types::TimestampMs;
 
 use super::{

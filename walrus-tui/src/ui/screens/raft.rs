@@ -1,6 +1,6 @@
 //! The Raft screen: the metadata quorum as each node sees it, its leaders over time, and changes.
 
-use walrus_admin::snapshot::Snapshot;
+use walrus_admin_api::snapshot::Snapshot;
 
 use super::{
     changes::changes_where,

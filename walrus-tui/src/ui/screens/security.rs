@@ -1,6 +1,6 @@
 //! The security screen: the certificate of each node and whom it refused, and the users.
 
-use walrus_admin::{security::User, snapshot::SecurityView};
+use walrus_admin_api::{security::User, snapshot::SecurityView};
 
 use super::{
     node_row::{NodeRow, nodes_above},

@@ -1,6 +1,6 @@
 //! The storage screen: write-ahead log, flush times and disk of each node.
 
-use walrus_admin::snapshot::{NodeEntry, Snapshot};
+use walrus_admin_api::snapshot::{NodeEntry, Snapshot};
 
 use super::{
     node_row::{NodeRow, nodes_above},

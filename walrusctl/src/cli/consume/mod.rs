@@ -59,7 +59,7 @@ pub enum Isolation {
     Committed,
 }
 
-impl From<Isolation> for walrus_kafka::Isolation {
+impl From<Isolation> for walrus_kafka_client::Isolation {
     fn from(isolation: Isolation) -> Self {
         match isolation {
             Isolation::Uncommitted => Self::Uncommitted,

@@ -15,7 +15,7 @@ use std::{
 use clap::{Command, CommandFactory as _};
 use clap_complete::engine::{self, ArgValueCompleter, CompletionCandidate};
 use tokio::runtime::Runtime;
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 pub(super) use self::names::NAMES_MAX;
 use self::{names::Kind, typed::Typed};

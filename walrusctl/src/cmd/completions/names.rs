@@ -7,14 +7,14 @@ use std::time::Duration;
 use clap::Arg;
 use clap_complete::engine::CompletionCandidate;
 use tokio::time::{Instant, timeout_at};
-use walrus_admin::{
+use walrus_admin_api::{
     escape,
     group::{GROUPS_PAGE_MAX, GroupList},
     node::{NodeList, NodeState},
     operation::OperationList,
     partition::{PAGE_MAX, PartitionList},
 };
-use walrus_client::Client;
+use walrus_admin_client::Client;
 
 /// How long a completion waits for the cluster.
 pub(in crate::cmd) const NAMES_MAX: Duration = Duration::from_millis(400);

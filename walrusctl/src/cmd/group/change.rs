@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use walrus_admin::{
+use walrus_admin_api::{
     Code, Kind, escape,
     group::{GroupMember, GroupStatus},
     printable,
 };
-use walrus_client::Client;
-use walrus_kafka::{At, GroupOffset, ResponseError};
+use walrus_admin_client::Client;
+use walrus_kafka_client::{At, GroupOffset, ResponseError};
 
 use super::plan::{Bounds, Move, Reset};
 use crate::{
@@ -78,7 +78,7 @@ pub(in crate::cmd) async fn reset(
 
 /// The partitions to reset: the ones of `--topic`, otherwise all with a committed offset.
 async fn chosen(
-    kafka: &walrus_kafka::Client,
+    kafka: &walrus_kafka_client::Client,
     committed: &[GroupOffset],
     places: &[Place],
 ) -> Result<BTreeMap<String, BTreeSet<i32>>, Failure> {
@@ -105,7 +105,7 @@ async fn chosen(
     Ok(chosen)
 }
 
-async fn commit(kafka: &walrus_kafka::Client, plan: &Reset) -> Result<(), Failure> {
+async fn commit(kafka: &walrus_kafka_client::Client, plan: &Reset) -> Result<(), Failure> {
     let mut topics = BTreeMap::<&str, BTreeMap<i32, i64>>::new();
     for one in plan.items.iter().filter(|one| one.changes()) {
         topics.entry(&one.topic).or_default().insert(one.partition, one.then);
@@ -231,7 +231,7 @@ fn has_members(group: &str, who: &str) -> Failure {
 }
 
 /// Maps the errors that mean that a consumer has joined since the plan was made.
-fn changed_meanwhile(group: &str, why: walrus_kafka::Error) -> Failure {
+fn changed_meanwhile(group: &str, why: walrus_kafka_client::Error) -> Failure {
     match why.code() {
         Some(
             ResponseError::UnknownMemberId

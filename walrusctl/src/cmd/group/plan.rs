@@ -1,7 +1,7 @@
 //! Computes the new offset of each partition in a reset. No I/O.
 
 use serde::Serialize;
-use walrus_admin::{Kind, printable};
+use walrus_admin_api::{Kind, printable};
 
 use crate::{
     cli::Position,

@@ -10,8 +10,8 @@ use tokio::{
     net::TcpStream,
     time::{sleep, timeout},
 };
-use walrus_admin::Endpoint;
-use walrus_client::Credentials;
+use walrus_admin_api::Endpoint;
+use walrus_admin_client::Credentials;
 use walrus_tls::Stream;
 use walrus_types::limits::INFLATED_BYTES_MAX;
 

@@ -14,8 +14,8 @@ use std::{
 };
 
 use tokio::{runtime::Runtime, time::timeout};
-use walrus_client::{Client, context::DEFAULT_ENDPOINT};
-use walrus_kafka::{Endpoint, Limits};
+use walrus_admin_client::{Client, context::DEFAULT_ENDPOINT};
+use walrus_kafka_client::{Endpoint, Limits};
 use walrus_types::limits::TEXT_FRAME_BYTES_MAX;
 use walrus_wire::text::{self, Command, Reply};
 
@@ -87,7 +87,7 @@ async fn client_ports(client: &Client) -> Result<Vec<Endpoint>, Failure> {
 /// Topics whose names start with `typed`. They come from the client port, because with `--addr` the
 /// admin port may belong to another cluster. A slow response returns no names.
 async fn topics(client: &Client, addresses: &[Endpoint], typed: &str) -> Vec<String> {
-    let kafka = walrus_kafka::Client::new(addresses.to_vec(), Limits::default());
+    let kafka = walrus_kafka_client::Client::new(addresses.to_vec(), Limits::default());
     let kafka = kafka.secured(security_of(client));
     let topics = timeout(NAMES_MAX, kafka.topics()).await;
     let topics = topics.ok().and_then(Result::ok).unwrap_or_default().into_iter();

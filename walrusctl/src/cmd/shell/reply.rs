@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
-use walrus_admin::{API_VERSION, printable, printable_bytes};
+use walrus_admin_api::{API_VERSION, printable, printable_bytes};
 use walrus_wire::text::{Command, Reply};
 
 /// Format of the replies.

@@ -4,9 +4,9 @@ mod show;
 
 use std::collections::BTreeMap;
 
-use walrus_admin::bucket::BucketStatus;
-use walrus_client::Client;
-use walrus_kafka::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
+use walrus_admin_api::bucket::BucketStatus;
+use walrus_admin_client::Client;
+use walrus_kafka_client::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
 use self::show::{Change, Described, Listed};
 use super::{bucket, kafka::connect};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use walrus_admin::Kind;
-use walrus_kafka::{Config, Partition, Topic};
+use walrus_admin_api::Kind;
+use walrus_kafka_client::{Config, Partition, Topic};
 
 use crate::out::{Flush, list as joined, table};
 

@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::de::DeserializeOwned;
-use walrus_admin::{ApiError, Code, Document, ErrorDocument, Kind, unescape};
+use walrus_admin_api::{ApiError, Code, Document, ErrorDocument, Kind, unescape};
 use walrus_operator::Operator;
 use walrus_types::NodeId;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::http::Uri;
 use futures::future::join_all;
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     connection::{CLIENTS_PAGE_MAX, Client, ClientList},
     group::Missing,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{extract::State as Extract, http::Uri};
 use tokio::task::spawn_blocking;
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     cluster::{
         BootstrapRequest, ClusterStatus, FormAnswer, Identity, JoinRequest, MetadataQuorum,

@@ -1,7 +1,7 @@
 //! Events in pages.
 
 use axum::http::Uri;
-use walrus_admin::event::{EVENTS_PAGE_MAX, Event, EventList};
+use walrus_admin_api::event::{EVENTS_PAGE_MAX, Event, EventList};
 use walrus_operator::{Operator, events::Page};
 
 use super::answer::{Answer, Live, Reply, parameter, parameters};

@@ -3,7 +3,7 @@
 use axum::http::Uri;
 use tokio::task::spawn_blocking;
 use tracing::info;
-use walrus_admin::{
+use walrus_admin_api::{
     event::Severity,
     gc::{GcStatus, NodeGc, ResumeRequest, Resumed},
     snapshot::NodeStats,

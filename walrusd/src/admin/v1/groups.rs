@@ -4,7 +4,7 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus},
 };

@@ -16,7 +16,7 @@
 //!
 //! Any node answers all requests. Most read its own metadata. For data that only other nodes have
 //! (groups, clients, plans), it asks them. Each change of the cluster starts with a plan and can be
-//! repeated safely. The documents are those of `walrus-admin`. Read next: `answer.rs` for the form
+//! repeated safely. The documents are those of `walrus-admin-api`. Read next: `answer.rs` for the form
 //! of requests and responses, `walrus_operator::operations` for changes.
 
 mod answer;

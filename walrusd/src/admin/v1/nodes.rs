@@ -1,7 +1,7 @@
 //! Nodes with the replicas that they have.
 
 use axum::http::Uri;
-use walrus_admin::node::NodeList;
+use walrus_admin_api::node::NodeList;
 use walrus_operator::{operations::Look, views::nodes};
 
 use super::answer::{Answer, Live, Reply, parameters};

@@ -7,7 +7,7 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     operation::{CancelRequest, Operation, OperationList},
     plan::{Plan, RunRequest, Wanted},

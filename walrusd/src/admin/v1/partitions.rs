@@ -7,7 +7,7 @@ use axum::{
     http::Uri,
 };
 use tokio::task::spawn_blocking;
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     partition::{self, Chain, Loss, PAGE_MAX, PartitionList},
 };

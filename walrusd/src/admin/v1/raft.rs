@@ -1,7 +1,7 @@
 //! The metadata quorum as this node sees it.
 
 use axum::http::Uri;
-use walrus_admin::raft::RaftStatus;
+use walrus_admin_api::raft::RaftStatus;
 use walrus_operator::views::raft;
 
 use super::answer::{Answer, Live, Reply, parameters};

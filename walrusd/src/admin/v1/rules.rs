@@ -6,7 +6,7 @@ use std::{
 };
 
 use axum::{Extension, http::Uri};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     security::{Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged},
 };

@@ -2,7 +2,7 @@
 
 use axum::{http::Uri, response::Response};
 use tokio::task::spawn_blocking;
-use walrus_admin::snapshot::NodeStats;
+use walrus_admin_api::snapshot::NodeStats;
 use walrus_operator::{
     node_stats,
     node_stats::of_self,

@@ -4,7 +4,7 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     transaction::{
         AbortHangingRequest, AbortRequest, HangingTransaction, TRANSACTIONS_PAGE_MAX,

@@ -5,7 +5,7 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     security::{DeleteRequest, Token, TokenList, TokenRequest, User, UserList, UserRequest},
 };

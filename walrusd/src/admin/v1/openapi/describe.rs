@@ -7,7 +7,7 @@ use utoipa::{
     PartialSchema as _, ToSchema,
     openapi::{RefOr, schema::Schema},
 };
-use walrus_admin::{API_VERSION, Code, ErrorDocument, Kind};
+use walrus_admin_api::{API_VERSION, Code, ErrorDocument, Kind};
 use walrus_testing::docs;
 
 use super::routes::routes;

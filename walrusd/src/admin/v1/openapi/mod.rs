@@ -1,7 +1,7 @@
 //! `GET /v1/openapi.json`: the OpenAPI description of `/v1`, for programs and client generators.
 //!
 //! The file `walrusd/openapi.json` is checked in, so that a change of the API shows in review. A
-//! test generates it from the models (`walrus-admin` with its feature `openapi`) and the table in
+//! test generates it from the models (`walrus-admin-api` with its feature `openapi`) and the table in
 //! `routes.rs`, and fails if the two differ or a route is missing in the table.
 //!
 //! A new route needs one line in `routes.rs` (`Route::get(path,
@@ -13,7 +13,7 @@
 //! WALRUS_OPENAPI=write cargo test -p walrusd --lib openapi
 //! ```
 //!
-//! writes the file, and `tests/openapi/run` validates it and generates a client from it.
+//! writes the file, and `tests/interop/openapi/run` validates it and generates a client from it.
 
 #[cfg(test)]
 mod describe;

@@ -1,6 +1,6 @@
 //! Describes each route of `ROUTES`: parameters, request body and response.
 
-use walrus_admin::{
+use walrus_admin_api::{
     bucket::{BucketStatus, BucketTask, TaskRequest},
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     connection::ClientList,

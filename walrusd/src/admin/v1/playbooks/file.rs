@@ -8,7 +8,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tracing::warn;
-use walrus_admin::playbook::PlaybookRun;
+use walrus_admin_api::playbook::PlaybookRun;
 
 const NAME: &str = "playbooks.json";
 /// Much more than the kept runs need.

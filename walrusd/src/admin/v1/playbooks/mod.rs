@@ -15,7 +15,7 @@ use axum::{
 };
 use parking_lot::Mutex;
 use tokio::{sync::OnceCell, task::spawn_blocking};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     event::{Seen, playbook::reported},
     playbook::{PlaybookList, PlaybookRun, StopRequest, StopWanted},

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     playbook::{LOST_AFTER_MS, PlaybookRun, RUNS_MAX, RunState, StopWanted},
 };

@@ -10,7 +10,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-use walrus_admin::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code};
 
 /// Pending work, at most. It includes requests of watchers that left.
 const WAITING_MAX: usize = 128;

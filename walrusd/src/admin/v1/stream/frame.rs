@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::Serialize;
-use walrus_admin::{Document, Kind};
+use walrus_admin_api::{Document, Kind};
 
 /// The start of every stream: the client's delay before it reconnects.
 pub(super) const GREETING: &[u8] = b": walrus\nretry: 1000\n\n";
@@ -29,7 +29,7 @@ pub(super) fn heartbeat(id: Option<u64>) -> Bytes {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin::operation::OperationList;
+    use walrus_admin_api::operation::OperationList;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
-use walrus_admin::{ApiError, event::EVENTS_PAGE_MAX};
+use walrus_admin_api::{ApiError, event::EVENTS_PAGE_MAX};
 use walrus_operator::{
     Operator, node_stats,
     views::snapshot::{self, Known, Look},

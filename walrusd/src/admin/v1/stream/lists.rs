@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::{sync::Mutex, task::JoinSet};
-use walrus_admin::{connection::CLIENTS_PAGE_MAX, group::GROUPS_PAGE_MAX};
+use walrus_admin_api::{connection::CLIENTS_PAGE_MAX, group::GROUPS_PAGE_MAX};
 use walrus_operator::{Operator, lag};
 use walrus_types::UptimeMs;
 

@@ -48,7 +48,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, watch},
     time::sleep,
 };
-use walrus_admin::{ApiError, Code, cluster::MetadataQuorum};
+use walrus_admin_api::{ApiError, Code, cluster::MetadataQuorum};
 use walrus_metadata::Metadata;
 use walrus_types::UptimeMs;
 

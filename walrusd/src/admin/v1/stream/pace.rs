@@ -5,7 +5,7 @@
 //! sealed. Node stats are sent at times that all watchers with the same interval share, so that
 //! they are built once for all.
 
-use walrus_admin::snapshot::LONG_EVERY_MS;
+use walrus_admin_api::snapshot::LONG_EVERY_MS;
 use walrus_types::UptimeMs;
 
 use super::{

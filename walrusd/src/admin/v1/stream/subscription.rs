@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use axum::http::{HeaderMap, Uri};
-use walrus_admin::{
+use walrus_admin_api::{
     ApiError, Code,
     event::Event,
     snapshot::{NodeStatsList, Snapshot},
@@ -188,7 +188,7 @@ impl Only {
 #[cfg(test)]
 mod tests {
     use axum::http::HeaderValue;
-    use walrus_admin::event::{EventKind, Seen, Severity};
+    use walrus_admin_api::event::{EventKind, Seen, Severity};
     use walrus_types::TimestampMs;
 
     use super::*;

@@ -1,0 +1,17 @@
+//! Decides what goes to the bucket, what leaves it, and what a restore gets back. No clock, no
+//! sockets, no files: `crates/node/broker/src/backup` and `crates/node/operator/src/bucket` carry it out.
+//!
+//! [`names`] has the layout of the bucket, [`object`] and [`tail`] the formats. [`upload`] decides
+//! which node uploads a segment, [`sweep`] what is deleted, [`restore`] what comes back,
+//! [`follow`] what a read-only cluster takes over, and [`exposure`] how old the records are that only
+//! nodes have.
+
+pub mod exposure;
+pub mod follow;
+pub mod footer;
+pub mod names;
+pub mod object;
+pub mod restore;
+pub mod sweep;
+pub mod tail;
+pub mod upload;

@@ -1,0 +1,38 @@
+//! The documents and errors of the admin API, and the rules that derive health and events from
+//! them.
+//!
+//! The documents are part of `/v1`: fields are added, never renamed or removed. The routes are in
+//! `walrusd/src/admin/v1`, the tables for a terminal in `walrusctl`.
+//! Read next: [`cluster`] and [`node`] for the state, [`health`] for the verdict on it, [`event`]
+//! for changes, `crates/net/admin-client` for a client.
+
+pub mod bucket;
+pub mod cluster;
+pub mod compaction;
+pub mod connection;
+mod document;
+mod endpoint;
+mod error;
+mod escape;
+pub mod event;
+pub mod fault;
+pub mod features;
+pub mod gc;
+pub mod group;
+pub mod health;
+pub mod node;
+pub mod operation;
+pub mod partition;
+pub mod plan;
+pub mod playbook;
+pub mod raft;
+pub mod scrub;
+pub mod security;
+pub mod settings;
+pub mod snapshot;
+pub mod transaction;
+
+pub use document::{API_VERSION, Document, Head, Kind};
+pub use endpoint::{Endpoint, NotAnEndpoint};
+pub use error::{ApiError, Code, ErrorDocument};
+pub use escape::{escape, in_shell, printable, printable_bytes, printable_lines, unescape};

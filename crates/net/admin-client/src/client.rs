@@ -1,0 +1,442 @@
+//! Sends requests to nodes: one connection and one time limit for each request.
+//!
+//! A [`Client`] has several endpoints and uses the first that responds, because any node can answer
+//! for the cluster. All changes of `/v1` can be repeated, so the client sends a request again at
+//! the next endpoint when a response is lost.
+
+mod actor;
+mod health;
+mod kafka;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper::{Method, Request, header};
+use hyper_util::rt::TokioIo;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::{net::TcpStream, time::timeout};
+use walrus_tls::Stream;
+use walrus_types::NodeId;
+
+pub use self::actor::actor;
+use crate::credentials::Credentials;
+use walrus_admin_api::{
+    ApiError, Code, Endpoint, ErrorDocument, Head, Kind,
+    cluster::{ClusterStatus, Readiness, SelfStatus},
+};
+
+/// The time limit for a connection.
+const CONNECT_MAX: Duration = Duration::from_secs(2);
+/// The time limit for a health check, which nodes answer from memory.
+const CHECK_MAX: Duration = Duration::from_secs(2);
+/// Addresses that are learned from the cluster, at most.
+const LEARNED_MAX: usize = 32;
+/// The size limit of a response.
+pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// Why a request has no result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ClientError {
+    /// The connection failed, so the node did not receive the request.
+    #[error("{endpoint}: {why}")]
+    Unreachable {
+        endpoint: Endpoint,
+        /// The error of the system.
+        why: String,
+    },
+    /// The request was sent, but no response came: its outcome is unknown.
+    #[error("{endpoint} did not respond: {why}")]
+    NoAnswer { endpoint: Endpoint, why: String },
+    /// The response is not from a node's admin port, or from an incompatible version.
+    #[error("{endpoint} sent an unexpected response: {why}")]
+    NotUnderstood { endpoint: Endpoint, why: String },
+    /// The node returned an error.
+    #[error("{error}")]
+    Refused { endpoint: Endpoint, error: ApiError },
+}
+
+impl ClientError {
+    /// The error that the node returned, if it returned one.
+    pub const fn refusal(&self) -> Option<&ApiError> {
+        match self {
+            Self::Refused { error, .. } => Some(error),
+            Self::Unreachable { .. } | Self::NoAnswer { .. } | Self::NotUnderstood { .. } => None,
+        }
+    }
+
+    /// Whether the request may succeed later or at another node.
+    pub fn is_passing(&self) -> bool {
+        match self {
+            Self::Unreachable { .. } | Self::NoAnswer { .. } => true,
+            Self::NotUnderstood { .. } => false,
+            Self::Refused { error, .. } => matches!(
+                error.code,
+                Code::Starting
+                    | Code::Stopping
+                    | Code::Unavailable
+                    | Code::Unknown
+                    | Code::NotLeader
+            ),
+        }
+    }
+}
+
+/// Sends requests to a cluster, through any of several nodes.
+#[derive(Debug, Clone)]
+pub struct Client {
+    endpoints: Arc<[Endpoint]>,
+    answer_max: Duration,
+    credentials: Credentials,
+    /// The endpoints at which nodes responded. The addresses that nodes register may be valid only
+    /// in the network of the nodes.
+    met: Arc<Mutex<BTreeMap<NodeId, Endpoint>>>,
+}
+
+impl Client {
+    /// A client for these endpoints, which are tried in order. `answer_max` limits the time of each
+    /// request.
+    ///
+    /// # Panics
+    /// If there is no endpoint.
+    pub fn new(endpoints: Vec<Endpoint>, answer_max: Duration) -> Self {
+        assert!(!endpoints.is_empty(), "a client needs an endpoint");
+        let credentials = Credentials::default();
+        Self { endpoints: endpoints.into(), answer_max, credentials, met: Arc::default() }
+    }
+
+    /// This client with a login.
+    #[must_use]
+    pub fn with_credentials(self, credentials: Credentials) -> Self {
+        Self { credentials, ..self }
+    }
+
+    /// The login.
+    pub const fn credentials(&self) -> &Credentials {
+        &self.credentials
+    }
+
+    /// The endpoints, in the order in which they are tried.
+    pub fn endpoints(&self) -> &[Endpoint] {
+        &self.endpoints
+    }
+
+    /// The time limit of a request.
+    pub const fn answer_max(&self) -> Duration {
+        self.answer_max
+    }
+
+    /// Sends a GET request to the first endpoint that responds.
+    ///
+    /// # Errors
+    /// If no endpoint responds: the [`ClientError`] of the first.
+    pub async fn get<T: Kind + DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
+        self.anywhere(Method::GET, path, None).await
+    }
+
+    /// Sends a GET request to one endpoint.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn get_at<T: Kind + DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+        path: &str,
+    ) -> Result<T, ClientError> {
+        ask((&self.credentials, at), Method::GET, path, None, self.answer_max).await
+    }
+
+    /// The state of the node at one endpoint. This request needs neither a login nor TLS.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn readiness(&self, at: &Endpoint) -> Result<Readiness, ClientError> {
+        let nobody = Credentials::default();
+        let answer = answer_of((&nobody, at), Method::GET, "/readyz", None, self.answer_max);
+        let (_status, bytes) = answer.await?;
+        serde_json::from_slice(&bytes).map_err(|error| {
+            let why = error.to_string();
+            ClientError::NotUnderstood { endpoint: at.clone(), why }
+        })
+    }
+
+    /// The metrics of the node at one endpoint, in Prometheus' text format.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn metrics(&self, at: &Endpoint) -> Result<String, ClientError> {
+        let node = (&self.credentials, at);
+        match answer_of(node, Method::GET, "/metrics", None, self.answer_max).await? {
+            (200, page) => Ok(String::from_utf8_lossy(&page).into_owned()),
+            (status, _) => {
+                let why = format!("status {status}");
+                Err(ClientError::NotUnderstood { endpoint: at.clone(), why })
+            }
+        }
+    }
+
+    /// Sends a POST request to the first endpoint that responds.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn send<T: Kind + DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
+        self.anywhere(Method::POST, path, Some(encode(body))).await
+    }
+
+    /// Sends a POST request to one endpoint.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn send_at<T: Kind + DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
+        ask((&self.credentials, at), Method::POST, path, Some(encode(body)), self.answer_max).await
+    }
+
+    /// Sends a PUT request to one endpoint.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn put_at<T: Kind + DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError> {
+        ask((&self.credentials, at), Method::PUT, path, Some(encode(body)), self.answer_max).await
+    }
+
+    async fn anywhere<T: Kind + DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Bytes>,
+    ) -> Result<T, ClientError> {
+        let mut first = None;
+        for at in self.endpoints.iter() {
+            let at = (&self.credentials, at);
+            let asked = ask(at, method.clone(), path, body.clone(), self.answer_max).await;
+            match asked {
+                Err(why) if why.is_passing() => first = first.or(Some(why)),
+                known => return known,
+            }
+        }
+        Err(first.expect("new() checks that there is an endpoint"))
+    }
+
+    /// The address of a node: the endpoint at which it responded, else the address that it
+    /// registered, if that is usable.
+    pub fn address(&self, node: NodeId, registered: &str) -> Option<Endpoint> {
+        let met = self.met.lock().unwrap_or_else(PoisonError::into_inner).get(&node).cloned();
+        met.or_else(|| registered.parse().ok().filter(Endpoint::is_reachable))
+    }
+
+    /// Finds out which node is at each endpoint, for [`Client::address`].
+    pub async fn meet(&self) {
+        let asking = self.endpoints.iter().cloned().map(|at| {
+            let credentials = self.credentials.clone();
+            async move {
+                let asked = ask_self(&credentials, &at).await;
+                asked.ok().and_then(|status| status.identity).map(|who| (who.node, at))
+            }
+        });
+        for met in join_all(asking).await.into_iter().flatten() {
+            self.met.lock().unwrap_or_else(PoisonError::into_inner).insert(met.0, met.1);
+        }
+    }
+
+    /// This client with the registered addresses of all nodes that respond there as further
+    /// endpoints. For callers that follow an operation to its end, which may outlive the first
+    /// node.
+    pub async fn with_registered(&self) -> Self {
+        let Ok(status) = self.get::<ClusterStatus>("/v1/cluster").await else {
+            return self.clone();
+        };
+        let others = status.members().filter_map(|node| {
+            let at: Endpoint = node.addresses.admin.parse().ok()?;
+            (at.is_reachable() && !self.endpoints.contains(&at)).then_some((node.node, at))
+        });
+        // A registered address may belong to another machine in this network.
+        let asking = others.take(LEARNED_MAX).map(|(node, at)| {
+            let (cluster, credentials) = (status.cluster.clone(), self.credentials.clone());
+            async move {
+                let status = ask_self(&credentials, &at).await;
+                let who = status.ok()?.identity?;
+                (who.node == node && who.cluster == cluster).then_some(at)
+            }
+        });
+        let learned = join_all(asking).await;
+        let endpoints = self.endpoints.iter().cloned().chain(learned.into_iter().flatten());
+        Self { endpoints: endpoints.collect(), ..self.clone() }
+    }
+}
+
+/// Runs the futures in parallel and returns their results in order.
+async fn join_all<T: Send + 'static>(
+    futures: impl Iterator<Item = impl Future<Output = T> + Send + 'static>,
+) -> Vec<T> {
+    let tasks: Vec<_> = futures.map(tokio::spawn).collect();
+    let mut done = Vec::with_capacity(tasks.len());
+    for task in tasks {
+        match task.await {
+            Ok(value) => done.push(value),
+            Err(why) => std::panic::resume_unwind(why.into_panic()),
+        }
+    }
+    done
+}
+
+fn encode(body: &impl Serialize) -> Bytes {
+    serde_json::to_vec(body).expect("a request has only plain data").into()
+}
+
+/// Requests the identity of a node.
+async fn ask_self(credentials: &Credentials, at: &Endpoint) -> Result<SelfStatus, ClientError> {
+    ask((credentials, at), Method::GET, "/v1/self", None, CHECK_MAX).await
+}
+
+/// Sends one request to one node.
+async fn ask<T: Kind + DeserializeOwned>(
+    at: (&Credentials, &Endpoint),
+    method: Method,
+    path: &str,
+    body: Option<Bytes>,
+    answer_max: Duration,
+) -> Result<T, ClientError> {
+    let (status, bytes) = answer_of(at, method, path, body, answer_max).await?;
+    read(at.1, status, &bytes)
+}
+
+/// Status and body of the response.
+async fn answer_of(
+    (credentials, at): (&Credentials, &Endpoint),
+    method: Method,
+    path: &str,
+    body: Option<Bytes>,
+    answer_max: Duration,
+) -> Result<(u16, Bytes), ClientError> {
+    let stream = connect(credentials, at).await.map_err(|why| {
+        let (endpoint, why) = (at.clone(), why.to_string());
+        ClientError::Unreachable { endpoint, why }
+    })?;
+    let no_answer = |why: String| ClientError::NoAnswer { endpoint: at.clone(), why };
+    let answer = timeout(answer_max, exchange(stream, (credentials, at), method, path, body)).await;
+    match answer {
+        Ok(Ok(answer)) => Ok(answer),
+        Ok(Err(why)) => Err(no_answer(why.to_string())),
+        Err(_elapsed) => Err(no_answer(format!("no response within {answer_max:?}"))),
+    }
+}
+
+pub(crate) async fn connect(credentials: &Credentials, at: &Endpoint) -> io::Result<Stream> {
+    let connecting = async {
+        let stream = TcpStream::connect((at.host(), at.port())).await?;
+        stream.set_nodelay(true)?;
+        credentials.begin(at.host(), stream).await
+    };
+    timeout(CONNECT_MAX, connecting).await.map_err(|_elapsed| {
+        io::Error::new(io::ErrorKind::TimedOut, format!("no connection within {CONNECT_MAX:?}"))
+    })?
+}
+
+/// Why a request on an open connection failed.
+#[derive(Debug, thiserror::Error)]
+enum ExchangeError {
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error(transparent)]
+    Request(#[from] hyper::http::Error),
+    #[error("the response is longer than {ANSWER_BYTES_MAX} bytes")]
+    TooLong,
+    #[error(transparent)]
+    Body(Box<dyn std::error::Error + Send + Sync>),
+}
+
+async fn exchange(
+    stream: Stream,
+    (credentials, at): (&Credentials, &Endpoint),
+    method: Method,
+    path: &str,
+    body: Option<Bytes>,
+) -> Result<(u16, Bytes), ExchangeError> {
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let mut request = Request::builder()
+        .method(method)
+        .uri(path)
+        .header(header::HOST, at.to_string())
+        .header(header::ACCEPT, "application/json")
+        .header(header::CONNECTION, "close");
+    if let Some(authorization) = credentials.authorization() {
+        request = request.header(header::AUTHORIZATION, authorization.expose());
+    }
+    if body.is_some() {
+        request = request.header(header::CONTENT_TYPE, "application/json");
+    }
+    let request = request.body(Full::new(body.unwrap_or_default()))?;
+    let exchange = async {
+        let response = sender.send_request(request).await?;
+        let status = response.status().as_u16();
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        let body = body.map_err(|error| {
+            if error.is::<LengthLimitError>() {
+                ExchangeError::TooLong
+            } else {
+                ExchangeError::Body(error)
+            }
+        })?;
+        Ok((status, body.to_bytes()))
+    };
+    tokio::pin!(exchange);
+    // The connection task moves the bytes, so it is polled together with the exchange.
+    tokio::select! {
+        answer = &mut exchange => answer,
+        ended = connection => match ended {
+            Ok(()) => exchange.await,
+            Err(why) => Err(why.into()),
+        },
+    }
+}
+
+fn read<T: Kind + DeserializeOwned>(
+    at: &Endpoint,
+    status: u16,
+    bytes: &[u8],
+) -> Result<T, ClientError> {
+    let other = |why: String| ClientError::NotUnderstood { endpoint: at.clone(), why };
+    if !(200..300).contains(&status) {
+        return Err(refused(at, status, bytes));
+    }
+    let head: Head = serde_json::from_slice(bytes).map_err(|error| other(error.to_string()))?;
+    if head.kind != T::KIND {
+        return Err(other(format!("a {} of {}, not a {}", head.kind, head.api_version, T::KIND)));
+    }
+    serde_json::from_slice(bytes).map_err(|error| other(error.to_string()))
+}
+
+/// The error in the body of a response.
+pub(crate) fn refused(at: &Endpoint, status: u16, bytes: &[u8]) -> ClientError {
+    let endpoint = at.clone();
+    match serde_json::from_slice::<ErrorDocument>(bytes) {
+        Ok(refused) => ClientError::Refused { endpoint, error: refused.error },
+        Err(_of_something_else) => {
+            let why = format!("HTTP {status} without an error document of this API");
+            ClientError::NotUnderstood { endpoint, why }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,251 @@
+//! How this program connects to a secured cluster and proves who it is.
+
+use std::{io, path::Path, process::Command, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+use tokio::net::TcpStream;
+use walrus_login::{Secret, plain};
+use walrus_tls::{Connector, Files, Stream, TlsError, folder};
+
+/// Why the login of a context or of the environment cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum CredentialsError {
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error("cannot read {path}: {error}")]
+    Unread { path: String, error: io::Error },
+    #[error("{path} can be read by other users of this machine; next: chmod 600 {path}")]
+    Open { path: String },
+    #[error("{path} is empty")]
+    Empty { path: String },
+    #[error("{command} did not print a token: {why}")]
+    Exec { command: String, why: String },
+    #[error("certificate and key belong together: give both")]
+    Half,
+    #[error("a user needs a password-file, and the other way round")]
+    NoPassword,
+}
+
+/// What a context says about the login. Secrets stand in files of their own, never here.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct LoginSettings {
+    /// A folder of `walrusctl tls init`, for its administrator.
+    pub tls_dir: Option<String>,
+    /// The authority that the certificates of the nodes come from.
+    pub ca: Option<String>,
+    pub certificate: Option<String>,
+    pub key: Option<String>,
+    /// A token of the admin API, from the environment.
+    #[serde(skip)]
+    pub token: Option<Secret>,
+    /// A file with such a token.
+    pub token_file: Option<String>,
+    pub user: Option<String>,
+    pub password_file: Option<String>,
+    /// A command that prints a token, with its arguments.
+    pub exec: Vec<String>,
+}
+
+impl LoginSettings {
+    /// These settings with those of the command line and the environment, which come first.
+    #[must_use]
+    pub fn with_own(self, tls_dir: Option<String>, token: Option<String>) -> Self {
+        let tls_dir = tls_dir.or(self.tls_dir);
+        Self { tls_dir, token: token.map(Secret::new).or(self.token), ..self }
+    }
+
+    /// The same with the files of `tls_dir` by name, and with paths that hold in any working folder.
+    fn resolved(mut self) -> Self {
+        let text = |path: &Path| path.display().to_string();
+        if let Some(dir) = self.tls_dir.take() {
+            let files = folder::admin(Path::new(&dir));
+            // Without the administrator's files the folder still has the authority of the nodes.
+            let has_key = files.key.try_exists().unwrap_or(true);
+            self.ca = Some(text(&files.authority));
+            self.certificate = has_key.then(|| text(&files.certificate));
+            self.key = has_key.then(|| text(&files.key));
+        }
+        let Self { ca, certificate, key, token_file, password_file, .. } = &mut self;
+        for path in [ca, certificate, key, token_file, password_file].into_iter().flatten() {
+            if let Ok(absolute) = std::path::absolute(&*path) {
+                *path = text(&absolute);
+            }
+        }
+        self
+    }
+}
+
+/// The login of this program. The default has none and uses no TLS.
+#[derive(Debug, Clone, Default)]
+pub struct Credentials {
+    settings: Arc<LoginSettings>,
+    tls: Option<Connector>,
+    /// The value of the header `Authorization`.
+    authorization: Option<Secret>,
+    /// For the Kafka protocol.
+    login: Option<(String, Secret)>,
+}
+
+impl Credentials {
+    /// Reads the files that the settings name.
+    ///
+    /// # Errors
+    /// [`CredentialsError`].
+    pub fn load(settings: &LoginSettings) -> Result<Self, CredentialsError> {
+        let settings = Arc::new(settings.clone().resolved());
+        let mut authorization = settings.token.as_ref().map(bearer);
+        if let Some(path) = &settings.token_file {
+            authorization = Some(bearer(&secret_in(path)?));
+        }
+        if let [program, arguments @ ..] = settings.exec.as_slice() {
+            authorization = Some(bearer(&printed_by(program, arguments)?));
+        }
+        let login = match (&settings.user, &settings.password_file) {
+            (Some(user), Some(path)) => Some((user.clone(), secret_in(path)?)),
+            (None, None) => None,
+            (Some(_), None) | (None, Some(_)) => return Err(CredentialsError::NoPassword),
+        };
+        if let Some((user, password)) = &login
+            && authorization.is_none()
+        {
+            authorization = Some(Secret::new(format!("Basic {}", plain::to_basic(user, password))));
+        }
+        Ok(Self { tls: connector(&settings)?, settings, authorization, login })
+    }
+
+    /// The files of this login, for another process. `tls_dir` is replaced by its files.
+    pub fn settings(&self) -> &LoginSettings {
+        &self.settings
+    }
+
+    /// Whether connections are encrypted.
+    pub const fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
+    pub const fn tls(&self) -> Option<&Connector> {
+        self.tls.as_ref()
+    }
+
+    /// User and password for the Kafka protocol.
+    pub const fn login(&self) -> Option<&(String, Secret)> {
+        self.login.as_ref()
+    }
+
+    pub(crate) const fn authorization(&self) -> Option<&Secret> {
+        self.authorization.as_ref()
+    }
+
+    /// Encrypts a connection, if the cluster uses TLS.
+    ///
+    /// # Errors
+    /// The handshake failed.
+    pub async fn begin(&self, host: &str, stream: TcpStream) -> io::Result<Stream> {
+        match &self.tls {
+            Some(connector) => connector.connect(host, stream).await,
+            None => Ok(stream.into()),
+        }
+    }
+}
+
+fn connector(settings: &LoginSettings) -> Result<Option<Connector>, CredentialsError> {
+    let Some(ca) = &settings.ca else {
+        return if settings.certificate.is_none() && settings.key.is_none() {
+            Ok(None)
+        } else {
+            Err(CredentialsError::Half)
+        };
+    };
+    let authority = ca.into();
+    Ok(Some(match (&settings.certificate, &settings.key) {
+        (None, None) => Connector::trusting(Path::new(ca))?,
+        (Some(certificate), Some(key)) => {
+            Connector::load(Files { certificate: certificate.into(), key: key.into(), authority })?
+        }
+        (Some(_), None) | (None, Some(_)) => return Err(CredentialsError::Half),
+    }))
+}
+
+fn bearer(token: &Secret) -> Secret {
+    Secret::new(format!("Bearer {}", token.expose()))
+}
+
+/// The first line of a file that only its owner can read.
+fn secret_in(path: &str) -> Result<Secret, CredentialsError> {
+    use std::os::unix::fs::PermissionsExt as _;
+    let unread = |error| CredentialsError::Unread { path: path.to_owned(), error };
+    let mode = std::fs::metadata(path).map_err(unread)?.permissions().mode();
+    if mode & 0o077 != 0 {
+        return Err(CredentialsError::Open { path: path.to_owned() });
+    }
+    let text = walrus_admin_api::settings::read(Path::new(path)).map_err(unread)?;
+    let first = text.lines().next().unwrap_or("");
+    if first.is_empty() {
+        return Err(CredentialsError::Empty { path: path.to_owned() });
+    }
+    Ok(Secret::new(first.to_owned()))
+}
+
+fn printed_by(program: &str, arguments: &[String]) -> Result<Secret, CredentialsError> {
+    let failed = |why: String| CredentialsError::Exec { command: program.to_owned(), why };
+    let output = Command::new(program)
+        .args(arguments)
+        .stderr(std::process::Stdio::inherit())
+        .output()
+        .map_err(|error| failed(error.to_string()))?;
+    if !output.status.success() {
+        return Err(failed(output.status.to_string()));
+    }
+    let text = String::from_utf8(output.stdout).map_err(|error| failed(error.to_string()))?;
+    let token = text.trim();
+    if token.is_empty() { Err(failed("no output".into())) } else { Ok(Secret::new(token.into())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    fn file(text: &str, mode: u32) -> tempfile::NamedTempFile {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), text).unwrap();
+        std::fs::set_permissions(file.path(), std::fs::Permissions::from_mode(mode)).unwrap();
+        file
+    }
+
+    fn path(file: &tempfile::NamedTempFile) -> Option<String> {
+        Some(file.path().display().to_string())
+    }
+
+    #[test]
+    fn secrets_come_from_files_that_only_their_owner_can_read() {
+        let (good, open) = (file("secret\r\n", 0o600), file("secret", 0o644));
+        let of = |token: &tempfile::NamedTempFile| {
+            Credentials::load(&LoginSettings {
+                token_file: path(token),
+                ..LoginSettings::default()
+            })
+        };
+        let loaded = of(&good).unwrap();
+        assert_eq!(loaded.authorization().unwrap().expose(), "Bearer secret");
+        assert!(matches!(of(&open), Err(CredentialsError::Open { .. })));
+        assert!(matches!(of(&file("\n", 0o600)), Err(CredentialsError::Empty { .. })));
+    }
+
+    #[test]
+    fn halves_of_a_login_are_refused() {
+        let password = file("secret", 0o600);
+        let nothing = LoginSettings::default;
+        for settings in [
+            LoginSettings { user: Some("alice".into()), ..nothing() },
+            LoginSettings { password_file: path(&password), ..nothing() },
+            LoginSettings { certificate: Some("c".into()), ..nothing() },
+        ] {
+            assert!(Credentials::load(&settings).is_err(), "{settings:?}");
+        }
+        let exec = vec!["echo".to_owned(), "abc".to_owned()];
+        let loaded = Credentials::load(&LoginSettings { exec, ..nothing() }).unwrap();
+        assert_eq!(loaded.authorization().unwrap().expose(), "Bearer abc");
+    }
+}

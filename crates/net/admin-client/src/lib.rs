@@ -1,0 +1,12 @@
+//! The operators' side of the admin API, which `walrusctl` and `walrus-tui` share.
+//!
+//! [`Client`] sends requests to any node of a cluster, [`stream`] follows what changes there,
+//! [`context`] reads which clusters an operator has. The documents are those of `walrus_admin_api`.
+
+mod client;
+pub mod context;
+mod credentials;
+pub mod stream;
+
+pub use client::{Client, ClientError, actor};
+pub use credentials::{Credentials, CredentialsError, LoginSettings};

@@ -1,0 +1,362 @@
+//! A connection to a node. Requests are sent in order, and the responses arrive in the same order.
+//!
+//! A task owns the socket. Any number of callers can send requests at the same time, up to
+//! [`IN_FLIGHT_MAX`], and a caller that stops waiting does not disturb the others. After the first
+//! error the connection is closed, and every waiting request gets the reason.
+
+use std::{
+    fmt,
+    marker::PhantomData,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicI32, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::{Bytes, BytesMut};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
+    net::TcpStream,
+    sync::{mpsc, oneshot},
+    task::JoinHandle,
+    time::{Instant, timeout, timeout_at},
+};
+use walrus_admin_api::Endpoint;
+use walrus_tls::{ReadHalf, Stream, WriteHalf};
+use walrus_wire::{
+    frame, guard,
+    kafka_protocol::{
+        error::ResponseError,
+        messages::{ApiVersionsRequest, RequestHeader},
+        protocol::{Decodable as _, Encodable as _, HeaderVersion as _, StrBytes},
+    },
+};
+
+use crate::{
+    error::Error,
+    security::Security,
+    versions::{Ask, Supported},
+};
+
+/// The greatest number of requests without a response. The next one is sent after a response.
+const IN_FLIGHT_MAX: usize = 32;
+/// The greatest size of a response.
+const RESPONSE_BYTES_MAX: usize = 128 << 20;
+/// The key of ApiVersions, and the error that an older node returns for its version 3.
+const API_VERSIONS: i16 = 18;
+const UNSUPPORTED_VERSION: u8 = 35;
+/// The client id of this client.
+const CLIENT_ID: &str = "walrus";
+
+/// Why a connection was closed.
+#[derive(Debug, thiserror::Error)]
+enum Closed {
+    #[error("it was closed")]
+    Here,
+    #[error("the node closed it")]
+    ByNode,
+    #[error("it was closed within a response")]
+    Truncated,
+    #[error("no response to {0} came in time")]
+    Timeout(&'static str),
+    #[error("it uses HTTP, so this is not a client port")]
+    Http,
+    #[error("a response has an invalid length: {0} bytes")]
+    Length(i32),
+    #[error("it sent a response without a request")]
+    Unrequested,
+    #[error("it sent a response to another request than the oldest one")]
+    OutOfOrder,
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+}
+
+/// A request that is to be sent.
+#[derive(Debug)]
+struct Sent {
+    correlation_id: i32,
+    frame: Bytes,
+    response: oneshot::Sender<Bytes>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Connection {
+    address: Endpoint,
+    supported: OnceLock<Supported>,
+    correlation_id: AtomicI32,
+    requests: mpsc::Sender<Sent>,
+    ended: Arc<OnceLock<Closed>>,
+    task: JoinHandle<()>,
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Connection {
+    /// Connects, and requests the versions that the node supports.
+    pub(crate) async fn open(
+        (address, security): (&Endpoint, &Security),
+        connect_max: Duration,
+        answer_max: Duration,
+    ) -> Result<Arc<Self>, Error> {
+        let failed = |why: String| Error::Connect { address: address.clone(), why };
+        let connecting = async {
+            let stream = TcpStream::connect((address.host(), address.port())).await?;
+            stream.set_nodelay(true)?;
+            security.begin(address.host(), stream).await
+        };
+        let stream = match timeout(connect_max, connecting).await {
+            Ok(Ok(stream)) => stream,
+            Ok(Err(why)) => return Err(failed(why.to_string())),
+            Err(_elapsed) => return Err(failed(format!("no connection within {connect_max:?}"))),
+        };
+        let (requests, queue) = mpsc::channel(IN_FLIGHT_MAX);
+        let ended = Arc::new(OnceLock::new());
+        let task = tokio::spawn(drive(stream, queue, Arc::clone(&ended)));
+        let connection = Arc::new(Self {
+            address: address.clone(),
+            supported: OnceLock::new(),
+            correlation_id: AtomicI32::new(0),
+            requests,
+            ended,
+            task,
+        });
+        let supported = connection.negotiate(answer_max).await?;
+        let _first = connection.supported.set(supported);
+        security.log_in(&connection, answer_max).await?;
+        Ok(connection)
+    }
+
+    async fn negotiate(self: &Arc<Self>, within: Duration) -> Result<Supported, Error> {
+        let request = ApiVersionsRequest::default()
+            .with_client_software_name(StrBytes::from_static_str(CLIENT_ID))
+            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+        let mut response = self.begin_in(3, &request, within).await?.response().await?;
+        if response.error_code == i16::from(UNSUPPORTED_VERSION) {
+            // An older node. Its response has the format of version 0.
+            let request = ApiVersionsRequest::default();
+            response = self.begin_in(0, &request, within).await?.response().await?;
+        }
+        Error::check(response.error_code, None, || self.address.to_string())?;
+        Ok(Supported::of(&response))
+    }
+
+    /// The address of the node.
+    pub(crate) const fn address(&self) -> &Endpoint {
+        &self.address
+    }
+
+    /// Whether requests can still be sent.
+    pub(crate) fn is_open(&self) -> bool {
+        self.ended.get().is_none() && !self.requests.is_closed()
+    }
+
+    /// Sends a request with the newest version that both sides support, and waits for the response.
+    pub(crate) async fn ask<R: Ask>(
+        self: &Arc<Self>,
+        request: &R,
+        within: Duration,
+    ) -> Result<R::Response, Error> {
+        self.begin(request, within).await?.response().await
+    }
+
+    /// Sends a request. Requests arrive at the node in the order of these calls.
+    pub(crate) async fn begin<R: Ask>(
+        self: &Arc<Self>,
+        request: &R,
+        within: Duration,
+    ) -> Result<Pending<R>, Error> {
+        let supported = self.supported.get().cloned().unwrap_or_default();
+        let version = supported.newest::<R>(&self.address)?;
+        self.begin_in(version, request, within).await
+    }
+
+    async fn begin_in<R: Ask>(
+        self: &Arc<Self>,
+        version: i16,
+        request: &R,
+        within: Duration,
+    ) -> Result<Pending<R>, Error> {
+        let until = Instant::now() + within;
+        let correlation_id = self.correlation_id.fetch_add(1, Ordering::Relaxed);
+        let frame = encode(correlation_id, version, request)?;
+        let (response, answer) = oneshot::channel();
+        let sent = Sent { correlation_id, frame, response };
+        match timeout_at(until, self.requests.send(sent)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(_closed)) => return Err(self.lost()),
+            Err(_elapsed) => return Err(self.give_up(R::NAME, within)),
+        }
+        let connection = Arc::clone(self);
+        Ok(Pending { connection, version, within, until, answer, request: PhantomData })
+    }
+
+    /// Closes the connection, because all later responses would wait for the missing one.
+    fn give_up(&self, api: &'static str, within: Duration) -> Error {
+        let _was_open = self.ended.set(Closed::Timeout(api));
+        self.task.abort();
+        Error::NoAnswer { address: self.address.clone(), api, within }
+    }
+
+    fn lost(&self) -> Error {
+        let why = self.ended.get().unwrap_or(&Closed::Here).to_string();
+        Error::Lost { address: self.address.clone(), why }
+    }
+}
+
+/// A request that was sent.
+#[derive(Debug)]
+pub(crate) struct Pending<R> {
+    connection: Arc<Connection>,
+    version: i16,
+    within: Duration,
+    until: Instant,
+    answer: oneshot::Receiver<Bytes>,
+    request: PhantomData<fn() -> R>,
+}
+
+impl<R: Ask> Pending<R> {
+    /// Waits for the response. May be cancelled and called again until it has returned once.
+    pub(crate) async fn response(&mut self) -> Result<R::Response, Error> {
+        let connection = &self.connection;
+        let bytes = match timeout_at(self.until, &mut self.answer).await {
+            Ok(Ok(bytes)) => bytes,
+            Ok(Err(_closed)) => return Err(connection.lost()),
+            Err(_elapsed) => return Err(connection.give_up(R::NAME, self.within)),
+        };
+        let refused = R::KEY == API_VERSIONS && bytes.get(4..6) == Some(&[0, UNSUPPORTED_VERSION]);
+        let version = if refused { 0 } else { self.version };
+        decode::<R>(&connection.address, version, &bytes)
+    }
+}
+
+/// Decodes a response from a frame without its length. The decoder trusts counts, so the guard
+/// checks them first.
+fn decode<R: Ask>(address: &Endpoint, version: i16, frame: &Bytes) -> Result<R::Response, Error> {
+    let malformed = |why: &dyn fmt::Display| {
+        let (address, why) = (address.clone(), why.to_string());
+        Error::Malformed { address, api: R::NAME, why }
+    };
+    let mut at = 4;
+    let header = frame.get(at..).ok_or_else(|| malformed(&"it has no header"))?;
+    if R::Response::header_version(version) > 0 {
+        at += guard::header_tags(header).map_err(|why| malformed(&why))?;
+    }
+    let mut body = frame.slice(at..);
+    match guard::check_response(R::KEY, version, &body) {
+        Some(Ok(_)) => R::Response::decode(&mut body, version).map_err(|why| malformed(&why)),
+        Some(Err(why)) => Err(malformed(&why)),
+        None => Err(malformed(&"its format is not known")),
+    }
+}
+
+/// The frame of a request: length, header and body.
+fn encode<R: Ask>(correlation_id: i32, version: i16, request: &R) -> Result<Bytes, Error> {
+    let failed = |why: &dyn fmt::Display| Error::Refused {
+        about: R::NAME.to_owned(),
+        code: ResponseError::InvalidRequest,
+        message: Some(format!("the request cannot be encoded: {why}")),
+    };
+    let header = RequestHeader::default()
+        .with_request_api_key(R::KEY)
+        .with_request_api_version(version)
+        .with_correlation_id(correlation_id)
+        .with_client_id(Some(StrBytes::from_static_str(CLIENT_ID)));
+    let header_version = R::header_version(version);
+    let header_bytes = header.compute_size(header_version).map_err(|why| failed(&why))?;
+    let length = header_bytes + request.compute_size(version).map_err(|why| failed(&why))?;
+    let mut frame = BytesMut::with_capacity(4 + length);
+    let length = i32::try_from(length).map_err(|_wide| failed(&"it has 2 GiB or more"))?;
+    frame.extend_from_slice(&length.to_be_bytes());
+    header.encode(&mut frame, header_version).map_err(|why| failed(&why))?;
+    request.encode(&mut frame, version).map_err(|why| failed(&why))?;
+    Ok(frame.freeze())
+}
+
+/// Sends and receives frames until the connection is closed or dropped.
+async fn drive(stream: Stream, queue: mpsc::Receiver<Sent>, ended: Arc<OnceLock<Closed>>) {
+    let (reader, writer) = stream.into_split();
+    let (in_flight, mut waiting) = mpsc::channel(IN_FLIGHT_MAX);
+    let mut queue = queue;
+    let why = tokio::select! {
+        why = send(writer, &mut queue, in_flight) => why,
+        why = receive(reader, &mut waiting) => why,
+    };
+    // Sets the reason before it wakes the waiting callers.
+    let _first = ended.set(why);
+    drop((queue, waiting));
+}
+
+type Waiting = (i32, oneshot::Sender<Bytes>);
+
+async fn send(
+    mut writer: WriteHalf,
+    queue: &mut mpsc::Receiver<Sent>,
+    in_flight: mpsc::Sender<Waiting>,
+) -> Closed {
+    while let Some(Sent { correlation_id, frame, response }) = queue.recv().await {
+        if in_flight.send((correlation_id, response)).await.is_err() {
+            break;
+        }
+        let written = async {
+            writer.write_all(&frame).await?;
+            writer.flush().await
+        };
+        if let Err(why) = written.await {
+            return why.into();
+        }
+    }
+    Closed::Here
+}
+
+async fn receive(mut reader: ReadHalf, waiting: &mut mpsc::Receiver<Waiting>) -> Closed {
+    loop {
+        // Reads before it waits for a request, so that it notices when an idle connection is closed.
+        let frame = match read_frame(&mut reader).await {
+            Ok(frame) => frame,
+            Err(why) => return why,
+        };
+        let Ok((correlation_id, response)) = waiting.try_recv() else {
+            return Closed::Unrequested;
+        };
+        if frame.first_chunk() != Some(&correlation_id.to_be_bytes()) {
+            return Closed::OutOfOrder;
+        }
+        // The caller may have stopped waiting.
+        drop(response.send(frame));
+    }
+}
+
+/// The next frame, without its length. The buffer grows with the bytes that arrive, not with the
+/// declared length.
+async fn read_frame(reader: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, Closed> {
+    let length = match reader.read_i32().await {
+        Ok(length) => length,
+        Err(why) if why.kind() == std::io::ErrorKind::UnexpectedEof => {
+            return Err(Closed::ByNode);
+        }
+        Err(why) => return Err(why.into()),
+    };
+    if length.to_be_bytes() == *b"HTTP" {
+        return Err(Closed::Http);
+    }
+    let total = usize::try_from(length).ok().filter(|total| *total <= RESPONSE_BYTES_MAX);
+    let total = total.ok_or(Closed::Length(length))?;
+    let mut frame = BytesMut::new();
+    while frame.len() < total {
+        let room = frame::room(total, frame.len());
+        frame.reserve(room);
+        let left = u64::try_from(total - frame.len()).unwrap_or(u64::MAX);
+        let read = (&mut *reader).take(left).read_buf(&mut frame).await;
+        match read {
+            Ok(0) => return Err(Closed::Truncated),
+            Ok(_) => {}
+            Err(why) => return Err(why.into()),
+        }
+    }
+    Ok(frame.freeze())
+}

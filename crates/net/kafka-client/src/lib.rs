@@ -1,0 +1,56 @@
+//! A small client of the Kafka protocol, for the tools of Walrus.
+//!
+//! ```no_run
+//! # async fn example() -> Result<(), walrus_kafka_client::Error> {
+//! use walrus_kafka_client::{At, Client, Limits};
+//! let client = Client::new(vec!["127.0.0.1:9091".parse().unwrap()], Limits::default());
+//! let topics = client.topics().await?; // every topic, its partitions and their leaders
+//! let ends = client.offsets("orders", &[0, 1], At::End).await?; // ListOffsets
+//! client.commit_offsets("readers", "orders", &ends).await?; // as a consumer without a group
+//! # Ok(()) }
+//! ```
+//!
+//! [`Client`] is cheap to clone. It keeps one connection to each node, uses the newest version of
+//! each request that both sides support, and repeats requests after errors that pass: another
+//! leader, a lost connection, a coordinator that loads. [`Limits::retry`] ends that. An [`Error`]
+//! names the address, the topic or the group, and Kafka's error in words.
+//!
+//! [`Reader`] reads partitions from any offset and [`Producer`] writes; both bound their memory.
+//!
+//! `client.rs` finds the right node, `connection.rs` exchanges requests and responses; `topics.rs`,
+//! `leaders.rs`, `offsets.rs` and `groups.rs` have one method for each request.
+
+mod client;
+mod codes;
+mod connection;
+mod error;
+mod groups;
+mod leaders;
+mod offsets;
+mod outcomes;
+mod partitioner;
+mod producer;
+mod quotas;
+mod reader;
+mod records;
+mod security;
+mod topics;
+mod versions;
+
+pub use client::{Client, Limits};
+pub use error::Error;
+pub use groups::GroupOffset;
+pub use offsets::At;
+pub use outcomes::{Isolation, Uncommitted};
+pub use producer::{Producer, Writing, Written};
+pub use reader::Reader;
+pub use records::Page;
+pub use security::Security;
+pub use topics::{Config, ConfigChange, NewTopic, Partition, Topic};
+/// `host:port` of a node's client port.
+pub use walrus_admin_api::Endpoint;
+pub use walrus_types::batch::Codec;
+pub use walrus_wire::{
+    kafka_protocol::error::ResponseError,
+    records::{NewRecord, Record},
+};

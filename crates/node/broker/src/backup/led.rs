@@ -1,0 +1,166 @@
+//! What a leader does for the bucket: it seals old segments, drops replicas that local retention
+//! does not keep, and measures how old the records are that the bucket lacks.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use tokio::{task::spawn_blocking, time::sleep};
+use tracing::debug;
+use walrus_admin_api::bucket::{EXPOSED_MAX, Exposed};
+use walrus_backup::exposure::Exposure;
+use walrus_controller::retention::{self, Keep};
+use walrus_metadata::{BucketChange, Command, Partition as Chain, Prune};
+use walrus_replication::RollReason;
+use walrus_types::{SegmentId, TimestampMs, TopicPartition};
+
+use super::common::{Backup, Sent, propose};
+use crate::{Broker, TopicView, controller::monitor, partition::Partition};
+
+const HOUR_MS: u64 = 3_600_000;
+/// With this time for each partition of the cluster, 100,000 segments are sealed in a day.
+const ROLL_MS_PER_PARTITION: u64 = 864;
+/// Segments whose replicas one command drops.
+const DROPS_MAX: usize = 1_000;
+
+/// The results of one look at all partitions.
+#[derive(Default)]
+struct Look {
+    exposures: BTreeMap<TopicPartition, Exposure>,
+    drops: Vec<SegmentId>,
+    prunes: Vec<Prune>,
+    /// Partitions whose open segment is of an earlier broker epoch. Loading one seals that segment.
+    to_load: Vec<(TopicView, i32)>,
+}
+
+pub(super) async fn run(backup: &Backup<'_>) {
+    let (broker, mut exposures, mut is_first) = (backup.broker, BTreeMap::new(), true);
+    loop {
+        let (looks, sent) = (Arc::clone(broker), backup.sent.lock().clone());
+        let look = spawn_blocking(move || look(&looks, exposures, &sent, is_first));
+        let Ok(Look { exposures: next, drops, prunes, to_load }) = look.await else { return };
+        (exposures, is_first) = (next, false);
+        for (topic, index) in to_load {
+            is_first |= broker.partition(&topic, index).await.is_err();
+        }
+        // After a takeover the objects may be deleted. Failures are repeated by the next look.
+        if !drops.is_empty()
+            && backup.was_owned()
+            && let Err(why) = propose(broker, BucketChange::DropReplicas(drops)).await
+        {
+            debug!(%why, "cannot drop replicas that the bucket has now; will retry");
+        }
+        if !prunes.is_empty()
+            && let Err(why) = broker.raft.propose(&Command::Prune(prunes)).await
+        {
+            debug!(%why, "cannot delete old offsets of groups now; will retry");
+        }
+        sleep(backup.tick()).await;
+    }
+}
+
+/// May block on the disk.
+fn look(
+    broker: &Broker,
+    mut exposures: BTreeMap<TopicPartition, Exposure>,
+    sent: &BTreeMap<TopicPartition, Sent>,
+    is_first: bool,
+) -> Look {
+    broker.bucket.reader.set_disk_full(broker.store.disk_full());
+    let (metadata, now) = (broker.metadata(), broker.clock.now());
+    let roll_ms = match broker.config.bucket.roll_ms_max {
+        0 => HOUR_MS.max(metadata.partitions_total() as u64 * ROLL_MS_PER_PARTITION),
+        given => given,
+    };
+    let (mut look, mut exposed, mut lag_bytes) = (Look::default(), Vec::new(), 0);
+    for topic in metadata.topics().map(|topic| broker.view(topic)) {
+        let mut oldest = None::<TimestampMs>;
+        let is_led = |chain: &Chain| chain.open().leader.node == broker.identity.node;
+        for (index, chain) in topic.topic.partitions().iter().filter(|(_, chain)| is_led(chain)) {
+            let id = TopicPartition { topic: topic.id(), partition: *index };
+            let loaded = broker.partitions().loaded(id);
+            look.drops.extend(beyond_local_retention(
+                broker,
+                &topic,
+                (id, chain),
+                loaded.as_deref(),
+            ));
+            look.prunes.extend(rewritten(broker, id, chain));
+            if !broker.is_uploaded(&topic) {
+                continue;
+            }
+            let missing = || chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
+            lag_bytes += missing().map(|(_, sealed)| sealed.bytes).sum::<u64>();
+            let mut exposure = exposures.remove(&id).unwrap_or_else(|| {
+                let mut new = Exposure::default();
+                missing().for_each(|(_, one)| new.committed(one.end, one.max_timestamp.min(now)));
+                new
+            });
+            let (open, stored) = (chain.open().key.of(id), chain.bucket_end());
+            exposure.committed(open.base, now);
+            if let Some(partition) = &loaded {
+                exposure.committed(partition.high_watermark_seen(), now);
+                roll_if_old(broker, partition, roll_ms);
+            } else if is_first && broker.store.segment(open).end().is_ok_and(|end| end > open.base)
+            {
+                look.to_load.push((topic.clone(), index.0));
+            }
+            let in_tails = sent.get(&id).filter(|sent| sent.segment.base == stored);
+            if let Some(since) = exposure.since(in_tails.map_or(stored, |sent| sent.end)) {
+                oldest = Some(oldest.map_or(since, |oldest| oldest.min(since)));
+                look.exposures.insert(id, exposure);
+            }
+        }
+        let age_ms = oldest.map(|oldest| now.0.abs_diff(oldest.0));
+        exposed
+            .extend(age_ms.map(|age_ms| Exposed { topic: topic.topic.name.to_string(), age_ms }));
+    }
+    exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
+    exposed.truncate(EXPOSED_MAX);
+    broker.bucket.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
+    look.drops.truncate(DROPS_MAX);
+    look
+}
+
+fn roll_if_old(broker: &Broker, partition: &Arc<Partition>, roll_ms: u64) {
+    let (first, now) = (partition.with_leader(|it| it.facts().first_append), broker.clock.uptime());
+    if first.is_some_and(|first| now.since(first) >= roll_ms) {
+        partition.begin_roll(RollReason::Age, now);
+    }
+}
+
+/// The oldest local segments of a tiered topic, as far as the bucket has them. The newest sealed one
+/// stays, because a new leader needs its producer state, and must not depend on the bucket.
+fn beyond_local_retention(
+    broker: &Broker,
+    topic: &TopicView,
+    (id, chain): (TopicPartition, &Chain),
+    loaded: Option<&Partition>,
+) -> Vec<SegmentId> {
+    let config = &topic.config;
+    if !config.is_tiered {
+        return Vec::new();
+    }
+    let (now, start) = (broker.time.retention(), chain.local_start());
+    let ms = u64::try_from(config.local_retention_ms).ok().filter(|_| now.is_some());
+    let keep =
+        Keep { ms, bytes: u64::try_from(config.local_retention_bytes).ok(), generations: None };
+    let mut local = monitor::sealed_of(chain);
+    local.retain(|segment| segment.end > start);
+    let open = loaded.and_then(|partition| monitor::open_of(partition, chain));
+    let decision = retention::judge(&local, open.as_ref(), start, &keep, now.unwrap_or_default());
+    let may_go = chain.sealed().iter().filter(|(_, sealed)| sealed.end > start);
+    let may_go =
+        may_go.take_while(|(_, sealed)| sealed.folder > 0 && sealed.end < chain.open().key.base);
+    may_go.take(decision.drop.len()).map(|(key, _)| key.of(id)).collect()
+}
+
+/// Deletes the log before a rewritten state of groups, once the bucket has that state.
+fn rewritten(broker: &Broker, id: TopicPartition, chain: &Chain) -> Option<Prune> {
+    let mut all = broker.bucket.rewritten.lock();
+    let (from, to) = *all.get(&id)?;
+    if chain.log_start() >= from {
+        all.remove(&id);
+        return None;
+    }
+    let expected = chain.open().key.epoch;
+    (chain.bucket_end() >= to).then_some(Prune { partition: id, expected, log_start: from })
+}

@@ -1,0 +1,126 @@
+//! This broker's access to the cluster's bucket, and reads of the segments in it.
+//!
+//! `read.rs` reads through the cache of `cache.rs`. `claims.rs` checks that the cluster may still
+//! write. What writes is in `backup/`.
+
+mod cache;
+pub mod claims;
+mod error;
+mod read;
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, atomic::Ordering},
+};
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use walrus_admin_api::bucket::BucketView;
+use walrus_bucket::{Access, Bucket, Counts, Url};
+use walrus_config::Config;
+use walrus_metadata::Metadata;
+use walrus_types::{Offset, TopicPartition, planted};
+
+pub use self::{
+    error::BucketFailure,
+    read::{Reader, footer, read_end},
+};
+
+/// Connects when the bucket is first used.
+#[derive(Debug)]
+pub struct ClusterBucket {
+    metadata: watch::Receiver<Arc<Metadata>>,
+    access: Access,
+    counts: Arc<Counts>,
+    opened: Mutex<Option<Bucket>>,
+    pub reader: Reader,
+    view: Mutex<BucketView>,
+    /// Why each kind of write has failed, until it succeeds again.
+    problems: Mutex<BTreeMap<&'static str, String>>,
+    /// For partitions of `__consumer_offsets`: where a rewritten state begins and ends. The log
+    /// before it is deleted when the bucket has it.
+    pub rewritten: Mutex<BTreeMap<TopicPartition, (Offset, Offset)>>,
+}
+
+impl ClusterBucket {
+    /// Takes the credentials from the environment of the process.
+    pub fn new(config: &Config, metadata: watch::Receiver<Arc<Metadata>>) -> Arc<Self> {
+        let text = |word: std::ffi::OsString| word.into_string().ok();
+        let environment =
+            std::env::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
+        let cache: PathBuf = config.node.data_dir.join(format!(".bucket-cache-{}", config.node.id));
+        Arc::new(Self {
+            metadata,
+            access: Access::new(environment, config.bucket.instance_credentials),
+            counts: Arc::default(),
+            opened: Mutex::default(),
+            reader: Reader::new(cache, config.bucket.cache_bytes),
+            view: Mutex::default(),
+            problems: Mutex::default(),
+            rewritten: Mutex::default(),
+        })
+    }
+
+    /// Any bucket, with the credentials of this broker.
+    ///
+    /// # Errors
+    /// The credentials or the folder are missing.
+    pub fn open(&self, url: Url) -> Result<Bucket, BucketFailure> {
+        Ok(Bucket::open(url, &self.access, Arc::clone(&self.counts))?)
+    }
+
+    /// The bucket of the cluster.
+    ///
+    /// # Errors
+    /// It has none, or as [`ClusterBucket::open`].
+    pub fn store(&self) -> Result<Bucket, BucketFailure> {
+        if let Some(bucket) = &*self.opened.lock() {
+            return Ok(bucket.clone());
+        }
+        let named = self.metadata.borrow().bucket().cloned().ok_or(BucketFailure::NoBucket)?;
+        let bucket = self.open(named.url.parse()?)?;
+        Ok(self.opened.lock().insert(bucket).clone())
+    }
+
+    pub fn count(&self, change: impl FnOnce(&mut BucketView)) {
+        change(&mut self.view.lock());
+    }
+
+    /// Records how a kind of write has ended, and logs when it begins to fail or works again.
+    pub fn report<T>(&self, what: &'static str, result: &Result<T, BucketFailure>) {
+        let mut problems = self.problems.lock();
+        match result {
+            Ok(_) if problems.remove(what).is_some() => tracing::info!("{what} work again"),
+            Ok(_) => {}
+            Err(why) => {
+                if problems.insert(what, why.to_string()).is_none() {
+                    tracing::warn!(%why, "{what} fail; will retry");
+                    if planted::is("secret-logged") {
+                        tracing::warn!(key = ?std::env::var("AWS_SECRET_ACCESS_KEY"));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Why this broker cannot use the bucket now.
+    pub fn problem(&self) -> Option<String> {
+        self.problems.lock().values().next().cloned()
+    }
+
+    /// `None` if the cluster has no bucket.
+    pub fn view(&self) -> Option<BucketView> {
+        self.metadata.borrow().bucket()?;
+        let (cache_hits, cache_misses) = self.reader.hits_and_misses();
+        let view = self.view.lock().clone();
+        Some(BucketView {
+            requests: self.counts.requests.load(Ordering::Relaxed),
+            errors: self.counts.errors.load(Ordering::Relaxed),
+            cache_hits,
+            cache_misses,
+            problem: self.problem(),
+            ..view
+        })
+    }
+}

@@ -1,0 +1,29 @@
+//! Events of this broker that are not derived from the metadata.
+
+use std::sync::Arc;
+
+use walrus_admin_api::event::{Event, EventKind, Seen, Severity};
+use walrus_metadata::Command;
+
+use crate::broker::Broker;
+
+pub use crate::waiting_events::NodeEvents;
+
+/// Adds an event about this broker.
+pub fn add_own(broker: &Arc<Broker>, severity: Severity, message: String) {
+    let (node, seen) = (broker.identity.node, Seen { version: 0, at_ms: broker.clock.now() });
+    let kind = (EventKind::Node, severity);
+    let event = Event::new(seen, kind, String::new(), node.to_string(), message);
+    add(broker, vec![Event { node: Some(node), ..event }]);
+}
+
+/// Adds events. Readers continue after a metadata version, so the events belong to the next one,
+/// which an empty command creates.
+pub fn add(broker: &Arc<Broker>, events: Vec<Event>) {
+    broker.node_events.add(events);
+    let broker = Arc::clone(broker);
+    tokio::spawn(async move {
+        // Without a leader of the metadata quorum the events come with the next version.
+        drop(broker.raft.propose(&Command::Prune(Vec::new())).await);
+    });
+}

@@ -1,0 +1,162 @@
+//! The scrubber: reads the sealed segments of this broker again, and heals damaged ones from other
+//! replicas. Segments in which a read has found damage come first.
+//!
+//! `due.rs` decides when, `replica/scrub.rs` checks and heals one segment.
+
+mod due;
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep};
+use tracing::{debug, error, warn};
+use walrus_admin_api::{event::Severity, scrub::DamagedSegment};
+use walrus_types::{SegmentId, TimestampMs};
+
+use crate::{
+    Broker, node_events,
+    replica::{Pace, Scrubbed},
+};
+
+/// How soon damage that a read has found is healed.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// The longest time between two searches for due segments.
+const SEARCH_EVERY_MAX: Duration = Duration::from_secs(60);
+/// Damage that could not be healed is tried again after this time, which doubles up to the second.
+const RETRY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
+/// Damaged or due segments that wait to be sealed on this disk, or for their turn.
+const SUSPECTS_MAX: usize = 1024;
+
+/// Runs until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let settings = &broker.config.scrub;
+    let mut scrubber = Scrubber {
+        broker: &broker,
+        pace: Pace::new(u64::from(settings.mib_per_second) << 20),
+        due: VecDeque::new(),
+        searched: (broker.clock.now(), Instant::now()),
+        suspects: BTreeSet::new(),
+        retry: (Instant::now(), RETRY.0),
+    };
+    if settings.at_start {
+        scrubber.search(|_| true);
+    }
+    tokio::select! {
+        () = scrubber.run() => {}
+        () = broker.draining() => {}
+    }
+}
+
+struct Scrubber<'a> {
+    broker: &'a Arc<Broker>,
+    pace: Pace,
+    /// Segments with their sizes; at most those that this broker has.
+    due: VecDeque<(SegmentId, u64)>,
+    searched: (TimestampMs, Instant),
+    suspects: BTreeSet<SegmentId>,
+    /// The last attempt to heal known damage, and the pause after it.
+    retry: (Instant, Duration),
+}
+
+impl Scrubber<'_> {
+    async fn run(&mut self) {
+        let Broker { config, clock, identity, .. } = &**self.broker;
+        let period_ms = config.scrub.period_ms;
+        let search_every = Duration::from_millis(period_ms / 100).min(SEARCH_EVERY_MAX);
+        loop {
+            self.heal_suspects().await;
+            if let Some((id, bytes)) = self.due.pop_front() {
+                if !self.scrub(id).await && self.suspects.len() < SUSPECTS_MAX {
+                    self.suspects.insert(id);
+                }
+                self.broker.scrubs.count(|view| view.due_bytes -= bytes);
+                continue;
+            }
+            sleep(LOOK_EVERY).await;
+            if period_ms > 0 && self.searched.1.elapsed() >= search_every {
+                let window = (self.searched.0, clock.now());
+                self.searched = (window.1, Instant::now());
+                self.search(|id| due::is_due((identity.node, id), period_ms, window));
+            }
+        }
+    }
+
+    fn search(&mut self, is_due: impl Fn(SegmentId) -> bool) {
+        let (metadata, storage) = (self.broker.metadata(), self.broker.identity.storage);
+        for (partition, chain) in metadata.partitions() {
+            let here = chain.sealed().iter().filter(|(key, sealed)| {
+                sealed.replicas.iter().any(|one| one.storage == storage)
+                    && is_due(key.of(partition))
+            });
+            self.due.extend(here.map(|(key, sealed)| (key.of(partition), sealed.bytes)));
+        }
+        let due_bytes = self.due.iter().map(|(_, bytes)| bytes).sum();
+        self.broker.scrubs.count(|view| view.due_bytes = due_bytes);
+    }
+
+    async fn heal_suspects(&mut self) {
+        let known = self.broker.scrubs.damaged_ids();
+        let found =
+            self.broker.store.take_damaged().into_iter().chain(self.broker.scrubs.take_suspects());
+        let found = found.filter(|id| !known.contains(id));
+        self.suspects.extend(found.take(SUSPECTS_MAX.saturating_sub(self.suspects.len())));
+        if known.is_empty() {
+            self.retry = (Instant::now(), RETRY.0);
+        } else if self.retry.0.elapsed() >= self.retry.1 {
+            self.retry = (Instant::now(), (self.retry.1 * 2).min(RETRY.1));
+            self.suspects.extend(known);
+        }
+        for id in std::mem::take(&mut self.suspects) {
+            if !self.scrub(id).await {
+                self.suspects.insert(id);
+            }
+        }
+    }
+
+    /// Checks and heals one segment. Returns false when it is not sealed on this disk yet.
+    async fn scrub(&mut self, id: SegmentId) -> bool {
+        let (broker, partition) = (self.broker, id.partition.partition);
+        let read = |bytes| broker.scrubs.count(|view| view.checked_bytes += bytes);
+        let scrubbed = broker.replicas.scrub(id, &mut self.pace, &read).await;
+        let topic = broker.metadata().topic(id.partition.topic).map(|one| one.name.to_string());
+        let (topic, node) = (topic.unwrap_or_default(), broker.identity.node);
+        match scrubbed {
+            Scrubbed::NotYet => return false,
+            Scrubbed::Gone => {
+                debug!(segment = %id, "a segment was deleted before its check");
+                broker.scrubs.set(id, None);
+                return true;
+            }
+            Scrubbed::Intact => drop(broker.scrubs.set(id, None)),
+            Scrubbed::Healed { offsets, source } => {
+                broker.scrubs.set(id, None);
+                broker.scrubs.count(|view| view.healed += 1);
+                let (from, last) = (offsets.start, offsets.end.plus(-1));
+                let what = format!(
+                    "offsets {from} to {last} of {topic}/{partition} were damaged on the disk of \
+                     {node} and were healed from {source}"
+                );
+                warn!(segment = %id, "{what}; if this happens again, replace the disk");
+                node_events::add_own(broker, Severity::Warn, what);
+            }
+            Scrubbed::Damaged { offsets, why } => {
+                let (from, to) = (offsets.start, offsets.end);
+                let what = format!(
+                    "offsets {from} to {} of {topic}/{partition} are damaged on the disk of {node} \
+                     and cannot be healed now: {why}",
+                    to.plus(-1)
+                );
+                if !broker.scrubs.set(id, Some(DamagedSegment { topic, partition, from, to, why }))
+                {
+                    error!(segment = %id, "{what}; will retry");
+                    node_events::add_own(broker, Severity::Error, what);
+                }
+            }
+        }
+        broker.scrubs.count(|view| view.checked_segments += 1);
+        true
+    }
+}

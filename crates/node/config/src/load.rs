@@ -1,0 +1,411 @@
+//! Loads the configuration: defaults, then the file, then environment variables, then flags.
+
+use std::{
+    collections::BTreeMap,
+    ffi::{OsStr, OsString},
+    path::Path,
+    sync::Arc,
+};
+
+use serde_json::Value;
+use walrus_admin_api::settings;
+
+use super::{
+    AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
+    CompactionConfig, ConfigError, Flags, GroupsConfig, KafkaKind, ListenersConfig, Live,
+    LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig,
+    Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
+    TransactionsConfig, client_listeners, memory_limit,
+    setting::{Conflict, Section, Setting},
+    yaml,
+};
+
+/// The configuration of a node. Constant after loading, except for [`Config::live`].
+#[derive(Debug, Clone, Default)]
+pub struct Config {
+    /// Identity and data folder.
+    pub node: NodeConfig,
+    /// How a node without data finds its cluster.
+    pub cluster: ClusterConfig,
+    /// The port for clients.
+    pub client: ClientConfig,
+    /// Additional ports for clients.
+    pub listeners: ListenersConfig,
+    /// The port for other nodes.
+    pub raft: RaftConfig,
+    /// The port for operators.
+    pub admin: AdminConfig,
+    /// TLS, logins and rights of all ports.
+    pub security: SecurityConfig,
+    /// The identity provider whose tokens log clients in.
+    pub oauth: OauthConfig,
+    /// The log of logins, refusals and changes.
+    pub audit: AuditConfig,
+    /// Log output.
+    pub log: LogConfig,
+    /// The disk.
+    pub storage: StorageConfig,
+    /// Memory for requests and responses.
+    pub memory: MemoryConfig,
+    /// Defaults of topic configs.
+    pub topics: TopicsConfig,
+    /// When segments are rolled and deleted.
+    pub segments: SegmentsConfig,
+    /// The compaction of topics.
+    pub compaction: CompactionConfig,
+    /// The checks of sealed segments.
+    pub scrub: ScrubConfig,
+    /// Uploads to the bucket and reads from it.
+    pub bucket: BucketConfig,
+    /// Idempotent producers.
+    pub producers: ProducersConfig,
+    /// Transactions.
+    pub transactions: TransactionsConfig,
+    /// Consumer groups.
+    pub groups: GroupsConfig,
+    /// The memory limit of the container or systemd unit, in bytes.
+    pub memory_limit: Option<u64>,
+    /// Warnings to log as soon as logging has started.
+    pub warnings: Vec<String>,
+    /// Values that SIGHUP changes; clones share them.
+    pub live: Arc<Live>,
+    sources: BTreeMap<&'static str, Source>,
+    given: Arc<LoadInputs>,
+}
+
+/// The inputs of [`Config::load`], kept for a reload.
+#[derive(Debug, Default)]
+struct LoadInputs {
+    flags: Flags,
+    /// Only variables that belong to a setting.
+    env: BTreeMap<OsString, OsString>,
+}
+
+/// One setting with its description and value, for every kind of output.
+#[derive(Debug, Clone)]
+pub(super) struct Listed {
+    pub(super) key: &'static str,
+    pub(super) about: &'static str,
+    pub(super) advice: &'static str,
+    pub(super) allowed: String,
+    pub(super) flag: Option<&'static str>,
+    pub(super) env: Option<&'static str>,
+    pub(super) kafka: Option<(&'static str, KafkaKind)>,
+    pub(super) value: Value,
+    pub(super) default: Value,
+    pub(super) source: Source,
+}
+
+impl Listed {
+    pub(super) fn value_text(&self) -> Option<String> {
+        text(&self.value)
+    }
+
+    pub(super) fn default_text(&self) -> Option<String> {
+        text(&self.default)
+    }
+}
+
+/// A value without the quotes of JSON; `None` for null.
+fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::Null => None,
+        Value::String(word) => Some(word.clone()),
+        Value::Array(words) => {
+            Some(words.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","))
+        }
+        Value::Bool(_) | Value::Number(_) | Value::Object(_) => Some(value.to_string()),
+    }
+}
+
+impl Config {
+    /// Loads the configuration from the flags, the file that they name, and the environment.
+    ///
+    /// # Errors
+    /// All invalid settings with their places. The process then exits with
+    /// [`ConfigError::exit_code`].
+    pub fn load(flags: &Flags, env: &BTreeMap<OsString, OsString>) -> Result<Self, ConfigError> {
+        let mut config = Self::default();
+        let mut problems = Vec::new();
+        if let Some(path) = &flags.config {
+            config.put_file(path, &mut problems)?;
+        }
+        config.put_env(env, &mut problems);
+        for (flag, given) in flags.given() {
+            let declared =
+                config.put(|setting| setting.flag == Some(flag), Source::Flag(flag), &given);
+            problems.extend(declared.expect("every flag belongs to a setting").err());
+        }
+        config.fit(memory_limit::of_process());
+        // After an invalid value a setting still has its default. Do not report the same setting
+        // again because of that.
+        let mut late = config.problems();
+        late.retain(|problem| problems.iter().all(|earlier| earlier.key != problem.key));
+        problems.extend(late);
+        config.live.set(&config.client, &config.node);
+        let named: Vec<_> = config.settings().iter().filter_map(|setting| setting.env).collect();
+        let env = env
+            .iter()
+            .filter(|(name, _)| named.iter().any(|known| name.as_os_str() == OsStr::new(known)));
+        let env = env.map(|(name, value)| (name.clone(), value.clone())).collect();
+        config.given = Arc::new(LoadInputs { flags: flags.clone(), env });
+        if problems.is_empty() { Ok(config) } else { Err(ConfigError::Refused(problems)) }
+    }
+
+    /// Loads the same flags, variables and file again, and applies the values of [`Live`].
+    ///
+    /// # Errors
+    /// As [`Config::load`]. No setting changes then.
+    pub fn reload(&self) -> Result<Self, ConfigError> {
+        let read = Self::load(&self.given.flags, &self.given.env)?;
+        self.live.set(&read.client, &read.node);
+        Ok(read)
+    }
+
+    /// Checks every value by itself and against the others. [`Config::load`] does this already; use
+    /// it for a configuration that was built in code.
+    ///
+    /// # Errors
+    /// All invalid settings.
+    pub fn check(&self) -> Result<(), ConfigError> {
+        let problems = self.problems();
+        if problems.is_empty() { Ok(()) } else { Err(ConfigError::Refused(problems)) }
+    }
+
+    /// The origin of a setting's value.
+    pub fn source(&self, key: &str) -> &Source {
+        self.sources.get(key).unwrap_or(&Source::Default)
+    }
+
+    /// All client listeners; the first is that of the section `client`.
+    pub fn client_listeners(&self) -> Vec<ClientListener> {
+        let client = ClientListener {
+            name: CLIENT.into(),
+            bind: self.client.listen(),
+            advertise: self.client.advertise.clone(),
+            tls: None,
+            login: None,
+        };
+        [client].into_iter().chain(self.listeners.further.iter().cloned()).collect()
+    }
+
+    /// Whether connections of a listener are encrypted, and how its clients log in.
+    pub fn security_of(&self, listener: &ClientListener) -> (Tls, Logins) {
+        let login = listener.login.as_ref().unwrap_or(&self.security.login);
+        (listener.tls.unwrap_or(self.security.tls()), login.clone())
+    }
+
+    /// Whether and how rules are applied; never [`Rules::Auto`].
+    pub fn rules(&self) -> Rules {
+        let has_login = |listener| self.security_of(listener).1.are_possible();
+        match self.security.rules {
+            Rules::Auto if self.security.login.are_required() => Rules::Applied,
+            Rules::Auto if self.client_listeners().iter().any(has_login) => Rules::Logged,
+            Rules::Auto => Rules::Off,
+            chosen => chosen,
+        }
+    }
+
+    /// Most bytes that records, requests and responses take. The program itself, the indexes of
+    /// open segments, connections and partitions need memory in addition.
+    pub fn memory_bytes_max(&self) -> u64 {
+        let answers = u64::try_from(self.memory.answers_bytes_max).unwrap_or(u64::MAX);
+        self.storage.hot_tail_bytes + self.memory.requests_bytes_max + answers
+    }
+
+    pub(super) fn listed(&self) -> Vec<Listed> {
+        let (mut values, mut defaults) = (self.clone(), Self::default());
+        let pairs = values.settings().into_iter().zip(defaults.settings());
+        pairs
+            .map(|(setting, default)| Listed {
+                key: setting.key,
+                about: setting.about,
+                advice: setting.advice,
+                allowed: setting.slot.allowed(),
+                flag: setting.flag,
+                env: setting.env,
+                kafka: setting.kafka,
+                value: setting.slot.show(),
+                default: default.slot.show(),
+                source: self.source(setting.key).clone(),
+            })
+            .collect()
+    }
+
+    fn sections(&mut self) -> [&mut dyn Section; 20] {
+        let Self {
+            node,
+            cluster,
+            client,
+            listeners,
+            raft,
+            admin,
+            security,
+            oauth,
+            audit,
+            log,
+            storage,
+            memory,
+            topics,
+            segments,
+            compaction,
+            scrub,
+            bucket,
+            producers,
+            transactions,
+            groups,
+            memory_limit: _,
+            warnings: _,
+            live: _,
+            sources: _,
+            given: _,
+        } = self;
+        [
+            node,
+            cluster,
+            client,
+            listeners,
+            raft,
+            admin,
+            security,
+            oauth,
+            audit,
+            log,
+            storage,
+            memory,
+            topics,
+            segments,
+            compaction,
+            scrub,
+            bucket,
+            producers,
+            transactions,
+            groups,
+        ]
+    }
+
+    pub(super) fn settings(&mut self) -> Vec<Setting<'_>> {
+        self.sections().into_iter().flat_map(|section| section.settings()).collect()
+    }
+
+    /// Stores a value in the setting that `which` selects. `None` if there is none.
+    pub(super) fn put(
+        &mut self,
+        which: impl Fn(&Setting<'_>) -> bool,
+        source: Source,
+        given: &str,
+    ) -> Option<Result<(), Problem>> {
+        let mut setting = self.settings().into_iter().find(which)?;
+        let (key, put) = (setting.key, setting.slot.put(settings::value(given)));
+        drop(setting);
+        Some(match put {
+            Ok(()) => {
+                self.sources.insert(key, source);
+                Ok(())
+            }
+            Err(allowed) => Err(Problem {
+                source,
+                key: key.into(),
+                given: Some(given.into()),
+                why: format!("must be {allowed}"),
+            }),
+        })
+    }
+
+    fn put_file(&mut self, path: &Path, problems: &mut Vec<Problem>) -> Result<(), ConfigError> {
+        let text = settings::read(path)
+            .map_err(|error| ConfigError::Unreadable { path: path.into(), error })?;
+        let path: Arc<Path> = path.into();
+        let (listeners, leaves): (Vec<_>, Vec<_>) =
+            yaml::leaves(&path, &text)?.into_iter().partition(yaml::YamlValue::is_of_listener);
+        if !listeners.is_empty() {
+            match client_listeners::of_file(&path, listeners) {
+                Ok((given, line)) => {
+                    let source = Source::line_of(&path, line);
+                    let put = self.put(
+                        |setting| setting.key == client_listeners::LISTENERS,
+                        source,
+                        &given,
+                    );
+                    problems.extend(put.and_then(Result::err));
+                }
+                Err(wrong) => problems.extend(wrong),
+            }
+        }
+        for leaf in leaves {
+            let source = Source::line_of(&path, leaf.line);
+            let key = leaf.key;
+            let put = match leaf.value {
+                Ok(given) => self.put(|setting| setting.key == key, source.clone(), &given),
+                Err(why) => Some(Err(Problem {
+                    source: source.clone(),
+                    key: key.clone(),
+                    given: None,
+                    why,
+                })),
+            };
+            let unknown = || Err(self.unknown(source, &key));
+            problems.extend(put.unwrap_or_else(unknown).err());
+        }
+        Ok(())
+    }
+
+    /// The error for an unknown key, with a suggestion.
+    fn unknown(&mut self, source: Source, key: &str) -> Problem {
+        let settings = self.settings();
+        let as_kafka = settings.iter().find(|one| one.kafka.is_some_and(|(name, _)| name == key));
+        let nearest = settings.iter().min_by_key(|one| distance(one.key, key));
+        let nearest = nearest.filter(|one| distance(one.key, key) <= 1 + key.len() / 4);
+        let section = key.split('.').next().unwrap_or(key);
+        let mut siblings =
+            settings.iter().filter(|one| one.key.split('.').next() == Some(section)).peekable();
+        let why = if let Some(one) = as_kafka.or(nearest) {
+            format!("is not a setting; did you mean {}?", one.key)
+        } else if siblings.peek().is_some() {
+            let keys: Vec<&str> = siblings.map(|one| one.key).collect();
+            format!("is not a setting; {section} has {}", keys.join(", "))
+        } else {
+            let mut sections: Vec<&str> =
+                settings.iter().filter_map(|one| one.key.split('.').next()).collect();
+            sections.dedup();
+            format!("is not a setting; the sections are {}", sections.join(", "))
+        };
+        Problem { source, key: key.into(), given: None, why }
+    }
+
+    fn problems(&self) -> Vec<Problem> {
+        let mut copy = self.clone();
+        let mut found: Vec<Conflict> = Vec::new();
+        for setting in copy.settings().iter().filter(|setting| !setting.slot.holds()) {
+            let why = format!("is {} and must be {}", setting.slot.show(), setting.slot.allowed());
+            found.push(Conflict { key: setting.key, why });
+        }
+        if found.is_empty() {
+            found.extend(copy.sections().iter().flat_map(|section| section.conflicts()));
+            found.extend(self.contradictions());
+        }
+        let place = |Conflict { key, why }| Problem {
+            source: self.source(key).clone(),
+            key: key.into(),
+            given: None,
+            why,
+        };
+        found.into_iter().map(place).collect()
+    }
+}
+
+/// The edit distance of two texts.
+fn distance(one: &str, other: &str) -> usize {
+    let other: Vec<char> = other.chars().collect();
+    let mut row: Vec<usize> = (0..=other.len()).collect();
+    for (above, letter) in one.chars().enumerate() {
+        let mut diagonal = row[0];
+        row[0] = above + 1;
+        for (at, &opposite) in other.iter().enumerate() {
+            let change = diagonal + usize::from(letter != opposite);
+            diagonal = row[at + 1];
+            row[at + 1] = change.min(row[at] + 1).min(diagonal + 1);
+        }
+    }
+    row[other.len()]
+}

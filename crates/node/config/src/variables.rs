@@ -1,0 +1,70 @@
+//! Settings from environment variables, and warnings about unknown `WALRUS_` variables.
+
+use std::{
+    collections::BTreeMap,
+    ffi::{OsStr, OsString},
+};
+
+use walrus_admin_api::settings;
+
+use super::{Config, Problem, Source};
+
+/// Variables that begin with `WALRUS_` and belong to `walrusctl`, `walrus-tui`, the compose file or
+/// tests.
+const FOREIGN_VARIABLES: [&str; 6] = [
+    "WALRUS_ENDPOINTS",
+    "WALRUS_CONTEXT",
+    "WALRUS_HOST",
+    "WALRUS_PROFILE",
+    "WALRUS_SKIP_BUILD",
+    "WALRUS_LOG_TAIL",
+];
+
+impl Config {
+    /// Stores the settings of `env`, and warns about unknown variables.
+    pub(super) fn put_env(
+        &mut self,
+        env: &BTreeMap<OsString, OsString>,
+        problems: &mut Vec<Problem>,
+    ) {
+        let named =
+            self.settings().into_iter().filter_map(|setting| Some((setting.env?, setting.key)));
+        let named: BTreeMap<&'static str, &'static str> = named.collect();
+        for (&name, &key) in &named {
+            let Some(given) = env.get(OsStr::new(name)) else { continue };
+            let source = Source::Env(name);
+            let Some(given) = given.to_str() else {
+                let (given, why) = (Some(given.display().to_string()), "must be UTF-8".into());
+                problems.push(Problem { source, key: key.into(), given, why });
+                continue;
+            };
+            if settings::value(given).is_empty() {
+                continue;
+            }
+            let put = self.put(|setting| setting.key == key, source, given);
+            problems.extend(put.expect("the key was found a moment ago").err());
+        }
+        let unknown = env.iter().filter_map(|(name, value)| {
+            let name = name.to_str().filter(|name| name.starts_with("WALRUS_"))?;
+            let is_known = named.contains_key(name)
+                || FOREIGN_VARIABLES.contains(&name)
+                || describes_a_service(name, value);
+            (!is_known).then_some(name)
+        });
+        let names: Vec<&str> =
+            named.keys().copied().filter(|name| name.starts_with("WALRUS_")).collect();
+        self.warnings.extend(unknown.map(|name| {
+            format!("{name} is set and has no effect; walrusd reads {}", names.join(", "))
+        }));
+    }
+}
+
+/// Whether Kubernetes set the variable to describe a service. For a service `walrus` every
+/// container gets `WALRUS_SERVICE_HOST` and `WALRUS_PORT=tcp://10.0.0.1:9091`.
+fn describes_a_service(name: &str, value: &OsStr) -> bool {
+    let is_url = value.to_str().is_some_and(|value| value.contains("://"));
+    name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || name.contains("_PORT_")
+        || (name.ends_with("_PORT") && is_url)
+}

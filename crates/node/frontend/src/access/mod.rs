@@ -1,0 +1,330 @@
+//! What the client of a request may do.
+//!
+//! Handlers ask [`Access`] for each resource that a request names. They never name an operation:
+//! [`needs`] has one for each API. All questions of a request are answered from one version of the
+//! rules.
+
+mod needs;
+
+use std::{
+    net::IpAddr,
+    sync::{Arc, atomic::AtomicU64},
+};
+
+use parking_lot::Mutex;
+use tracing::warn;
+use walrus_admin_api::in_shell;
+use walrus_broker::clock::Clock;
+use walrus_config::{Config, Rules};
+use walrus_security::{CLUSTER, Operation, Requester, ResourceType, Rights, Security, user};
+use walrus_wire::{Api, kafka_protocol::error::ResponseError};
+
+pub use self::needs::{Needs, needs};
+use crate::{
+    audit::{Audit, Event},
+    codes::Refusal,
+    log_limit::LogLimit,
+};
+
+/// Decides for all clients of a node.
+#[derive(Debug)]
+pub struct Authorizer {
+    rules: Rules,
+    super_users: Vec<String>,
+    allow_unprotected: bool,
+    /// The index of the rules, for the version that it was built from.
+    current: Mutex<Option<(Arc<Security>, Arc<Rights>)>>,
+    denials: Arc<Denials>,
+}
+
+/// The denials of a node. Each is logged once a minute.
+#[derive(Debug)]
+struct Denials {
+    limit: LogLimit,
+    count: AtomicU64,
+    audit: Arc<Audit>,
+}
+
+impl Authorizer {
+    pub fn new(config: &Config, audit: Arc<Audit>) -> Self {
+        let (limit, count) = (LogLimit::default(), AtomicU64::new(0));
+        Self {
+            rules: config.rules(),
+            super_users: config.security.super_users.clone(),
+            allow_unprotected: config.security.allow_unprotected,
+            current: Mutex::default(),
+            denials: Arc::new(Denials { limit, count, audit }),
+        }
+    }
+
+    /// Whether rules are applied, or at least compared with requests.
+    pub fn is_on(&self) -> bool {
+        self.rules != Rules::Off
+    }
+
+    /// The number of requests that were denied, or would have been.
+    pub fn denied(&self) -> u64 {
+        self.denials.count.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
+    /// The index of these rules.
+    pub fn rights(&self, security: &Arc<Security>) -> Arc<Rights> {
+        let mut current = self.current.lock();
+        if let Some((known, rights)) = &*current
+            && Arc::ptr_eq(known, security)
+        {
+            return Arc::clone(rights);
+        }
+        let super_users = self.super_users.iter().cloned();
+        let rights = Rights::new(security.rules(), super_users, self.allow_unprotected);
+        let rights = Arc::new(rights);
+        *current = Some((Arc::clone(security), Arc::clone(&rights)));
+        rights
+    }
+
+    /// What `principal` may do with a request of this API.
+    pub fn access(
+        &self,
+        security: &Arc<Security>,
+        (principal, host): (&Arc<str>, IpAddr),
+        api: Api,
+        clock: Clock,
+    ) -> Access {
+        if !self.is_on() {
+            return Access::default();
+        }
+        Access(Some(Arc::new(Checked {
+            rights: self.rights(security),
+            principal: Arc::clone(principal),
+            host,
+            api,
+            only_logs: self.rules == Rules::Logged,
+            denials: Arc::clone(&self.denials),
+            clock,
+        })))
+    }
+}
+
+/// What the client of one request may do. The default may do everything.
+#[derive(Debug, Clone, Default)]
+pub struct Access(Option<Arc<Checked>>);
+
+#[derive(Debug)]
+struct Checked {
+    rights: Arc<Rights>,
+    principal: Arc<str>,
+    host: IpAddr,
+    api: Api,
+    /// Denials are only logged.
+    only_logs: bool,
+    denials: Arc<Denials>,
+    clock: Clock,
+}
+
+impl Access {
+    /// Whether the request may use this topic.
+    ///
+    /// # Errors
+    /// `TOPIC_AUTHORIZATION_FAILED`.
+    pub fn topic(&self, name: &str) -> Result<(), Refusal> {
+        self.check(ResourceType::Topic, name, |needs| needs.topic)
+    }
+
+    /// Whether the request may use this group.
+    ///
+    /// # Errors
+    /// `GROUP_AUTHORIZATION_FAILED`.
+    pub fn group(&self, name: &str) -> Result<(), Refusal> {
+        self.check(ResourceType::Group, name, |needs| needs.group)
+    }
+
+    /// Whether the request may use this transactional id.
+    ///
+    /// # Errors
+    /// `TRANSACTIONAL_ID_AUTHORIZATION_FAILED`.
+    pub fn transactional_id(&self, name: &str) -> Result<(), Refusal> {
+        self.check(ResourceType::TransactionalId, name, |needs| needs.transactional_id)
+    }
+
+    /// Whether the client may send the request at all.
+    ///
+    /// # Errors
+    /// `CLUSTER_AUTHORIZATION_FAILED`.
+    pub fn cluster(&self) -> Result<(), Refusal> {
+        self.check(ResourceType::Cluster, CLUSTER, |needs| needs.cluster)
+    }
+
+    /// Whether a list may contain this topic.
+    pub fn sees_topic(&self, name: &str) -> bool {
+        self.sees((ResourceType::Topic, name), |needs| needs.topic)
+    }
+
+    /// Whether a list may contain this group.
+    pub fn sees_group(&self, name: &str) -> bool {
+        self.sees((ResourceType::Group, name), |needs| needs.group)
+    }
+
+    /// Whether a list may contain this transactional id.
+    pub fn sees_transactional_id(&self, name: &str) -> bool {
+        self.sees((ResourceType::TransactionalId, name), |needs| needs.transactional_id)
+    }
+
+    /// Whether the client may create this topic by using it.
+    ///
+    /// # Errors
+    /// `TOPIC_AUTHORIZATION_FAILED`.
+    pub fn create_topic(&self, name: &str) -> Result<(), Refusal> {
+        let Some(checked) = &self.0 else { return Ok(()) };
+        if checked.allows(Operation::Create, (ResourceType::Cluster, CLUSTER)) {
+            return Ok(());
+        }
+        checked.judge(Operation::Create, (ResourceType::Topic, name))
+    }
+
+    /// Whether an idempotent producer may have an id (KIP-679).
+    ///
+    /// # Errors
+    /// `CLUSTER_AUTHORIZATION_FAILED`.
+    pub fn producer_id(&self) -> Result<(), Refusal> {
+        let Some(checked) = &self.0 else { return Ok(()) };
+        let who = checked.requester();
+        if checked.rights.allows_any(who, Operation::Write, ResourceType::Topic) {
+            return Ok(());
+        }
+        self.cluster()
+    }
+
+    /// Whether the client may do this; nothing is logged.
+    pub fn may(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        self.operations(resource, name, 1 << operation.code()) != 0
+    }
+
+    /// Those of `all` that the client may do with the cluster; none if it may not describe it.
+    pub fn cluster_operations(&self, all: i32) -> i32 {
+        let may_describe = self.may(Operation::Describe, ResourceType::Cluster, CLUSTER);
+        if may_describe { self.operations(ResourceType::Cluster, CLUSTER, all) } else { 0 }
+    }
+
+    /// Those of `all` that the client may do, as Kafka's bits.
+    pub fn operations(&self, resource: ResourceType, name: &str, all: i32) -> i32 {
+        let Some(checked) = self.0.as_ref().filter(|checked| !checked.only_logs) else {
+            return all;
+        };
+        let allowed = Operation::ALL.iter().filter(|operation| {
+            all & (1 << operation.code()) != 0 && checked.allows(**operation, (resource, name))
+        });
+        allowed.fold(0, |bits, operation| bits | 1 << operation.code())
+    }
+
+    fn check(
+        &self,
+        resource: ResourceType,
+        name: &str,
+        operation: impl Fn(Needs) -> Option<Operation>,
+    ) -> Result<(), Refusal> {
+        let Some(checked) = &self.0 else { return Ok(()) };
+        let needs = needs(checked.api);
+        let Some(operation) = operation(needs) else { return Ok(()) };
+        if needs.either && resource != ResourceType::Cluster && checked.allows_all(needs) {
+            return Ok(());
+        }
+        checked.judge(operation, (resource, name))
+    }
+
+    fn sees(
+        &self,
+        of: (ResourceType, &str),
+        operation: impl Fn(Needs) -> Option<Operation>,
+    ) -> bool {
+        let Some(checked) = self.0.as_ref().filter(|checked| !checked.only_logs) else {
+            return true;
+        };
+        let needs = needs(checked.api);
+        operation(needs).is_none_or(|operation| {
+            needs.either && checked.allows_all(needs) || checked.allows(operation, of)
+        })
+    }
+}
+
+impl Checked {
+    fn requester(&self) -> Requester<'_> {
+        Requester { principal: &self.principal, host: self.host }
+    }
+
+    /// Whether a rule allows it; nothing is logged.
+    fn allows(&self, operation: Operation, of: (ResourceType, &str)) -> bool {
+        self.rights.decide(self.requester(), operation, of).allowed
+    }
+
+    /// Whether the right to the cluster is enough.
+    fn allows_all(&self, needs: Needs) -> bool {
+        needs.cluster.is_some_and(|one| self.allows(one, (ResourceType::Cluster, CLUSTER)))
+    }
+
+    fn judge(
+        &self,
+        operation: Operation,
+        (resource, name): (ResourceType, &str),
+    ) -> Result<(), Refusal> {
+        if self.allows(operation, (resource, name)) {
+            return Ok(());
+        }
+        let Self { principal, host, api, only_logs, denials, clock, .. } = self;
+        denials.count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let what = format!("{principal} {host} {operation} {resource} {name}");
+        if let Some(count) = denials.limit.note(what, clock.uptime()) {
+            let words = if *only_logs { "would be denied" } else { "was denied" };
+            warn!(%principal, %host, ?api, %operation, %resource, name, count, "a request {words} by the rules");
+            let (method, resource) = (format!("{api:?}"), format!("{resource}:{name}"));
+            let event = Event {
+                event: "access",
+                result: if *only_logs { "logged" } else { "refused" },
+                principal,
+                address: Some(*host),
+                method: &method,
+                operation: operation.word(),
+                resource: &resource,
+                count: Some(count),
+                ..Event::default()
+            };
+            denials.audit.record(clock.now(), event);
+        }
+        if *only_logs {
+            return Ok(());
+        }
+        let code = match resource {
+            ResourceType::Topic => ResponseError::TopicAuthorizationFailed,
+            ResourceType::Group => ResponseError::GroupAuthorizationFailed,
+            ResourceType::TransactionalId => ResponseError::TransactionalIdAuthorizationFailed,
+            ResourceType::Cluster | ResourceType::User => ResponseError::ClusterAuthorizationFailed,
+            ResourceType::DelegationToken => ResponseError::DelegationTokenAuthorizationFailed,
+        };
+        let user = principal.strip_prefix("User:").unwrap_or(principal);
+        // A consumer reads the group next, and a producer writes. Both include to describe.
+        let useful = match (resource, api) {
+            (ResourceType::Group, Api::FindCoordinator | Api::OffsetFetch) => Operation::Read,
+            (ResourceType::TransactionalId, Api::FindCoordinator) => Operation::Write,
+            _ => operation,
+        };
+        let what = match resource {
+            ResourceType::Cluster => "cluster".to_owned(),
+            other => format!("{other}:{name}"),
+        };
+        let (user, quoted) = (in_shell(user), in_shell(&what));
+        Err(Refusal::new(
+            code,
+            format!(
+                "{principal} has no right to {operation} {what}: an administrator can give it with \
+                 walrusctl acl allow {user} {useful} {quoted}"
+            ),
+        ))
+    }
+}
+
+/// The principal of a client that has not logged in.
+pub fn anonymous() -> Arc<str> {
+    user("ANONYMOUS").into()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,449 @@
+//! The state that client requests share: sessions, groups, cursors, memory budgets.
+//!
+//! Handlers get a [`Frontend`]. It dereferences to the [`Broker`] below it.
+
+use std::{
+    net::IpAddr,
+    ops::Deref,
+    sync::{Arc, OnceLock, Weak},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
+use tracing::warn;
+use walrus_admin_api::{ApiError, Code};
+use walrus_broker::{Broker, HeldCursors, ServesClients, TopicView, rpc, tasks::Tasks};
+use walrus_config::{ClientListener, Logins, Tls};
+use walrus_metadata::{Command, Reply as Answer, Topic, security::Change};
+use walrus_tls::Acceptor;
+use walrus_types::{
+    Epoch, NodeId, StorageId, TopicId, TopicPartition, limits::CHANGES_PER_COMMAND_MAX,
+};
+use walrus_wire::{Api, frame::FrameLimits, kafka_protocol::error::ResponseError};
+
+use crate::{
+    access::{Access, Authorizer},
+    api::{
+        failed_nodes::ControllerAge,
+        fetch::sessions::Sessions,
+        leader_wait::{LeaderWait, WaitingResponses},
+        list_offsets::SEARCHES_MAX,
+        produce::{AcksZeroErrors, SecondsWarnings},
+    },
+    audit::{Audit, Event},
+    cluster_view::{self, Endpoint},
+    codes::Refusal,
+    deleted_topics::DeletedTopics,
+    groups::Groups,
+    log_limit::LogLimit,
+    login::{LoginError, Provider, Users},
+    missing_listeners::MissingListeners,
+    net::{
+        client::Client,
+        clients::Clients,
+        local_endpoint::{ListenerId, LocalEndpoint},
+    },
+    producer_ids::ProducerIds,
+    text::Queues,
+    throttle::{Throttle, Usage},
+    transactions::Transactions,
+    unsupported_requests::UnsupportedRequests,
+};
+
+/// How long a Fetch waits for memory before it returns no records.
+const FETCH_BUDGET_WAIT: Duration = Duration::from_millis(500);
+/// How long responses still contain a failed node, to which clients may be connected.
+const SHOWN_LONGER: Duration = Duration::from_secs(5);
+
+/// Operations of the admin API that Kafka's tools can request too.
+pub trait ServesOperators: Send + Sync {
+    /// Finalises a feature level, or only checks whether that is possible.
+    fn finish_upgrade(
+        self: Arc<Self>,
+        level: u16,
+        only_check: bool,
+    ) -> BoxFuture<'static, Result<(), ApiError>>;
+
+    /// Removes a drained node from the cluster.
+    fn unregister(self: Arc<Self>, node: NodeId) -> BoxFuture<'static, Result<(), ApiError>>;
+}
+
+/// The shared state of all client requests of a node.
+#[derive(Debug)]
+pub struct Frontend {
+    /// Replicas, partitions, metadata and connections between nodes.
+    pub broker: Arc<Broker>,
+    /// Incremental fetch sessions.
+    pub sessions: Sessions,
+    /// The consumer groups that this node coordinates.
+    pub groups: Groups,
+    /// The transactional ids that this node coordinates.
+    pub transactions: Transactions,
+    /// Applies the rules (ACLs).
+    pub authorizer: Authorizer,
+    /// What clients have used of their quotas.
+    pub usage: Arc<Usage>,
+    /// The audit log.
+    pub audit: Arc<Audit>,
+    /// Limits the log lines about failed logins.
+    pub failed_logins: LogLimit,
+    /// The open client connections.
+    pub clients: Clients,
+    /// The cursors of GET in the text protocol.
+    pub queues: Queues,
+    /// Deleted topics, which consumers cannot create again.
+    pub deleted_topics: DeletedTopics,
+    /// Responses that wait for new partition leaders.
+    pub waiting_responses: WaitingResponses,
+    /// When this node first saw the current controller.
+    pub controller_age: ControllerAge,
+    /// Nodes without a listener that clients use here.
+    pub missing_listeners: MissingListeners,
+    /// Unsupported requests that were logged.
+    pub unsupported_requests: UnsupportedRequests,
+    /// Limits the log lines about rejected batches with acks=0.
+    pub acks_zero_errors: AcksZeroErrors,
+    /// Topics with a warning about timestamps in seconds.
+    pub seconds_warnings: SecondsWarnings,
+    /// The certificate for clients; `None` without TLS.
+    pub tls: Option<Arc<Acceptor>>,
+    /// Memory for requests in progress, in bytes.
+    pub request_budget: Arc<Semaphore>,
+    /// Ids for idempotent producers.
+    pub producer_ids: ProducerIds,
+    /// Searches by timestamp that can still start.
+    pub searches: Semaphore,
+    /// The identity provider of logins with a token.
+    pub provider: Arc<Provider>,
+    fetch_budget: Arc<Semaphore>,
+    request_bytes_max: usize,
+    /// Indexed by [`ListenerId`].
+    listeners: Vec<ClientListener>,
+    operators: OnceLock<Weak<dyn ServesOperators>>,
+}
+
+impl Deref for Frontend {
+    type Target = Arc<Broker>;
+
+    #[inline]
+    fn deref(&self) -> &Arc<Broker> {
+        &self.broker
+    }
+}
+
+impl Frontend {
+    /// Creates the state and registers it with the broker, which reports deleted topics to it.
+    ///
+    /// `tls` is the certificate for clients.
+    pub fn new(
+        broker: Arc<Broker>,
+        tls: Option<Arc<Acceptor>>,
+        provider: Arc<Provider>,
+    ) -> Arc<Self> {
+        let memory = &broker.config.memory;
+        let request_bytes = usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX);
+        let request_bytes = request_bytes.min(Semaphore::MAX_PERMITS);
+        let audit = Arc::new(Audit::start(&broker.config.audit, broker.identity.node));
+        let frontend = Arc::new(Self {
+            sessions: Sessions::default(),
+            groups: Groups::default(),
+            transactions: Transactions::default(),
+            authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
+            usage: Usage::new(broker.clock),
+            audit,
+            failed_logins: LogLimit::default(),
+            clients: Clients::default(),
+            queues: Queues::default(),
+            deleted_topics: DeletedTopics::default(),
+            waiting_responses: WaitingResponses::default(),
+            controller_age: ControllerAge::default(),
+            missing_listeners: MissingListeners::default(),
+            unsupported_requests: UnsupportedRequests::default(),
+            acks_zero_errors: AcksZeroErrors::default(),
+            seconds_warnings: SecondsWarnings::default(),
+            request_budget: Arc::new(Semaphore::new(request_bytes)),
+            producer_ids: ProducerIds::default(),
+            searches: Semaphore::new(SEARCHES_MAX),
+            fetch_budget: Arc::new(Semaphore::new(memory.answers_bytes_max)),
+            request_bytes_max: request_bytes,
+            tls,
+            provider,
+            listeners: broker.config.client_listeners(),
+            operators: OnceLock::new(),
+            broker,
+        });
+        let clients: Weak<Self> = Arc::downgrade(&frontend);
+        frontend.serve_clients(clients);
+        frontend
+    }
+
+    /// Starts the coordinators and the commits of the text protocol. They end when the node drains.
+    pub fn start_tasks(self: &Arc<Self>, tasks: &Tasks) {
+        let this = Arc::clone(self);
+        tasks.spawn("groups", async move {
+            this.groups.run(&this.broker, || this.queues.has_stopped()).await;
+        });
+        let this = Arc::clone(self);
+        tasks.spawn("transactions", async move {
+            this.transactions.run(&this.broker, &this.groups).await;
+        });
+        tasks.spawn("GET cursors", Queues::run(Arc::clone(self)));
+    }
+
+    /// Handles a request of another node's transaction coordinator or leader.
+    pub fn answer_transaction(&self, request: Bytes) -> BoxFuture<'_, (rpc::Answer, Bytes)> {
+        Box::pin(
+            async move { self.transactions.answer(&self.broker, &self.groups, &request).await },
+        )
+    }
+
+    /// What the client may do with a request of this API. `None` if its user was deleted.
+    pub fn access(&self, client: &mut Client, api: Api) -> Option<Access> {
+        if !self.authorizer.is_on() && !client.session.identity().has_password() {
+            return Some(Access::default());
+        }
+        let metadata = self.metadata();
+        if client.session.is_deleted(metadata.security()) {
+            return None;
+        }
+        let identity = client.session.identity();
+        if identity.is_administrator() || !self.authorizer.is_on() {
+            return Some(Access::default());
+        }
+        let who = (&identity.principal, client.peer.ip());
+        Some(self.authorizer.access(metadata.security(), who, api, self.clock))
+    }
+
+    /// The quotas of a request with this client id.
+    pub fn throttle(&self, client: &Client, client_id: Option<&str>) -> Throttle {
+        let principal = &*client.session.identity().principal;
+        let user = principal.strip_prefix("User:").unwrap_or(principal);
+        let who = walrus_quotas::Client {
+            user,
+            client_id: client_id.unwrap_or_default(),
+            ip: client.peer.ip(),
+        };
+        self.usage.throttle(self.metadata().quotas(), who, &client.connection)
+    }
+
+    /// Changes users, rules or tokens. Each refused change is replaced by its error.
+    pub async fn change_security(&self, changes: &mut [Result<Change, Refusal>]) {
+        let mut sound: Vec<&mut Result<Change, Refusal>> =
+            changes.iter_mut().filter(|change| change.is_ok()).collect();
+        for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
+            let wanted = some.iter().filter_map(|one| one.as_ref().ok().cloned()).collect();
+            let outcomes = match self.raft.propose(&Command::ChangeSecurity(wanted)).await {
+                Ok(Answer::SecurityChanged(outcomes)) => outcomes,
+                other => {
+                    let refusal = match other {
+                        Ok(other) => Refusal::unexpected(&other),
+                        Err(why) => why.into(),
+                    };
+                    for one in some.iter_mut() {
+                        **one = Err(refusal.clone());
+                    }
+                    continue;
+                }
+            };
+            for (one, outcome) in some.iter_mut().zip(outcomes) {
+                if let Err(why) = outcome {
+                    **one = Err(Refusal::from(&why));
+                }
+            }
+        }
+    }
+
+    /// The topic with this name, if the request may use it.
+    ///
+    /// # Errors
+    /// It may not, which is told whether or not the topic exists; or the topic does not exist.
+    pub fn topic_for(&self, access: &Access, name: &str) -> Result<TopicView, Refusal> {
+        access.topic(name)?;
+        self.topic_by_name(name).ok_or_else(Refusal::unknown_topic)
+    }
+
+    /// The topic with this id, if the request may use it.
+    ///
+    /// # Errors
+    /// It may not, or no topic has the id.
+    pub fn topic_for_id(&self, access: &Access, id: TopicId) -> Result<TopicView, Refusal> {
+        let view = self.topic_by_id(id).ok_or_else(Refusal::unknown_topic_id)?;
+        access.topic(&view.topic.name).map(|()| view)
+    }
+
+    /// Starts to wait for new leaders, for a request that arrived at `began`.
+    pub fn leader_wait(&self, began: Instant) -> LeaderWait<'_> {
+        LeaderWait::new(&self.broker, &self.waiting_responses, began)
+    }
+
+    /// The nodes that responses do not name as leader or coordinator now.
+    pub fn failed_nodes(&self) -> Vec<NodeId> {
+        self.controller_age.failed_nodes(&self.broker)
+    }
+
+    /// Registers the implementation of operators' requests. Only the first call has an effect.
+    pub fn serve_operators(&self, by: Weak<dyn ServesOperators>) {
+        drop(self.operators.set(by));
+    }
+
+    /// The registered implementation of operators' requests.
+    ///
+    /// # Errors
+    /// The node starts or stops.
+    pub fn operators(&self) -> Result<Arc<dyn ServesOperators>, ApiError> {
+        let operators = self.operators.get().and_then(Weak::upgrade);
+        operators.ok_or_else(|| {
+            ApiError::new(
+                Code::Stopping,
+                "the node is starting or shutting down: retry, or use another node",
+            )
+        })
+    }
+
+    /// The current leader, for responses to clients with outdated metadata (KIP-951). librdkafka
+    /// uses it with any error code, so a producer whose request timed out finds a new leader at
+    /// once.
+    pub fn leader_hint(
+        &self,
+        code: ResponseError,
+        partition: TopicPartition,
+    ) -> Option<(NodeId, Epoch)> {
+        let metadata = self.metadata();
+        let chain = metadata.partition(partition)?;
+        let leader = chain.open().leader;
+        let helps = match code {
+            ResponseError::RequestTimedOut => leader.node != self.identity.node,
+            ResponseError::NotLeaderOrFollower
+            | ResponseError::FencedLeaderEpoch
+            | ResponseError::UnknownLeaderEpoch => true,
+            _ => false,
+        };
+        // While a segment is being sealed, the next leader is not decided yet.
+        (helps && metadata.may_lead(leader)).then_some((leader.node, chain.leader_epoch()))
+    }
+
+    /// The addresses of the brokers for a client that connected to `local`.
+    pub fn endpoints(&self, local: LocalEndpoint) -> Vec<Endpoint> {
+        self.endpoints_with(local, &self.leader_context().lost_within(SHOWN_LONGER))
+    }
+
+    /// As [`Self::endpoints`], with those of the fenced brokers that are in `fenced`.
+    pub fn endpoints_with(&self, local: LocalEndpoint, fenced: &[NodeId]) -> Vec<Endpoint> {
+        let listener = &self.listeners[local.listener.0];
+        let (host, port) = match &listener.advertise {
+            Some(at) => (at.host.as_str().to_owned(), at.port),
+            // Clients cannot connect to a wildcard such as 0.0.0.0.
+            None if listener.bind.host.is_wildcard() => {
+                (local.at.ip().to_canonical().to_string(), local.at.port())
+            }
+            None => (listener.bind.host.as_str().to_owned(), local.at.port()),
+        };
+        let rack = self.config.node.rack.as_ref().map(ToString::to_string);
+        let own = Endpoint { id: self.identity.node, host, port, rack };
+        cluster_view::endpoints(&self.metadata(), own, self.further_listener(local), fenced)
+    }
+
+    /// Active nodes that do not have the listener that the client uses.
+    pub fn without_listener(&self, local: LocalEndpoint) -> Vec<NodeId> {
+        let Some(listener) = self.further_listener(local) else { return Vec::new() };
+        let (metadata, now) = (self.metadata(), self.clock.uptime());
+        let without_listener =
+            cluster_view::without_listener(&metadata, self.identity.node, listener);
+        self.missing_listeners.note(listener, &without_listener, now);
+        without_listener.into_iter().map(|(node, _)| node).collect()
+    }
+
+    /// The name of the client's listener; `None` for the default listener, which all nodes have.
+    pub fn further_listener(&self, local: LocalEndpoint) -> Option<&str> {
+        let is_further = local.listener != ListenerId::default();
+        is_further.then(|| self.listeners[local.listener.0].name.as_str())
+    }
+
+    /// Whether the node serves no clients, because it waits for `walrusctl cluster restore`.
+    pub fn awaits_restore(&self, metadata: &walrus_metadata::Metadata) -> bool {
+        self.config.cluster.await_restore
+            && metadata.topics_total() == 0
+            && metadata.bucket().is_none()
+    }
+
+    /// The users, for a login.
+    pub fn users(&self) -> Users {
+        let security = Arc::clone(self.metadata().security());
+        let (provider, now) = (Arc::clone(&self.provider), self.clock.now());
+        Users { security, cluster: self.identity.cluster, provider, now }
+    }
+
+    /// Counts a failed login, and logs it once a minute.
+    pub fn login_failed(&self, address: IpAddr, how: &str, why: &LoginError) {
+        self.metrics.login_failed();
+        let (address, user, why) = (address.to_canonical(), why.user(), &*why.cause());
+        let what = format!("{address} {how} {user} {why}");
+        let Some(count) = self.failed_logins.note(what, self.clock.uptime()) else { return };
+        warn!(%address, user, how, why, count, "a login failed");
+        let principal = walrus_security::user(user);
+        let event = Event {
+            event: "login",
+            result: "refused",
+            principal: if user.is_empty() { "" } else { &principal },
+            address: Some(address),
+            method: how,
+            why,
+            count: Some(count),
+            ..Event::default()
+        };
+        self.audit.record(self.clock.now(), event);
+    }
+
+    /// Whether connections of a listener are encrypted, and how its clients log in.
+    pub fn security_of(&self, listener: ListenerId) -> (Tls, Logins) {
+        self.config.security_of(&self.listeners[listener.0])
+    }
+
+    /// The controller id in responses.
+    pub fn controller_id(&self) -> NodeId {
+        let leader = self.raft.quorum().leader().map(StorageId::from);
+        cluster_view::controller(&self.metadata(), leader, self.identity.node)
+    }
+
+    /// Reserves memory for records of a Fetch response; `None` if other responses use it. With
+    /// `patience` it waits for a moment.
+    pub async fn charge_fetch(&self, bytes: usize, patience: bool) -> Option<OwnedSemaphorePermit> {
+        let most = self.config.memory.answers_bytes_max;
+        let permits = u32::try_from(bytes.clamp(1, most)).expect("the budget fits");
+        let budget = Arc::clone(&self.fetch_budget);
+        if !patience {
+            return budget.try_acquire_many_owned(permits).ok();
+        }
+        tokio::time::timeout(FETCH_BUDGET_WAIT, budget.acquire_many_owned(permits)).await.ok()?.ok()
+    }
+
+    /// Memory that requests in progress use, in bytes.
+    pub fn request_bytes(&self) -> u64 {
+        let held = self.request_bytes_max - self.request_budget.available_permits();
+        u64::try_from(held).unwrap_or(u64::MAX)
+    }
+
+    /// The largest requests that are accepted.
+    pub fn frame_limits(&self) -> FrameLimits {
+        let produce = usize::try_from(self.config.client.request_bytes_max).unwrap_or(usize::MAX);
+        let FrameLimits { control, .. } = FrameLimits::default();
+        FrameLimits { produce, control: control.min(produce) }
+    }
+}
+
+impl ServesClients for Frontend {
+    fn topic_deleted(&self, topic: &Topic) {
+        self.deleted_topics.note(&topic.name, self.clock.uptime());
+        self.queues.forget_topic(topic.id);
+        self.groups.forget_topic(&topic.name);
+    }
+
+    fn hold_cursors(self: Arc<Self>) -> BoxFuture<'static, HeldCursors> {
+        Box::pin(async move { Box::new(self.queues.hold(&self).await) as HeldCursors })
+    }
+}

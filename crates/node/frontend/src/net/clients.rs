@@ -1,0 +1,403 @@
+//! The list of open client connections, with statistics for operators.
+//!
+//! [`Connection`] counts with atomics. Texts that a client sends about itself are stored once,
+//! shortened and without control characters.
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    net::SocketAddr,
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicI32, AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use walrus_admin_api::connection::{Activity, Client, Protocol, Throttled};
+use walrus_broker::partition::SharedPipeline;
+use walrus_quotas::Applied;
+use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
+use walrus_wire::Api;
+
+use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
+
+/// [`Connection::last`] before the first request.
+const NOTHING: i32 = -1;
+/// [`Connection::last`] after a command of the text protocol.
+const TEXT: i32 = -2;
+
+/// The open connections. The limit on connections also limits this list.
+#[derive(Debug, Default)]
+pub struct Clients {
+    last: AtomicU64,
+    open: Mutex<BTreeMap<u64, Arc<Connection>>>,
+}
+
+/// Statistics of one connection.
+#[derive(Debug)]
+pub struct Connection {
+    number: u64,
+    address: SocketAddr,
+    since: UptimeMs,
+    client_id: OnceLock<Box<str>>,
+    /// Name and version.
+    software: OnceLock<(Box<str>, Box<str>)>,
+    /// `User:` and the name, after a login.
+    user: OnceLock<Arc<str>>,
+    is_encrypted: bool,
+    requests: AtomicU64,
+    answered: AtomicU64,
+    bytes_in: AtomicU64,
+    bytes_out: AtomicU64,
+    /// The API key of the last request, [`NOTHING`] or [`TEXT`].
+    last: AtomicI32,
+    last_at: AtomicU64,
+    /// Until when a quota pauses it, the sum of all pauses, and the last one's quota and client id.
+    paused_until: AtomicU64,
+    paused_ms: AtomicU64,
+    paused_by: Mutex<Option<(Applied, Arc<str>)>>,
+    /// Refused batches of a producer without idempotence.
+    pub pipeline: SharedPipeline,
+    /// Number of requests of each kind, in the order of [`ACTIVITIES`].
+    did: [AtomicU64; ACTIVITIES.len()],
+}
+
+const ACTIVITIES: [Activity; 4] =
+    [Activity::Produce, Activity::Fetch, Activity::Group, Activity::Other];
+
+/// A connection in the list. Dropping this removes it.
+#[derive(Debug)]
+pub struct Listed<'a> {
+    clients: &'a Clients,
+    connection: Arc<Connection>,
+}
+
+impl Clients {
+    /// Adds a connection, until the returned value is dropped.
+    pub fn enter(&self, address: SocketAddr, is_encrypted: bool, now: UptimeMs) -> Listed<'_> {
+        let number = self.last.fetch_add(1, Relaxed) + 1;
+        let connection = Connection { is_encrypted, ..Connection::new(number, address, now) };
+        let connection = Arc::new(connection);
+        self.open.lock().insert(number, Arc::clone(&connection));
+        Listed { clients: self, connection }
+    }
+
+    /// The connections after the number `after`, and whether there are more.
+    pub fn page(&self, after: Option<u64>, limit: usize) -> (Vec<Arc<Connection>>, bool) {
+        let open = self.open.lock();
+        let first = after.map_or(0, |after| after.saturating_add(1));
+        let mut rest = open.range(first..).map(|(_, connection)| Arc::clone(connection));
+        let page: Vec<_> = rest.by_ref().take(limit).collect();
+        (page, rest.next().is_some())
+    }
+}
+
+impl Listed<'_> {
+    /// The connection.
+    pub fn connection(&self) -> &Arc<Connection> {
+        &self.connection
+    }
+}
+
+impl Drop for Listed<'_> {
+    fn drop(&mut self) {
+        self.clients.open.lock().remove(&self.connection.number);
+    }
+}
+
+impl Connection {
+    fn new(number: u64, address: SocketAddr, since: UptimeMs) -> Self {
+        Self {
+            number,
+            address,
+            since,
+            client_id: OnceLock::new(),
+            software: OnceLock::new(),
+            user: OnceLock::new(),
+            is_encrypted: false,
+            requests: AtomicU64::new(0),
+            answered: AtomicU64::new(0),
+            bytes_in: AtomicU64::new(0),
+            bytes_out: AtomicU64::new(0),
+            last: AtomicI32::new(NOTHING),
+            last_at: AtomicU64::new(0),
+            paused_until: AtomicU64::new(0),
+            paused_ms: AtomicU64::new(0),
+            paused_by: Mutex::new(None),
+            pipeline: SharedPipeline::default(),
+            did: Default::default(),
+        }
+    }
+
+    /// A connection outside of the list, for tests.
+    #[cfg(test)]
+    pub(crate) fn outside_list(address: SocketAddr) -> Arc<Self> {
+        Arc::new(Self::new(0, address, UptimeMs(0)))
+    }
+
+    /// Later connections to this node have greater numbers.
+    pub const fn number(&self) -> u64 {
+        self.number
+    }
+
+    pub const fn opened_at(&self) -> UptimeMs {
+        self.since
+    }
+
+    /// The client has exceeded a quota: no request is read for this long.
+    pub fn pause(&self, (quota, client_id): (&Applied, &Arc<str>), wait: Duration, now: UptimeMs) {
+        let until = now.0.saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
+        let before = self.paused_until.fetch_max(until, Relaxed).max(now.0);
+        if until > before {
+            self.paused_ms.fetch_add(until - before, Relaxed);
+            *self.paused_by.lock() = Some((quota.clone(), Arc::clone(client_id)));
+        }
+    }
+
+    /// The quota of the last pause, and the client id of its request.
+    pub fn paused_by(&self) -> Option<(Applied, Arc<str>)> {
+        self.paused_by.lock().clone()
+    }
+
+    /// Ends a pause early.
+    pub fn resume(&self, now: UptimeMs) {
+        let until = UptimeMs(self.paused_until.fetch_min(now.0, Relaxed));
+        let rest = |total: u64| Some(total.saturating_sub(until.since(now)).max(1));
+        let _before = self.paused_ms.try_update(Relaxed, Relaxed, rest);
+    }
+
+    /// How much longer a quota pauses the connection.
+    pub fn paused_for(&self, now: UptimeMs) -> Duration {
+        Duration::from_millis(UptimeMs(self.paused_until.load(Relaxed)).since(now))
+    }
+
+    /// Whether a quota has ever paused it.
+    pub fn was_paused(&self) -> bool {
+        self.paused_ms.load(Relaxed) > 0
+    }
+
+    /// Counts a request before it is decoded.
+    pub fn count_received(&self, bytes: usize, now: UptimeMs) {
+        self.requests.fetch_add(1, Relaxed);
+        self.bytes_in.fetch_add(u64::try_from(bytes).unwrap_or(u64::MAX), Relaxed);
+        self.last_at.store(now.0, Relaxed);
+    }
+
+    /// The number of the request that is being read, from 1 on.
+    pub fn request_number(&self) -> u64 {
+        self.requests.load(Relaxed)
+    }
+
+    /// Counts a decoded request of the Kafka protocol.
+    pub fn count_request(&self, api: Api, client_id: Option<&str>) {
+        self.last.store(i32::from(api.key()), Relaxed);
+        self.did[activity_of(api)].fetch_add(1, Relaxed);
+        if let Some(client_id) = client_id.filter(|id| !id.is_empty()) {
+            // Store only the first id: a connection belongs to one client.
+            self.client_id.get_or_init(|| shown(client_id));
+        }
+    }
+
+    /// Counts a command of the text protocol.
+    pub fn count_command(&self, activity: Activity) {
+        self.last.store(TEXT, Relaxed);
+        let place = ACTIVITIES.iter().position(|one| *one == activity);
+        self.did[place.unwrap_or(ACTIVITIES.len() - 1)].fetch_add(1, Relaxed);
+    }
+
+    /// Whether the client produces or consumes, to decide whether it can create a deleted topic
+    /// again.
+    pub fn requester(&self) -> Requester {
+        let [produced, fetched, grouped, _] = self.did.each_ref().map(|did| did.load(Relaxed) > 0);
+        Requester { since: self.since, produces: produced, reads: fetched || grouped }
+    }
+
+    /// Stores name and version of the client's library.
+    pub fn set_software(&self, name: &str, version: &str) {
+        self.software.get_or_init(|| (shown(name), shown(version)));
+    }
+
+    /// Name and version of the client's library, if it sent them.
+    pub fn software(&self) -> Option<String> {
+        self.software.get().map(|(name, version)| format!("{name} {version}"))
+    }
+
+    /// Stores who the client is. Returns whether that was not known before: a connection belongs to
+    /// one user.
+    pub fn set_user(&self, identity: &Identity) -> bool {
+        self.user.set(Arc::clone(&identity.principal)).is_ok()
+    }
+
+    /// Counts a finished request, including those without a response.
+    pub fn count_finished(&self) {
+        self.answered.fetch_add(1, Relaxed);
+    }
+
+    /// Counts bytes that were sent.
+    pub fn count_sent(&self, bytes: usize) {
+        self.bytes_out.fetch_add(u64::try_from(bytes).unwrap_or(u64::MAX), Relaxed);
+    }
+
+    /// The statistics in the format of the admin API.
+    pub fn statistics(&self, node: NodeId, now: UptimeMs) -> Client {
+        // Read `answered` first. Otherwise it could exceed `requests`.
+        let answered = self.answered.load(Relaxed);
+        let requests = self.requests.load(Relaxed);
+        let last = self.last.load(Relaxed);
+        let software = self.software.get();
+        Client {
+            node,
+            connection: self.number,
+            address: SocketAddr::new(self.address.ip().to_canonical(), self.address.port())
+                .to_string(),
+            client_id: self.client_id.get().map(ToString::to_string),
+            user: Some(
+                self.user.get().map_or_else(|| anonymous().to_string(), ToString::to_string),
+            ),
+            tls: Some(self.is_encrypted),
+            software: software.map(|(name, _)| name.to_string()),
+            software_version: software.map(|(_, version)| version.to_string()),
+            protocol: match last {
+                NOTHING => Protocol::Unknown,
+                TEXT => Protocol::Text,
+                _ => Protocol::Kafka,
+            },
+            for_ms: now.since(self.since),
+            requests,
+            under_way: requests.saturating_sub(answered),
+            bytes_in: self.bytes_in.load(Relaxed),
+            bytes_out: self.bytes_out.load(Relaxed),
+            last: name_of(last),
+            idle_ms: (requests > 0).then(|| now.since(UptimeMs(self.last_at.load(Relaxed)))),
+            mostly: self.mostly(),
+            throttled: self.paused_by().map(|(quota, _)| Throttled {
+                quota: quota.kind.name().to_owned(),
+                total_ms: self.paused_ms.load(Relaxed),
+                ago_ms: now.since(UptimeMs(self.paused_until.load(Relaxed))),
+            }),
+        }
+    }
+
+    fn mostly(&self) -> Option<Activity> {
+        let mut did =
+            ACTIVITIES.into_iter().zip(self.did.each_ref().map(|count| count.load(Relaxed)));
+        // All clients request versions and metadata, so `Other` counts only if there is nothing
+        // else.
+        let (most, count) = did.clone().take(3).max_by_key(|(_, count)| *count)?;
+        let most = if count > 0 { Some(most) } else { None };
+        most.or_else(|| did.next_back().filter(|(_, count)| *count > 0).map(|(other, _)| other))
+    }
+}
+
+/// The client's name in messages about memory that it uses.
+impl fmt::Display for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.client_id.get() {
+            Some(client_id) => write!(f, "client {client_id:?} at {}", self.address),
+            None => write!(f, "a client at {}", self.address),
+        }
+    }
+}
+
+/// A text of a client, shortened and without control characters.
+fn shown(said: &str) -> Box<str> {
+    let end = (0..=said.len().min(CLIENT_ID_BYTES_MAX)).rev().find(|at| said.is_char_boundary(*at));
+    let kept = &said[..end.unwrap_or(0)];
+    kept.chars().map(|one| if one.is_control() { '\u{fffd}' } else { one }).collect()
+}
+
+fn name_of(last: i32) -> Option<String> {
+    match last {
+        NOTHING => None,
+        TEXT => Some("text".to_owned()),
+        key => i16::try_from(key).ok().and_then(Api::from_key).map(|api| format!("{api:?}")),
+    }
+}
+
+/// The index in [`ACTIVITIES`].
+const fn activity_of(api: Api) -> usize {
+    match api {
+        // A client requests a producer id before it sends records.
+        Api::Produce | Api::InitProducerId => 0,
+        Api::Fetch => 1,
+        Api::OffsetCommit
+        | Api::OffsetFetch
+        | Api::JoinGroup
+        | Api::Heartbeat
+        | Api::LeaveGroup
+        | Api::SyncGroup => 2,
+        _ => 3,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn here(port: u16) -> SocketAddr {
+        SocketAddr::from((Ipv4Addr::LOCALHOST, port))
+    }
+
+    #[test]
+    fn a_connection_is_listed_for_as_long_as_it_is_open() {
+        let clients = Clients::default();
+        let first = clients.enter(here(1), false, UptimeMs(5));
+        let second = clients.enter(here(2), true, UptimeMs(6));
+        let numbers = |after, limit| {
+            let (page, more) = clients.page(after, limit);
+            (page.iter().map(|one| one.number).collect::<Vec<_>>(), more)
+        };
+        assert_eq!(numbers(None, 10), (vec![1, 2], false));
+        assert_eq!(numbers(None, 1), (vec![1], true));
+        assert_eq!(numbers(Some(1), 1), (vec![2], false));
+        assert_eq!(numbers(Some(u64::MAX), 1), (vec![], false));
+        drop(first);
+        assert_eq!(numbers(None, 10), (vec![2], false));
+        drop(second);
+        assert_eq!(numbers(None, 10), (vec![], false));
+    }
+
+    #[test]
+    fn texts_of_clients_are_shortened_and_have_no_control_characters() {
+        for (said, kept) in [
+            ("plain", "plain".to_owned()),
+            ("a\u{1b}[31m\nb", "a\u{fffd}[31m\u{fffd}b".to_owned()),
+            (&"x".repeat(1_000), "x".repeat(CLIENT_ID_BYTES_MAX)),
+            (&"é".repeat(200), "é".repeat(CLIENT_ID_BYTES_MAX / 2)),
+        ] {
+            let connection = Connection::outside_list(here(1));
+            connection.count_request(Api::Fetch, Some(said));
+            connection.count_request(Api::Fetch, Some("another"));
+            let told = connection.statistics(NodeId(1), UptimeMs(0));
+            assert_eq!(told.client_id.as_deref(), Some(&*kept), "{said:?}");
+        }
+    }
+
+    #[test]
+    fn a_connection_counts_its_requests() {
+        let connection = Connection::outside_list(here(7));
+        let told = connection.statistics(NodeId(1), UptimeMs(50));
+        assert_eq!((told.last, told.idle_ms, told.mostly), (None, None, None));
+        assert_eq!((told.protocol, told.under_way), (Protocol::Unknown, 0));
+
+        for (api, at) in [(Api::ApiVersions, 60), (Api::Metadata, 61), (Api::Fetch, 70)] {
+            connection.count_received(100, UptimeMs(at));
+            connection.count_request(api, Some("c"));
+        }
+        connection.count_finished();
+        connection.count_sent(33);
+        connection.set_software("librdkafka", "2.12.1");
+        let told = connection.statistics(NodeId(3), UptimeMs(75));
+        assert_eq!((told.node, told.address.as_str()), (NodeId(3), "127.0.0.1:7"));
+        assert_eq!((told.requests, told.under_way), (3, 2));
+        assert_eq!((told.bytes_in, told.bytes_out), (300, 33));
+        assert_eq!((told.last.as_deref(), told.idle_ms), (Some("Fetch"), Some(5)));
+        assert_eq!(told.mostly, Some(Activity::Fetch), "Metadata requests do not count");
+        assert_eq!(told.software.as_deref(), Some("librdkafka"));
+        assert_eq!(connection.to_string(), "client \"c\" at 127.0.0.1:7");
+    }
+}

@@ -1,0 +1,185 @@
+//! Tries what a store really does, and whether every node reaches it.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use walrus_admin_api::{Code, event::Severity};
+use walrus_broker::{
+    backup::common::propose,
+    bucket::{BucketFailure, claims},
+    node_events,
+    rpc::NodeRequest,
+};
+use walrus_bucket::{Bucket, BucketError, Part, Url};
+use walrus_metadata::{BucketChange, BucketRefusal};
+use walrus_types::time::Span;
+
+use crate::{
+    Operator, ask,
+    bucket::tasks::{Failed, Task},
+};
+
+/// Long enough for the retries of a request.
+const ANSWER_MAX: Duration = Duration::from_secs(60);
+/// Two parts of an upload.
+const LARGE_BYTES: usize = 17 << 20;
+/// Stores refuse signatures that are 15 minutes off.
+const CLOCK_OFF_MS_MAX: u64 = 300_000;
+const RULES: [&str; 3] = [
+    "The bucket needs a rule that aborts incomplete multipart uploads after a day.",
+    "It must have no rule that expires objects or moves them to an bucket class: both break reads \
+     and restores.",
+    "Against ransomware, use versioning with a rule that frees old versions, and give the nodes no \
+     right to delete versions.",
+];
+
+/// An object that another node should read and delete.
+#[derive(Serialize, Deserialize)]
+struct Probe {
+    url: String,
+    name: String,
+}
+
+pub(super) async fn add(operator: &Arc<Operator>, task: &Task, url: &str) -> Result<(), Failed> {
+    let url: Url = url.parse()?;
+    if let Some(known) = operator.metadata().bucket().filter(|known| known.url != url.to_string()) {
+        return Err(BucketFailure::from(BucketRefusal::HasOne { url: known.url.clone() }).into());
+    }
+    Bucket::create_folder(&url)?;
+    let (bucket, me) = (operator.bucket.open(url)?, operator.identity.cluster);
+    try_all(operator, task, &bucket).await?;
+    if operator.metadata().bucket().is_none() {
+        claims::take(&bucket, me, me).await?;
+        propose(operator, BucketChange::Add { url: bucket.url().to_string() }).await?;
+        let what = format!("an operator added the bucket {}", bucket.url());
+        tracing::info!("{what}");
+        node_events::add_own(&operator.broker, Severity::Info, what);
+    }
+    Ok(())
+}
+
+pub(super) async fn check(
+    operator: &Operator,
+    task: &Task,
+    url: Option<&str>,
+) -> Result<(), Failed> {
+    let Some(url) = url else {
+        let (bucket, me) = (operator.bucket.store()?, operator.identity.cluster);
+        claims::check(&bucket, me, me).await?;
+        return try_all(operator, task, &bucket).await;
+    };
+    try_all(operator, task, &operator.bucket.open(url.parse()?)?).await
+}
+
+fn probe_name(operator: &Operator) -> String {
+    format!("{}/probe/{:016x}", operator.identity.cluster, rand::random::<u64>())
+}
+
+async fn try_all(operator: &Operator, task: &Task, bucket: &Bucket) -> Result<(), Failed> {
+    task.step("trying the store", 0);
+    let name = probe_name(operator);
+    let tried = try_store(operator, task, bucket, &name).await;
+    let deleted = bucket.delete(vec![name]).await;
+    tried.and(deleted.map_err(Failed::from))?;
+    try_nodes(operator, task, bucket).await?;
+    task.note("Every running node can write, read and delete there.");
+    for rule in RULES.into_iter().filter(|_| !bucket.url().is_folder()) {
+        task.note(rule);
+    }
+    Ok(())
+}
+
+async fn try_store(
+    operator: &Operator,
+    task: &Task,
+    bucket: &Bucket,
+    name: &str,
+) -> Result<(), Failed> {
+    let unfit = |why: &str| Failed::new(Code::Refused, why, "use another store");
+    bucket.create(name, "first".into()).await?;
+    let (listed, now) =
+        (bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?, operator.clock.now());
+    let listed = listed.into_iter().find(|one| one.name == name);
+    let listed =
+        listed.ok_or_else(|| unfit("the store does not list an object that it has just stored"))?;
+    let off_ms = listed.at.0.abs_diff(now.0);
+    if off_ms > CLOCK_OFF_MS_MAX {
+        task.note(format!(
+            "The clocks of the store and this node differ by {}: correct them.",
+            Span(off_ms)
+        ));
+    }
+    task.note(if bucket.create(name, "second".into()).await? == "first" {
+        "The store creates an object only if it does not exist, so two restores cannot both succeed."
+    } else {
+        "The store ignores the condition that an object must not exist. Backup and tiering work; \
+         never run two restores from it at the same time."
+    });
+    let large: Bytes =
+        (0..=u8::MAX).cycle().take(251).collect::<Vec<_>>().repeat(LARGE_BYTES / 251).into();
+    let (mut upload, began) = (bucket.upload(name.into()), Instant::now());
+    upload.write(large.clone()).await?;
+    upload.complete().await?;
+    let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+    task.note(format!("An upload of 17 MiB in parts took {}.", Span(ms)));
+    let last = large.len() - 1_000;
+    if bucket.get(name, Part::From(last as u64)).await? != large[last..] {
+        return Err(unfit("the store returns wrong bytes for a range"));
+    }
+    Ok(())
+}
+
+/// Every node must have credentials, and see the same folder.
+pub(super) async fn try_nodes(
+    operator: &Operator,
+    task: &Task,
+    bucket: &Bucket,
+) -> Result<(), Failed> {
+    let metadata = operator.metadata();
+    let nodes: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
+    task.step("trying the bucket from every node", nodes.len());
+    let tries = nodes.into_iter().map(|(node, _)| async move {
+        let probe = Probe { url: bucket.url().to_string(), name: probe_name(operator) };
+        bucket.put(&probe.name, vec!["probe".into()]).await?;
+        let tried = if *node == operator.identity.node {
+            try_here(operator, &probe).await
+        } else {
+            let asked = ask::node(operator, (*node, NodeRequest::Bucket), &probe, ANSWER_MAX).await;
+            asked.unwrap_or_else(|why| Err(why.into()))
+        };
+        bucket.delete(vec![probe.name]).await?;
+        task.advance();
+        let next = "give all nodes the same credentials, or mount the same folder on all";
+        tried.map_err(|why| {
+            Failed::new(Code::Refused, format!("{node} cannot use the bucket: {why}"), next)
+        })
+    });
+    join_all(tries).await.into_iter().collect()
+}
+
+async fn try_here(operator: &Operator, Probe { url, name }: &Probe) -> Result<(), String> {
+    let tried = async {
+        let bucket = operator.bucket.open(url.parse()?)?;
+        let read = bucket.get(name, Part::Whole).await?;
+        bucket.put(name, vec![read]).await?;
+        Ok(bucket.delete(vec![name.clone()]).await?)
+    };
+    tried.await.map_err(|why| match why {
+        BucketFailure::Store(BucketError::NotFound(_)) => {
+            "it does not see what another node wrote".into()
+        }
+        other => other.to_string(),
+    })
+}
+
+/// Serves [`try_nodes`] of another node.
+pub async fn answer(operator: &Operator, request: &[u8]) -> Bytes {
+    let tried = match serde_json::from_slice(request) {
+        Ok(probe) => try_here(operator, &probe).await,
+        Err(why) => Err(why.to_string()),
+    };
+    serde_json::to_vec(&tried).expect("plain data").into()
+}

@@ -1,0 +1,105 @@
+//! Creates a topic that shares the objects of another one, which may be deleted; and purges the
+//! objects of deleted topics.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_admin_api::Code;
+use walrus_backup::restore::Adoption;
+use walrus_broker::{
+    Broker, INTERNAL_TOPICS, backup,
+    backup::{common::propose, contents},
+    bucket::{BucketFailure, claims},
+};
+use walrus_metadata::{BucketChange, Metadata, Topic};
+use walrus_types::{TimestampMs, TopicId};
+
+use super::{
+    adopt::adopt,
+    survey::{Survey, newest_snapshot},
+};
+use crate::bucket::tasks::{Failed, Task};
+
+/// See `TaskRequest::Fork`.
+pub(super) struct Wanted {
+    pub(super) source: String,
+    pub(super) name: String,
+    pub(super) deleted: bool,
+    pub(super) at: Option<TimestampMs>,
+    pub(super) only_plan: bool,
+}
+
+pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Result<(), Failed> {
+    let Wanted { source, name, deleted, at, only_plan } = wanted;
+    let (bucket, me, current) =
+        (broker.bucket.store()?, broker.identity.cluster, broker.metadata());
+    let known = current.bucket().ok_or(BucketFailure::NoBucket)?;
+    if [&source, &name].iter().any(|one| INTERNAL_TOPICS.contains(&one.as_str())) {
+        let why = "only the coordinators write internal topics";
+        return Err(Failed::new(Code::Refused, why, "choose another topic"));
+    }
+    if current.topic_named(&name).is_some() {
+        return Err(Failed::new(
+            Code::Refused,
+            format!("topic {name} exists"),
+            "choose another name",
+        ));
+    }
+    claims::check(&bucket, me, me).await?;
+    let purged = contents::purged(&bucket, &known.folders).await?;
+    let has = |metadata: &Metadata| {
+        let id = metadata.topic_named(&source).map(|topic| topic.id);
+        id.is_some_and(|id| !(purged.contains(&id) || deleted && current.topic(id).is_some()))
+    };
+    let snapshot = if deleted || at.is_some() {
+        newest_snapshot(task, (&bucket, me), at, has).await?
+    } else {
+        has(&current).then(|| (Arc::clone(&current), broker.clock.now()))
+    };
+    let snapshot = snapshot.ok_or_else(|| {
+        let why =
+            format!("the bucket has no {}topic {source}", if deleted { "deleted " } else { "" });
+        Failed::new(
+            Code::NotFound,
+            why,
+            "a deleted topic stays for bucket.window-ms, unless it is purged",
+        )
+    })?;
+    let is_source = |topic: &Topic| *topic.name == *source;
+    let mut survey = Survey::take((task, &bucket), snapshot, at, is_source).await?;
+    if only_plan {
+        task.set_plan(survey.shown(&survey.plan()));
+        return Ok(());
+    }
+    // A new id also for an undelete: nodes may still be removing the files of the old one.
+    let new = (TopicId(uuid::Uuid::new_v4()), name);
+    let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
+    for topic in adopt((broker, task), &mut survey, how, |_| new.clone()).await? {
+        propose(broker, BucketChange::Adopt(topic)).await?;
+    }
+    tracing::info!(source, topic = new.1, "an operator created a topic from the bucket");
+    Ok(())
+}
+
+pub(super) async fn purge(broker: &Arc<Broker>, task: &Task, name: &str) -> Result<(), Failed> {
+    let (bucket, mut ids) = (broker.bucket.store()?, BTreeSet::new());
+    let collect = |snapshot: &Metadata| {
+        ids.extend(snapshot.topic_named(name).map(|topic| topic.id));
+        false
+    };
+    newest_snapshot(task, (&bucket, broker.identity.cluster), None, collect).await?;
+    // The deletion may have been made through another node a moment ago.
+    let barrier = BucketChange::DropReplicas(Vec::new());
+    propose(broker, barrier).await?;
+    ids.retain(|id| broker.metadata().topic(*id).is_none());
+    if ids.is_empty() {
+        task.note(format!("The bucket knows no deleted topic {name}."));
+        return Ok(());
+    }
+    task.step("deleting objects", 0);
+    let deleted = backup::purge(broker, &ids).await?;
+    task.note(format!(
+        "{deleted} objects were deleted. Those that a fork uses stay. The newest records go with \
+         their tails, when the other topics in these are uploaded."
+    ));
+    Ok(())
+}

@@ -1,0 +1,241 @@
+//! Restores a cluster from the bucket alone, into one that has no topics.
+//!
+//! Plan, take the claims, store the tails, then one change of the metadata. A crash before that
+//! change leaves claims and objects, with which the next attempt goes on. A read-only cluster takes
+//! no claim and no tails.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use walrus_admin_api::{Code, event::Severity};
+use walrus_backup::{
+    follow,
+    names::{self, Object},
+    restore::{Adoption, PRODUCER_JUMP, newest_folders},
+};
+use walrus_broker::{
+    INTERNAL_TOPICS, TRANSACTIONS_TOPIC,
+    backup::{common::propose, contents, placed},
+    bucket::{BucketFailure, claims},
+    node_events,
+};
+use walrus_bucket::{Bucket, BucketError};
+use walrus_metadata::{BucketChange, BucketRefusal, ReadOnly, Restore, Topic};
+use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
+
+use super::{
+    adopt::adopt,
+    check,
+    survey::{Survey, newest_snapshot},
+    verify,
+};
+use crate::{
+    Operator,
+    bucket::tasks::{Failed, Task},
+};
+
+/// A cluster whose last sign of life is younger may still run.
+const ALIVE_MS: i64 = 300_000;
+
+/// See `TaskRequest::Restore`.
+#[expect(clippy::struct_excessive_bools, reason = "the flags of a command")]
+pub(super) struct Wanted {
+    pub(super) cluster: Option<String>,
+    pub(super) at: Option<TimestampMs>,
+    pub(super) verify: bool,
+    pub(super) take_over: bool,
+    pub(super) hold_ms: u64,
+    pub(super) read_only: bool,
+    pub(super) only_plan: bool,
+}
+
+pub(super) async fn run(
+    operator: &Arc<Operator>,
+    task: &Task,
+    url: &str,
+    wanted: Wanted,
+) -> Result<(), Failed> {
+    if !wanted.only_plan {
+        check_empty(operator)?;
+    }
+    let bucket = operator.bucket.open(url.parse()?)?;
+    let source = source(&bucket, wanted.cluster.as_deref()).await?;
+    if !wanted.take_over
+        && !wanted.read_only
+        && let Some(ago) = last_sign_of_life(operator, &bucket, source).await?
+    {
+        let why = format!("cluster {source} wrote to the bucket {ago} ago, and may still run");
+        if !wanted.only_plan {
+            let next = "make sure that it is gone, then add --take-over: it stops using the bucket";
+            return Err(Failed::new(Code::Refused, why, next));
+        }
+        task.note(format!("The restore needs --take-over: {why}."));
+    }
+    let snapshot = newest_snapshot(task, (&bucket, source), wanted.at, |_| true).await?;
+    let snapshot = snapshot.ok_or_else(|| {
+        Failed::new(
+            Code::NotFound,
+            format!("cluster {source} has no intact snapshot"),
+            "check the URL",
+        )
+    })?;
+    let left_out: &[&str] = if wanted.read_only { &INTERNAL_TOPICS } else { &[TRANSACTIONS_TOPIC] };
+    let is_wanted = |topic: &Topic| !left_out.contains(&&*topic.name);
+    let mut survey = Survey::take((task, &bucket), snapshot, wanted.at, is_wanted).await?;
+    if wanted.read_only {
+        survey.holdings.pieces.clear();
+    }
+    if wanted.verify {
+        discard_damaged(task, &mut survey).await?;
+    }
+    if wanted.only_plan {
+        task.set_plan(survey.shown(&survey.plan()));
+        return Ok(());
+    }
+    if wanted.read_only {
+        let read_only = ReadOnly { source, follows: wanted.at.is_none() };
+        serve(operator, task, survey, read_only).await?;
+    } else {
+        check::try_nodes(operator, task, &bucket).await?;
+        carry_out(operator, task, survey, wanted.hold_ms).await?;
+    }
+    let what = format!("an operator restored cluster {source} from {}", bucket.url());
+    tracing::info!("{what}");
+    node_events::add_own(&operator.broker, Severity::Info, what);
+    Ok(())
+}
+
+fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
+    let metadata = operator.metadata();
+    if let Some(topic) = metadata.topics().next() {
+        return Err(BucketRefusal::HasTopics { example: topic.name.to_string() }.into());
+    }
+    metadata.bucket().map_or(Ok(()), |it| Err(BucketRefusal::HasOne { url: it.url.clone() }.into()))
+}
+
+/// The cluster that was named, or the only one that no other has taken over.
+async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Failed> {
+    let mut folders = Vec::new();
+    for folder in bucket.folders().await?.iter().filter_map(|name| ClusterId::parse(name)) {
+        if !contents::snapshots(bucket, folder).await?.is_empty() {
+            folders.push((folder, claims::highest(bucket, folder).await?.map(|claim| claim.owner)));
+        }
+    }
+    let all: Vec<_> = folders.iter().map(|(folder, _)| folder.to_string()).collect();
+    let found = match named {
+        Some(named) => ClusterId::parse(named).filter(|_| all.iter().any(|one| one == named)),
+        None => <[ClusterId; 1]>::try_from(newest_folders(&folders)).ok().map(|[only]| only),
+    };
+    found.ok_or_else(|| match all[..] {
+        [] => Failed::new(
+            Code::NotFound,
+            format!("{} has no cluster", bucket.url()),
+            "give the URL that walrusctl bucket add got",
+        ),
+        _ => Failed::new(
+            Code::NotFound,
+            format!("{} has these clusters: {}", bucket.url(), all.join(", ")),
+            "choose one with --cluster",
+        ),
+    })
+}
+
+/// How long ago the source, or the cluster that has taken it over, wrote, if that is recent.
+async fn last_sign_of_life(
+    operator: &Operator,
+    bucket: &Bucket,
+    source: ClusterId,
+) -> Result<Option<Span>, BucketFailure> {
+    let owner = claims::highest(bucket, source).await?.map_or(source, |claim| claim.owner);
+    let at = match bucket.head(&names::alive(owner)).await {
+        Err(BucketError::NotFound(_)) => return Ok(None),
+        other => other?.at,
+    };
+    let ago_ms = operator.clock.now().0.saturating_sub(at.0).max(0);
+    Ok((ago_ms < ALIVE_MS).then(|| Span(ago_ms.unsigned_abs())))
+}
+
+/// Without a damaged object the plan may take others, which are then read too.
+async fn discard_damaged(task: &Task, survey: &mut Survey) -> Result<(), BucketFailure> {
+    let mut read = BTreeSet::new();
+    loop {
+        let planned = survey.plan();
+        let sealed = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.sealed);
+        let unread = sealed.filter(|(name, _)| read.insert(*name));
+        let unread: Vec<_> = unread
+            .map(|(name, one)| Object { name: *name, end: one.end, bytes: one.bytes })
+            .collect();
+        if unread.is_empty() {
+            return Ok(());
+        }
+        for name in verify::damaged(task, &survey.bucket, &unread).await? {
+            survey.discard(&name);
+        }
+    }
+}
+
+async fn carry_out(
+    operator: &Operator,
+    task: &Task,
+    mut survey: Survey,
+    hold_ms: u64,
+) -> Result<(), BucketFailure> {
+    let (me, snapshot) = (operator.identity.cluster, Arc::clone(&survey.snapshot));
+    let mut folders = snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
+    // Every restore from the source has taken a claim, and its clients have seen its epochs.
+    let mut restores = 0;
+    for folder in &folders {
+        restores = claims::take(&survey.bucket, *folder, me).await?.saturating_sub(1).max(1);
+    }
+    claims::take(&survey.bucket, me, me).await?;
+    folders.push(me);
+    let hold_until = Some(TimestampMs(operator.clock.now().0.saturating_add_unsigned(hold_ms)));
+    let url = survey.bucket.url().to_string();
+    let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
+    let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
+    let how = Adoption { restore: bucket.own_number(), jumps };
+    let same = |topic: &Topic| (topic.id, topic.name.to_string());
+    let topics = adopt((operator, task), &mut survey, (how, how.restore), same).await?;
+    task.step("changing the metadata", 0);
+    let next_producer =
+        snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
+    let restore = Restore {
+        bucket,
+        topics,
+        configs: snapshot.cluster_configs().clone(),
+        security: (**snapshot.security()).clone(),
+        quotas: snapshot.quotas().clone(),
+        next_producer: ProducerId(next_producer),
+        epoch_floor: how.epoch_after(snapshot.epoch_after_all()),
+    };
+    propose(operator, BucketChange::Restore(Box::new(restore))).await
+}
+
+/// Makes this cluster a read-only one. It keeps its own users, rules and quotas.
+async fn serve(
+    operator: &Operator,
+    task: &Task,
+    mut survey: Survey,
+    read_only: ReadOnly,
+) -> Result<(), BucketFailure> {
+    let mut folders = survey.snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
+    folders.push(operator.identity.cluster);
+    let (url, read_only) = (survey.bucket.url().to_string(), Some(read_only));
+    let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
+    let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
+    let mut topics = adopt((operator, task), &mut survey, how, same).await?;
+    for adopted in &mut topics {
+        placed::for_reading(&mut adopted.topic);
+    }
+    task.step("changing the metadata", 0);
+    let own = operator.metadata();
+    let restore = Restore {
+        bucket,
+        topics,
+        configs: own.cluster_configs().clone(),
+        security: (**own.security()).clone(),
+        quotas: own.quotas().clone(),
+        next_producer: own.next_producer(),
+        epoch_floor: Epoch::FIRST,
+    };
+    propose(operator, BucketChange::Restore(Box::new(restore))).await
+}

@@ -1,0 +1,53 @@
+//! What the bucket has, and what a loss of all nodes would cost.
+
+use std::collections::BTreeMap;
+
+use walrus_admin_api::bucket::{BucketStatus, Exposed, NodeBucket};
+use walrus_metadata::NodeState;
+
+use crate::Operator;
+
+/// Looks at all segments, and takes the stats of other nodes from the cache.
+pub fn of(operator: &Operator) -> BucketStatus {
+    let metadata = operator.metadata();
+    let Some(bucket) = metadata.bucket() else { return BucketStatus::default() };
+    let mut status = BucketStatus {
+        url: Some(bucket.url.clone()),
+        retention_held_until_ms: bucket.hold_until.filter(|until| *until > operator.clock.now()),
+        source: bucket.read_only.map(|read_only| read_only.source.to_string()),
+        ..BucketStatus::default()
+    };
+    for topic in metadata.topics() {
+        let is_uploaded = operator.is_uploaded(&operator.view(topic));
+        for (_, sealed) in topic.partitions().iter().flat_map(|(_, chain)| chain.sealed()) {
+            if sealed.replicas.is_empty() {
+                status.only_stored.add(sealed.bytes);
+            }
+            if sealed.folder > 0 {
+                status.stored.add(sealed.bytes);
+            } else if is_uploaded {
+                status.waiting.add(sealed.bytes);
+            }
+        }
+    }
+    let mut oldest = BTreeMap::<String, u64>::new();
+    for (node, _) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
+        let view = if *node == operator.identity.node {
+            operator.bucket.view()
+        } else {
+            let cached = operator.node_stats.of(*node);
+            cached
+                .stats
+                .filter(|_| cached.error.is_none())
+                .and_then(|(stats, _)| stats.bucket.clone())
+        };
+        for Exposed { topic, age_ms } in view.iter().flat_map(|view| &view.exposed) {
+            let known = oldest.entry(topic.clone()).or_default();
+            *known = (*known).max(*age_ms);
+        }
+        status.nodes.push(NodeBucket { node: *node, view });
+    }
+    status.exposed = oldest.into_iter().map(|(topic, age_ms)| Exposed { topic, age_ms }).collect();
+    status.exposed.sort_by_key(|one| std::cmp::Reverse(one.age_ms));
+    status
+}

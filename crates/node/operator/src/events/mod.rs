@@ -1,0 +1,107 @@
+//! Events: the changes of the cluster that this node noticed.
+//!
+//! One task compares each metadata version that the node applies with the previous one, and keeps
+//! the differences as events in a ring of [`EVENTS_MAX`]. It starts with the past that the metadata
+//! still contains. `walrus_admin_api::event` decides which changes are events and has their texts.
+//! Read next: `derive.rs` for the input of the events, `ring.rs` for the kept ones, `views.rs` for
+//! the metadata versions.
+
+mod derive;
+mod log;
+mod ring;
+mod views;
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::{task::spawn_blocking, time::sleep};
+use walrus_admin_api::event::{Event, Seen, derive::elected};
+use walrus_broker::controller::monitor;
+use walrus_metadata::{Metadata, Topic};
+use walrus_types::NodeId;
+
+pub(crate) use self::derive::state as node_state;
+pub use self::{
+    log::{EVENTS_MAX, Log},
+    ring::Page,
+};
+use crate::operator::Operator;
+
+/// With this many differences or more, events are derived on a thread that may block.
+const MANY: usize = 1_000;
+/// A new leader becomes an event when the first metadata entry of its term is applied. This is the
+/// interval of checks until then.
+const ELECTED_EVERY: Duration = Duration::from_millis(100);
+
+/// Derives events until the broker stops.
+pub async fn run(operator: Arc<Operator>) {
+    let mut views = operator.raft.watch();
+    let mut leadership = operator.raft.leadership();
+    let mut known = Arc::clone(&views.borrow_and_update());
+    let began = Arc::clone(&known);
+    let now = operator.clock.now();
+    let past = spawn_blocking(move || derive::past(&began, now)).await;
+    operator.events.begin(past.unwrap_or_default(), &known);
+    let mut term = leadership.borrow_and_update().term;
+    let mut elects = None;
+    loop {
+        tokio::select! {
+            changed = views.changed() => if changed.is_err() { return },
+            changed = leadership.changed() => if changed.is_err() { return },
+            () = sleep(ELECTED_EVERY), if elects.is_some() => {}
+            () = operator.draining() => return,
+        }
+        let now = *leadership.borrow_and_update();
+        if now.leader.is_some() && now.term > term {
+            (term, elects) = (now.term, Some(now.term));
+        }
+        let view = Arc::clone(&views.borrow_and_update());
+        let seen = Seen { version: view.applied(), at_ms: operator.clock.now() };
+        let Some(mut events) = differences(&operator, (&known, &view), seen).await else { return };
+        if let Some(leader) = elects.and_then(|term| leads(&operator, term, &view)) {
+            elected(seen, leader, term, &mut events);
+            elects = None;
+        }
+        if view.applied() != known.applied() {
+            events.extend(operator.node_events.take(operator.identity.node, view.applied()));
+        }
+        if !events.is_empty() || view.applied() != known.applied() {
+            operator.events.views.passed(&view, operator.clock.uptime());
+            operator.events.take(events, &view);
+        }
+        known = view;
+    }
+}
+
+/// The events between two metadata versions; `None` if the node is stopping.
+async fn differences(
+    operator: &Arc<Operator>,
+    (old, new): (&Arc<Metadata>, &Arc<Metadata>),
+    seen: Seen,
+) -> Option<Vec<Event>> {
+    let differences = new.diff(old);
+    let keeps =
+        |operator: &Operator, topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
+    if differences.len() < MANY {
+        let keeps = |topic: &Arc<Topic>| keeps(operator, topic);
+        return Some(derive::between((old, new), differences, seen, &keeps));
+    }
+    let (operator, old, new) = (Arc::clone(operator), Arc::clone(old), Arc::clone(new));
+    let look = move || {
+        let keeps = |topic: &Arc<Topic>| keeps(&operator, topic);
+        derive::between((&old, &new), differences, seen, &keeps)
+    };
+    spawn_blocking(look).await.ok()
+}
+
+/// The leader of the metadata quorum in a term, if this node has applied an entry of that term. So
+/// the event has a version that no node reports before the election.
+fn leads(operator: &Operator, term: u64, view: &Metadata) -> Option<NodeId> {
+    let metrics = operator.raft.metrics();
+    let applied = &metrics["last_applied"];
+    let of_term = &applied["leader_id"];
+    let of_term = of_term.as_u64().or_else(|| of_term["term"].as_u64());
+    let is_there = of_term? >= term && view.applied() >= applied["index"].as_u64()?;
+    let group = operator.raft.quorum();
+    let leader = group.leader().filter(|_| is_there)?;
+    group.members().into_iter().find(|one| one.id == leader).map(|one| one.peer.node)
+}

@@ -1,0 +1,150 @@
+//! The lag of consumer groups: for each partition in records, bytes and time, and whether retention
+//! deletes records before they are read.
+//!
+//! [`walrus_controller::consumer_lag`] decides what that means. The coordinator of a group knows
+//! its committed offsets and requests the rest from the leaders ([`requests`]). `measure.rs`
+//! measures groups, `status.rs` has the results. Lists and metrics share a result for [`FRESH_MS`].
+//! Every [`TICK`] the groups that are loaded anyway are measured, for the rates alone.
+
+mod log_end;
+mod measure;
+mod memory;
+mod rates;
+pub mod requests;
+mod scrape;
+mod status;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::{FutureExt as _, future::join_all};
+use tokio::time::MissedTickBehavior;
+use walrus_admin_api::group::{GroupList, GroupStatus, GroupSummary, Missing};
+use walrus_frontend::groups;
+use walrus_types::NodeId;
+
+pub use self::{
+    memory::{Lags, Statuses},
+    scrape::{SCRAPED_MAX, scraped},
+};
+use crate::{operator::Operator, unavailable::Unavailable};
+
+/// The interval of measurements for the rates.
+const TICK: Duration = Duration::from_secs(10);
+/// A newer result than this is reused.
+const FRESH_MS: u64 = 2_000;
+
+/// Why there is no lag for a group.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoStatus {
+    #[error("the group does not exist")]
+    NoSuchGroup,
+    /// The coordinator does not respond, or the group has none at the moment.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+}
+
+/// The groups that this node coordinates, with their lag of the last seconds.
+///
+/// # Errors
+/// The groups are not loaded.
+pub async fn statuses(operator: &Arc<Operator>) -> Result<Arc<Statuses>, Unavailable> {
+    let mut last = operator.lags.last.lock().await;
+    let now = operator.clock.uptime();
+    if let Some((at, statuses)) = &*last
+        && now.since(*at) < FRESH_MS
+    {
+        return Ok(Arc::clone(statuses));
+    }
+    let statuses = Arc::new(status::all(operator).await?);
+    *last = Some((operator.clock.uptime(), Arc::clone(&statuses)));
+    Ok(statuses)
+}
+
+/// A page of all groups of the cluster, ordered by name. Asks every live node for the groups that
+/// it coordinates.
+pub async fn list(operator: &Arc<Operator>, after: Option<&str>, limit: usize) -> GroupList {
+    let metadata = operator.metadata();
+    let serves = metadata.nodes().iter().filter(|(_, node)| node.state.serves());
+    let nodes: Vec<NodeId> = serves.map(|(node, _)| *node).collect();
+    let mut asking = Vec::with_capacity(nodes.len());
+    for node in nodes {
+        asking.push(list_of(operator, node, after, limit).boxed());
+    }
+    let (mut groups, mut missing, mut more) = (BTreeMap::new(), Vec::new(), false);
+    for (node, list) in join_all(asking).await {
+        match list {
+            Ok(list) => {
+                more |= list.next.is_some();
+                for group in list.items {
+                    keep_coordinated(operator, &mut groups, group);
+                }
+            }
+            Err(why) => missing.push(Missing { node, why: why.into() }),
+        }
+    }
+    more |= groups.len() > limit;
+    let items: Vec<GroupSummary> = groups.into_values().take(limit).collect();
+    let next = items.last().filter(|_| more).map(|last| last.group.clone());
+    GroupList { items, next, missing }
+}
+
+async fn list_of(
+    operator: &Arc<Operator>,
+    node: NodeId,
+    after: Option<&str>,
+    limit: usize,
+) -> (NodeId, Result<GroupList, Unavailable>) {
+    let list = if node == operator.identity.node {
+        status::list_here(operator, after, limit).await
+    } else {
+        requests::list(operator, node, after, limit).await
+    };
+    (node, list)
+}
+
+/// While a coordinator changes, two nodes may report a group. The one that the metadata names wins.
+fn keep_coordinated(
+    operator: &Operator,
+    groups: &mut BTreeMap<String, GroupSummary>,
+    group: GroupSummary,
+) {
+    let coordinates =
+        operator.groups.known_coordinator(operator, &group.group) == Some(group.coordinator);
+    if coordinates || !groups.contains_key(&group.group) {
+        groups.insert(group.group.clone(), group);
+    }
+}
+
+/// One group, from its coordinator.
+///
+/// # Errors
+/// [`NoStatus`].
+pub async fn group(operator: &Arc<Operator>, name: &str) -> Result<GroupStatus, NoStatus> {
+    if operator.topic_by_name(groups::TOPIC).is_none() {
+        // The topic is created with the first commit or join.
+        return Err(NoStatus::NoSuchGroup);
+    }
+    let coordinator: Option<NodeId> = operator.groups.known_coordinator(operator, name);
+    let status = match coordinator {
+        None => Err(Unavailable::because("the group has no coordinator at the moment")),
+        Some(node) if node == operator.identity.node => status::group_here(operator, name).await,
+        Some(node) => requests::group(operator, node, name).await,
+    };
+    status.map_err(NoStatus::Unavailable)?.ok_or(NoStatus::NoSuchGroup)
+}
+
+/// Measures how fast groups read and partitions grow, until the broker stops.
+pub async fn run(operator: Arc<Operator>) {
+    let mut ticks = tokio::time::interval(TICK);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {}
+            () = operator.draining() => return,
+        }
+        let shards = operator.groups.loaded();
+        let groups = status::groups_of(&shards).await;
+        measure::note(&operator, &groups).await;
+        operator.lags.rates().forget(operator.clock.uptime());
+    }
+}

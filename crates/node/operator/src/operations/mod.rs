@@ -1,0 +1,78 @@
+//! Long-running operations: an operator requests a plan with the effects of a change, then runs it.
+//! Whichever node is the controller carries it out.
+//!
+//! ```text
+//!  request ──> plan ──> kept for minutes ──> run ──> BeginOperation in the metadata
+//!            (pure)    plans: the controller's memory          │
+//!                                                              v
+//!            every node: rolls its own partitions     the controller: progress ──> next step
+//!            (rolling)                                    (pure)          (drive)   or EndOperation
+//! ```
+//!
+//! [`plan`] and [`progress`] decide from the metadata, the [`census`] and the metadata quorum
+//! alone, so a new controller continues with the same step. [`node_change`] has the effects of
+//! drains, undrains and removals. The other modules carry the decisions out.
+
+pub mod census;
+pub mod documents;
+pub mod drive;
+pub mod node_change;
+pub mod plan;
+pub mod plans;
+pub mod progress;
+pub mod refusal;
+pub mod removal;
+pub mod requests;
+pub mod rolling;
+mod state;
+
+use std::sync::Arc;
+
+use tokio::task::spawn_blocking;
+use walrus_admin_api::ApiError;
+use walrus_metadata::{Metadata, Topic};
+use walrus_raft::{QuorumMember, RaftId};
+
+pub use self::state::Operations;
+use self::{census::Census, node_change::Facts, refusal::broken_off};
+use crate::operator::Operator;
+
+/// The state of the cluster that decisions are based on.
+#[derive(Debug, Clone)]
+pub struct Look {
+    pub metadata: Arc<Metadata>,
+    pub census: Arc<Census>,
+    members: Vec<QuorumMember>,
+    leader: Option<RaftId>,
+}
+
+impl Look {
+    /// Reads the state. Counts replicas if the metadata has changed.
+    ///
+    /// # Errors
+    /// The count was aborted because the node is stopping.
+    pub async fn take(operator: &Arc<Operator>) -> Result<Self, ApiError> {
+        let metadata = operator.metadata();
+        let (counting, counted) = (Arc::clone(operator), Arc::clone(&metadata));
+        let count = move || census_of(&counting, &counted);
+        let census = spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
+        let group = operator.raft.quorum();
+        Ok(Self { metadata, census, members: group.members(), leader: group.leader() })
+    }
+
+    pub fn facts(&self) -> Facts<'_> {
+        let Self { metadata, census, members, leader } = self;
+        Facts { metadata, census, members, leader: *leader }
+    }
+}
+
+/// The replica counts of a metadata version. If they are not cached, this reads all segments: do
+/// not call it on a thread that serves clients.
+pub fn census_of(operator: &Operator, metadata: &Metadata) -> Arc<Census> {
+    operator.operations.census.of(metadata, |topic| min_insync(operator, topic))
+}
+
+/// The topic's `min.insync.replicas`.
+fn min_insync(operator: &Operator, topic: &Arc<Topic>) -> usize {
+    usize::try_from(operator.view(topic).config.min_insync_replicas).unwrap_or(1)
+}

@@ -1,0 +1,259 @@
+//! The effects of draining, undraining or removing a node, and the reasons against it. Pure, so
+//! that a dry run and the change agree.
+
+use walrus_admin_api::{
+    ApiError, Code,
+    health::count,
+    node::{Change, Holding},
+};
+use walrus_metadata::{Metadata, Node, NodeState};
+use walrus_raft::{QuorumMember, RaftId};
+use walrus_types::NodeId;
+
+use super::census::Census;
+
+/// The state that a plan is based on.
+#[derive(Debug, Clone, Copy)]
+pub struct Facts<'a> {
+    pub metadata: &'a Metadata,
+    /// Its replica counts.
+    pub census: &'a Census,
+    /// The nodes of the metadata quorum.
+    pub members: &'a [QuorumMember],
+    /// The leader of the metadata quorum.
+    pub leader: Option<RaftId>,
+}
+
+/// The effects of a change.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Plan {
+    pub changes: bool,
+    pub effects: Vec<String>,
+    pub warnings: Vec<String>,
+    pub refusals: Vec<ApiError>,
+}
+
+/// Plans a change.
+///
+/// # Errors
+/// The node does not exist.
+pub fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
+    let node = facts.metadata.node(id).ok_or_else(|| no_such_node(id))?;
+    let mut plan = Plan::default();
+    match change {
+        Change::Drain => drain(facts, id, node, &mut plan),
+        Change::Undrain => undrain(id, node, &mut plan),
+        Change::Remove => remove(facts, id, node, &mut plan),
+    }
+    Ok(plan)
+}
+
+pub fn no_such_node(id: NodeId) -> ApiError {
+    let error = ApiError::new(Code::NotFound, format!("there is no node {id} in this cluster"));
+    error.hint("walrusctl node list")
+}
+
+/// The reason why the `open` segments of a node cannot move to other nodes, if there is one.
+pub fn nowhere_to_go(facts: Facts<'_>, id: NodeId, open: u64) -> Option<ApiError> {
+    if active_beside(facts.metadata, id) > 0 {
+        return None;
+    }
+    let what =
+        format!("{id} is the only active node: there is no other one for its {}", segments(open));
+    let error = ApiError::new(Code::LastNode, what);
+    Some(error.hint("start another node first: walrusd --join HOST:PEERPORT"))
+}
+
+/// Topics with a greater replication factor than there are active nodes without `id`.
+pub fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
+    let others = active_beside(metadata, id);
+    u64::try_from(topics_wanting_more(metadata, others)).unwrap_or(u64::MAX)
+}
+
+fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
+    if removed(id, node, plan) {
+        return;
+    }
+    if node.drains {
+        plan.effects.push(format!("{id} is already draining"));
+        return;
+    }
+    let others = active_beside(facts.metadata, id);
+    let Holding { leads, open, .. } = facts.census.holding(id);
+    if let Some(refusal) = nowhere_to_go(facts, id, open) {
+        plan.refusals.push(refusal);
+        return;
+    }
+    plan.changes = true;
+    plan.effects.push(format!("{id} gets no new partitions and no new replicas"));
+    plan.effects.push(format!(
+        "{} that it leads and its replicas of {} move to other nodes as the segments are rolled",
+        partitions(leads),
+        segments(open)
+    ));
+    let short = topics_wanting_more(facts.metadata, others);
+    if short > 0 {
+        plan.warnings.push(format!(
+            "with {} left, new segments of {} get fewer replicas than the replication factor",
+            count(others, "active node"),
+            count(short, "topic")
+        ));
+    }
+}
+
+fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
+    if removed(id, node, plan) {
+        return;
+    }
+    if !node.drains {
+        plan.effects.push(format!("{id} is not draining"));
+        return;
+    }
+    plan.changes = true;
+    plan.effects.push(match node.state {
+        NodeState::Fenced => format!("{id} becomes active when it is started again"),
+        NodeState::Active | NodeState::Draining | NodeState::Removed => {
+            format!("{id} becomes active: it gets partitions and replicas again")
+        }
+    });
+}
+
+fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
+    let member = facts.members.iter().find(|member| member.id == RaftId::from(node.storage));
+    if node.state == NodeState::Removed {
+        plan.changes = member.is_some();
+        plan.effects.push(match member {
+            Some(_) => format!("{id} was removed and now leaves the metadata quorum"),
+            None => format!("{id} is already removed"),
+        });
+        return;
+    }
+    plan.changes = true;
+    plan.effects.push(format!(
+        "{id} leaves the cluster for good: its data directory (storage {}) cannot join again",
+        node.storage
+    ));
+    let sealed = facts.census.holding(id).sealed;
+    if sealed > 0 {
+        plan.effects.push(format!(
+            "its replicas of {sealed} sealed segments are dropped when other nodes have enough"
+        ));
+    }
+    plan.refusals.extend(not_the_last(facts, id));
+    if plan.refusals.is_empty() {
+        plan.refusals.extend(not_needed(facts, id, node));
+        if let Some(member) = member.filter(|member| member.votes) {
+            keeps_quorum(facts, id, member, plan);
+        }
+    }
+}
+
+/// Whether there is another live node.
+fn not_the_last(facts: Facts<'_>, id: NodeId) -> Option<ApiError> {
+    let there =
+        |(other, node): (&NodeId, &std::sync::Arc<Node>)| *other != id && node.state.serves();
+    if facts.metadata.nodes().iter().any(there) {
+        return None;
+    }
+    let what = format!("{id} is the only live node: without it there is no cluster");
+    let error = ApiError::new(Code::LastNode, what);
+    Some(error.hint("start another node first: walrusd --join HOST:PEERPORT"))
+}
+
+/// The reasons why data still depends on the node.
+fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
+    let mut found = Vec::new();
+    let holding = facts.census.holding(id);
+    let Holding { leads, open, sealed, sole, needed } = holding;
+    if node.state == NodeState::Active {
+        let error = ApiError::new(Code::NotDrained, format!("{id} is active"));
+        found.push(error.hint(format!("drain it first: walrusctl node drain {} --wait", id.0)));
+    }
+    if sole > 0 && !node.state.serves() {
+        let what = format!("{id} is fenced and has the only replica of {sole} segments");
+        let error = ApiError::new(Code::LastCopy, what);
+        found.push(
+            error.hint(format!("start walrusd on {id} again, so that other nodes can copy them")),
+        );
+    }
+    if !holding.is_free() {
+        let alone = if sole > 0 { format!(", and {sole} have none") } else { String::new() };
+        let what = format!(
+            "{id} leads {leads} partitions and has replicas of {open} open and {sealed} sealed \
+             segments; {needed} of these have too few replicas on other nodes{alone}"
+        );
+        let error = ApiError::new(Code::Needed, what);
+        found.push(
+            error.hint("wait until they are copied; walrusctl node list shows how many are left"),
+        );
+    }
+    found
+}
+
+/// Checks that the metadata quorum keeps a majority without the node.
+fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut Plan) {
+    let serves = |member: &&QuorumMember| {
+        facts
+            .metadata
+            .node(member.peer.node)
+            .is_some_and(|node| node.state.serves() && RaftId::from(node.storage) == member.id)
+    };
+    let voters: Vec<&QuorumMember> = facts.members.iter().filter(|member| member.votes).collect();
+    let live = voters.iter().copied().filter(serves).count();
+    let after = voters.len() - 1;
+    let live_after = voters.iter().copied().filter(|m| m.id != leaving.id).filter(serves).count();
+    let quorum = |voters: usize| voters / 2 + 1;
+    plan.effects.push(format!(
+        "the metadata quorum shrinks from {} to {after}",
+        count(voters.len(), "voter")
+    ));
+    if live < quorum(voters.len()) || live_after < quorum(after) {
+        let what = format!(
+            "the metadata quorum would lose its majority: {live_after} of the {after} remaining voters \
+             run, {} are needed",
+            quorum(after)
+        );
+        let error = ApiError::new(Code::Quorum, what);
+        plan.refusals
+            .push(error.hint("start the missing nodes, or add one: walrusctl raft status"));
+    } else if after < 3 {
+        plan.warnings.push(format!(
+            "with {} the metadata quorum tolerates no failure: it needs 3 for that",
+            count(after, "voter")
+        ));
+    }
+    if facts.leader == Some(leaving.id) {
+        let error = ApiError::new(Code::LeadsRaft, format!("{id} is the active controller"));
+        plan.refusals.push(error.hint("transfer that role first: walrusctl raft transfer NODE"));
+    }
+}
+
+fn removed(id: NodeId, node: &Node, plan: &mut Plan) -> bool {
+    let is_removed = node.state == NodeState::Removed;
+    if is_removed {
+        let error = ApiError::new(Code::Changed, format!("{id} was removed from this cluster"));
+        plan.refusals
+            .push(error.hint("a node with an empty data directory can join with its id: walrusd --join HOST:PEERPORT"));
+    }
+    is_removed
+}
+
+fn active_beside(metadata: &Metadata, id: NodeId) -> usize {
+    let others = metadata.nodes().iter().filter(|(other, _)| **other != id);
+    others.filter(|(_, node)| node.state == NodeState::Active).count()
+}
+
+fn topics_wanting_more(metadata: &Metadata, nodes: usize) -> usize {
+    metadata.topics().filter(|topic| usize::from(topic.replicas_target) > nodes).count()
+}
+
+fn segments(number: u64) -> String {
+    count(usize::try_from(number).unwrap_or(usize::MAX), "open segment")
+}
+
+fn partitions(number: u64) -> String {
+    count(usize::try_from(number).unwrap_or(usize::MAX), "partition")
+}
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,0 +1,248 @@
+//! Requests of operators to the controller: make a plan, run it. Any node accepts them and forwards
+//! them to the controller over the peer port.
+//!
+//! Request and response are JSON: [`Question`], and a `Result` of [`Answer`]. The names of the
+//! variants are part of the protocol.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::FutureExt as _;
+use serde::{Deserialize, Serialize};
+use tracing::info;
+use walrus_admin_api::{
+    ApiError, Code,
+    plan::{Danger, PLAN_LIVES_MS, Plan, RunRequest, Wanted},
+};
+use walrus_broker::rpc::{self, NodeRequest, RequestError};
+use walrus_metadata::{BeginOperation, Command, EndOperation, Metadata, Outcome, Reply, Work};
+use walrus_types::{NodeId, OperationId, PlanId, SegmentId, TimestampMs, TopicPartition};
+
+use crate::{
+    Operator,
+    node_stats::others,
+    operations::{
+        Look, plan,
+        plan::{Judged, Known},
+        plans::Kept,
+        refusal::{not_begun, not_proposed, unexpected},
+    },
+};
+
+/// The time limit of the controller's response.
+const ANSWER_MAX: Duration = Duration::from_secs(10);
+
+/// A request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    /// Make a plan.
+    Plan(Wanted),
+    /// Return a plan.
+    Planned(PlanId),
+    /// Run a plan.
+    Run(PlanId, RunRequest),
+}
+
+/// A response.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Answer {
+    Plan(Box<Plan>),
+    /// The operation that was started.
+    Begun(OperationId),
+}
+
+/// Sends a request to the controller, which may be this node.
+///
+/// # Errors
+/// The controller rejects the request, or does not respond.
+pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
+    if operator.controller.is_controller() {
+        return here(operator, question).await;
+    }
+    let Some(node) = operator.raft.quorum().leader_node() else {
+        let what = "there is no active controller at the moment";
+        return Err(ApiError::new(Code::Unavailable, what)
+            .hint("try again in a moment; see walrusctl raft status"));
+    };
+    let request = serde_json::to_vec(&question).expect("plain data");
+    let answer = rpc::ask(operator, node, &NodeRequest::Operator, &request, ANSWER_MAX).await;
+    let (_done, response) = answer.map_err(|why| match why {
+        RequestError::NotHere(why) => ApiError::new(Code::Unavailable, why).hint("try again"),
+        RequestError::Failed(why) => {
+            ApiError::new(Code::Unknown, why).hint("try again: repeating the request is safe")
+        }
+    })?;
+    serde_json::from_slice(&response).map_err(|why| {
+        let what = format!("{node} sent an unreadable response: {why}");
+        ApiError::new(Code::Unavailable, what).hint("check that all nodes run the same version")
+    })?
+}
+
+/// Handles a request of another node. The response is empty if this version does not know it.
+pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
+    let Ok(question) = serde_json::from_slice(question) else { return Bytes::new() };
+    let response = here(operator, question).await;
+    serde_json::to_vec(&response).expect("plain data").into()
+}
+
+async fn here(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
+    if !operator.controller.is_controller() {
+        let what = format!("{} is not the controller, or not yet", operator.identity.node);
+        return Err(ApiError::new(Code::Unavailable, what).hint("try again in a moment"));
+    }
+    match question {
+        Question::Plan(wanted) => {
+            make(operator, wanted).await.map(|plan| Answer::Plan(plan.into()))
+        }
+        Question::Planned(id) => {
+            let kept = operator.operations.plans.lock().of(id, operator.clock.now()).cloned();
+            kept.map(|kept| Answer::Plan(kept.plan.into())).ok_or_else(|| expired(id))
+        }
+        Question::Run(id, request) => run(operator, id, request).await.map(Answer::Begun),
+    }
+}
+
+fn expired(id: PlanId) -> ApiError {
+    let what = format!("plan {id} does not exist any more: it expired, or the controller changed");
+    ApiError::new(Code::Expired, what).hint("make a new plan with --dry-run")
+}
+
+/// Plans a change from the current state.
+async fn judge(operator: &Arc<Operator>, wanted: &Wanted) -> Result<(Look, Judged), ApiError> {
+    let clients = match wanted {
+        Wanted::Drain { node } | Wanted::Undrain { node } | Wanted::Remove { node } => {
+            clients_of(operator, *node).await
+        }
+        Wanted::Rollover { .. } | Wanted::TransferRaft { .. } | Wanted::UnsafeSeal { .. } => None,
+    };
+    let look = Look::take(operator).await?;
+    let segment = open_segment(&look.metadata, wanted);
+    let unsafe_plan = segment.and_then(|segment| operator.controller.unsafe_plan(segment));
+    let known = Known { facts: look.facts(), clients, unsafe_plan: unsafe_plan.as_ref() };
+    let judged = plan::judge(known, wanted)?;
+    Ok((look, judged))
+}
+
+async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
+    if node == operator.identity.node {
+        return Some(operator.metrics.traffic().connections);
+    }
+    others::gather(operator).await;
+    let cached = operator.node_stats.of(node);
+    let stats = cached.stats.filter(|_| cached.error.is_none());
+    stats.map(|(stats, _)| stats.traffic.connections)
+}
+
+/// The segment that would be sealed by force.
+fn open_segment(metadata: &Metadata, wanted: &Wanted) -> Option<SegmentId> {
+    let Wanted::UnsafeSeal { topic, partition } = wanted else { return None };
+    let topic = metadata.topic_named(topic)?;
+    let key = topic.partition(*partition)?.open().key;
+    let partition = TopicPartition { topic: topic.id, partition: *partition };
+    Some(key.of(partition))
+}
+
+async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {
+    let (look, judged) = judge(operator, &wanted).await?;
+    let (id, now) = (PlanId::of(rand::random()), operator.clock.now());
+    let Judged { changes, effects, warnings, refusals, impact, work, segments } = judged;
+    let plan = Plan {
+        id,
+        subject: wanted.subject(),
+        danger: wanted.danger(),
+        command: format!("{} --plan {id}", wanted.command()),
+        wanted,
+        made_by: operator.identity.node,
+        metadata_version: look.metadata.applied(),
+        at_ms: now,
+        expires_at_ms: TimestampMs(now.0.saturating_add_unsigned(PLAN_LIVES_MS)),
+        changes,
+        effects,
+        warnings,
+        refusals,
+        impact,
+    };
+    let kept = Kept { plan: plan.clone(), work, segments };
+    operator.operations.plans.lock().keep(kept, now);
+    Ok(plan)
+}
+
+async fn run(
+    operator: &Arc<Operator>,
+    id: PlanId,
+    request: RunRequest,
+) -> Result<OperationId, ApiError> {
+    let metadata = operator.metadata();
+    let begun = metadata.operations().iter().find(|(_, known)| known.plan == id);
+    if let Some((operation, _)) = begun {
+        return Ok(*operation);
+    }
+    let kept = operator.operations.plans.lock().of(id, operator.clock.now()).cloned();
+    let kept = kept.ok_or_else(|| expired(id))?;
+    let RunRequest { actor, reason, confirm } = request;
+    confirmed(&kept.plan, confirm.as_deref())?;
+    let (work, segments) = still_so(operator, kept).await?;
+    let begin = BeginOperation {
+        work,
+        plan: id,
+        actor: actor.clone(),
+        reason: reason.clone(),
+        segments,
+        at: operator.clock.now(),
+    };
+    match operator.raft.propose(&Command::BeginOperation(begin)).await {
+        Ok(Reply::Operation(Ok(operation))) => {
+            info!(%operation, plan = %id, actor, reason, "operation started");
+            Ok(operation)
+        }
+        Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
+        Ok(other) => Err(unexpected(&other)),
+        Err(why) => Err(not_proposed(&why)),
+    }
+}
+
+fn confirmed(plan: &Plan, given: Option<&str>) -> Result<(), ApiError> {
+    if plan.danger < Danger::Severe || given == Some(plan.subject.as_str()) {
+        return Ok(());
+    }
+    let what = format!("the plan to {} {} needs a confirmation", plan.wanted.verb(), plan.subject);
+    Err(ApiError::new(Code::NotConfirmed, what).hint(format!("confirm it with {:?}", plan.subject)))
+}
+
+/// The work of a plan, if a plan made now would have the same work and no new warning.
+async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), ApiError> {
+    let Kept { plan, work, segments } = kept;
+    let (_look, judged) = judge(operator, &plan.wanted).await?;
+    if let Some(first) = judged.refusals.first() {
+        return Err(first.clone());
+    }
+    let Some(work) = work else {
+        let what =
+            plan.effects.into_iter().next().unwrap_or_else(|| "there is nothing to do".into());
+        return Err(ApiError::new(Code::Changed, what).hint("the plan changes nothing"));
+    };
+    if !judged.is_covered_by(&work, &plan.warnings) {
+        let now: Vec<String> = judged.effects.into_iter().chain(judged.warnings).collect();
+        let what = format!("the plan would have other effects now: {}", now.join("; "));
+        return Err(ApiError::new(Code::Changed, what).hint("make a new plan with --dry-run"));
+    }
+    Ok((work, segments))
+}
+
+/// Cancels an operation.
+///
+/// # Errors
+/// It does not exist or has ended.
+pub async fn cancel(operator: &Operator, id: OperationId, actor: String) -> Result<(), ApiError> {
+    let outcome = Outcome::Cancelled { by: actor.clone() };
+    let end = EndOperation { id, outcome, at: operator.clock.now() };
+    match operator.raft.propose(&Command::EndOperation(end)).await {
+        Ok(Reply::Operation(Ok(_))) => {
+            info!(operation = %id, actor, "operation cancelled");
+            Ok(())
+        }
+        Ok(Reply::Operation(Err(refused))) => Err(not_begun(&refused)),
+        Ok(other) => Err(unexpected(&other)),
+        Err(why) => Err(not_proposed(&why)),
+    }
+}

@@ -1,0 +1,190 @@
+//! What a coordinator or a partition's leader does for the node that an operator has asked.
+
+use std::{collections::BTreeSet, fmt::Display, sync::Arc};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+use walrus_admin_api::{
+    ApiError, Code,
+    transaction::{
+        HangingTransaction, LISTED_PARTITIONS_MAX, TRANSACTIONS_PAGE_MAX, TransactionList,
+        TransactionStatus,
+    },
+};
+use walrus_frontend::transactions::write_here;
+use walrus_transactions::{State, Transaction};
+use walrus_types::{
+    Offset, PartitionIndex, TimestampMs, TopicPartition,
+    marker::{Ending, Marker},
+};
+
+use crate::{Operator, transactions::held};
+
+/// As JSON, so the names are part of the protocol between nodes. Each response is a `Result` with an
+/// [`ApiError`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Request {
+    /// The response is a [`TransactionList`].
+    List { all: bool, after: Option<String>, limit: usize },
+    /// The response is a [`TransactionStatus`].
+    One { id: String, abort: Option<TimestampMs> },
+    /// The response is a [`HangingTransaction`].
+    AbortHanging { partition: TopicPartition, first: Offset },
+    /// The open transactions of these producer ids. The response is an `Open`.
+    Open(BTreeSet<i64>),
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Open {
+    /// The partitions of `__transaction_state` that were searched, in their order.
+    pub(super) partitions: Vec<i32>,
+    /// Producer ids, once with each partition of their transaction.
+    pub(super) producers: Vec<(i64, TopicPartition)>,
+}
+
+/// Handles a request of another node. The response is empty if this version does not know it.
+pub async fn answer_other_node(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
+    match serde_json::from_slice(request) {
+        Ok(request) => answer(operator, request).await.into(),
+        Err(_of_a_later_version) => Bytes::new(),
+    }
+}
+
+/// Carries out a request, and returns the response as JSON.
+pub(super) async fn answer(operator: &Arc<Operator>, request: Request) -> Vec<u8> {
+    let encoded = match request {
+        Request::List { all, after, limit } => {
+            serde_json::to_vec(&list(operator, all, after.as_deref(), limit).await)
+        }
+        Request::One { id, abort } => serde_json::to_vec(&one(operator, &id, abort).await),
+        Request::AbortHanging { partition, first } => {
+            serde_json::to_vec(&abort_hanging(operator, partition, first).await)
+        }
+        Request::Open(producers) => serde_json::to_vec(&open(operator, &producers).await),
+    };
+    encoded.expect("plain data")
+}
+
+pub(super) fn unknown(id: &str) -> ApiError {
+    let error = ApiError::new(Code::NotFound, format!("there is no transactional id {id:?}"));
+    error.hint("walrusctl txn list --all")
+}
+
+pub(super) fn unavailable(why: impl Display) -> ApiError {
+    ApiError::new(Code::Unavailable, why.to_string()).hint("try again in a moment")
+}
+
+async fn list(
+    operator: &Arc<Operator>,
+    all: bool,
+    after: Option<&str>,
+    limit: usize,
+) -> Result<TransactionList, ApiError> {
+    let limit = limit.min(TRANSACTIONS_PAGE_MAX + 1);
+    let mut items: Vec<TransactionStatus> = Vec::new();
+    for shard in operator.transactions.all(operator).await.map_err(unavailable)? {
+        let looked = shard.look(|coordinator| {
+            let wanted = coordinator
+                .list()
+                .filter(|(id, one)| Some(*id) > after && (all || one.state.is_open()));
+            items
+                .extend(wanted.take(limit).map(|one| status(operator, one, LISTED_PARTITIONS_MAX)));
+        });
+        looked.map_err(unavailable)?;
+        items.sort_by(|one, other| one.id.cmp(&other.id));
+        items.truncate(limit);
+    }
+    Ok(TransactionList { items, hanging: held::hanging(operator), ..TransactionList::default() })
+}
+
+async fn one(
+    operator: &Arc<Operator>,
+    id: &str,
+    abort: Option<TimestampMs>,
+) -> Result<TransactionStatus, ApiError> {
+    let shard = operator.transactions.shard(operator, id).await.map_err(unavailable)?;
+    let decided = shard.decide(id, |coordinator, at, out| {
+        let is_meant = coordinator.describe(id).is_some_and(|one| Some(one.started_at) == abort);
+        if is_meant && coordinator.abort(id, at, out) {
+            warn!(transactional_id = id, "an operator has aborted a transaction");
+        }
+        Ok(coordinator.describe(id).cloned())
+    });
+    let found =
+        decided.await.map_err(unavailable)?.map_err(unavailable)?.ok_or_else(|| unknown(id))?;
+    let is_aborted =
+        matches!(found.state, State::Prepare(Ending::Abort) | State::Complete(Ending::Abort));
+    if abort.is_some_and(|started| started != found.started_at || !is_aborted) {
+        let why = format!("that transaction of {id:?} had ended already: nothing was changed");
+        return Err(ApiError::new(Code::Refused, why).hint("walrusctl txn list"));
+    }
+    Ok(status(operator, (id, &found), usize::MAX))
+}
+
+fn status(
+    operator: &Operator,
+    (id, one): (&str, &Transaction),
+    partitions_max: usize,
+) -> TransactionStatus {
+    let started_ms = one.state.is_open().then_some(one.started_at);
+    let age_ms = |at: TimestampMs| u64::try_from(operator.clock.now().0.saturating_sub(at.0));
+    let named = one.partitions.iter().take(partitions_max);
+    let left_out = one.partitions.len().saturating_sub(partitions_max);
+    TransactionStatus {
+        id: id.to_owned(),
+        coordinator: operator.identity.node,
+        state: one.state.name().to_owned(),
+        producer_id: one.producer.id.0,
+        producer_epoch: one.producer.epoch.0,
+        timeout_ms: one.timeout_ms,
+        started_ms,
+        open_ms: started_ms.map(|at| age_ms(at).unwrap_or(0)),
+        partitions: named.map(|(topic, index)| format!("{topic}/{index}")).collect(),
+        partitions_more: u64::try_from(left_out).unwrap_or(u64::MAX),
+    }
+}
+
+async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Open, ApiError> {
+    let (mut open, metadata) = (Open::default(), operator.metadata());
+    for shard in operator.transactions.all(operator).await.map_err(unavailable)? {
+        let looked = shard.look(|coordinator| {
+            let asked =
+                coordinator.list().filter(|(_, one)| producers.contains(&one.producer.id.0));
+            for (_, one) in asked {
+                open.producers.extend(one.partitions.iter().filter_map(|(topic, index)| {
+                    let topic = metadata.topic_named(topic)?.id;
+                    Some((
+                        one.producer.id.0,
+                        TopicPartition { topic, partition: PartitionIndex(*index) },
+                    ))
+                }));
+            }
+        });
+        looked.map_err(unavailable)?;
+        open.partitions.push(shard.index());
+    }
+    Ok(open)
+}
+
+async fn abort_hanging(
+    operator: &Arc<Operator>,
+    partition: TopicPartition,
+    first: Offset,
+) -> Result<HangingTransaction, ApiError> {
+    held::look(operator);
+    let mut hanging = operator.held.hanging(operator.clock.uptime()).into_iter();
+    let found = hanging.find(|(id, open, _)| (*id, open.first) == (partition, first));
+    let Some((open, shown)) = found.and_then(|one| Some((one.1, held::named(operator, one)?)))
+    else {
+        let why = format!("no transaction hangs at offset {first} of this partition");
+        return Err(ApiError::new(Code::NotFound, why).hint("walrusctl txn list"));
+    };
+    let marker = Marker { ending: Ending::Abort, coordinator_epoch: open.coordinator_epoch };
+    let written =
+        write_here((operator, &operator.groups), partition, (open.producer, marker), None);
+    written.await.map_err(unavailable)?;
+    warn!(%partition, producer = %open.producer.id, "an operator has aborted a hanging transaction");
+    held::look(operator);
+    Ok(shown)
+}

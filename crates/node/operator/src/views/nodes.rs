@@ -1,0 +1,60 @@
+//! Nodes with the replicas that they have.
+
+use std::sync::Arc;
+
+use walrus_admin_api::node::{Addresses, Node, RaftPart};
+use walrus_metadata::{Address, Metadata};
+use walrus_raft::RaftId;
+use walrus_types::NodeId;
+
+use crate::{events::node_state as state, operations::census::Census, operator::Operator};
+
+/// All nodes, including removed ones.
+pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Node> {
+    let group = operator.raft.quorum();
+    let (members, leader) = (group.members(), group.leader());
+    let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
+        let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
+        Node {
+            node: *id,
+            state: state(node.state),
+            drains: node.drains,
+            storage: node.storage,
+            incarnation: node.broker_epoch,
+            rack: node.rack.clone(),
+            addresses: Addresses {
+                client: shown(&node.addresses.client),
+                listeners: node.listeners().map(|(name, at)| (name.into(), shown(&at))).collect(),
+                peer: shown(&node.addresses.peer),
+                admin: admin_address(operator, metadata, *id),
+            },
+            raft: member.map(|member| RaftPart {
+                leads: leader == Some(member.id),
+                votes: member.votes,
+                lag_entries: member.lag_entries,
+            }),
+            holding: census.holding(*id),
+            fences: node.fences.count,
+        }
+    };
+    metadata.nodes().iter().map(of).collect()
+}
+
+/// The address as host:port.
+pub(super) fn shown(at: &Address) -> String {
+    let Address { host, port } = at;
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// The address of a node's admin port, from its registration. A wildcard address is replaced by the
+/// host of the peer port.
+pub fn admin_address(operator: &Operator, metadata: &Metadata, id: NodeId) -> String {
+    let Some(node) = metadata.node(id) else { return String::new() };
+    let Address { host, port } = &node.addresses.admin;
+    let is_wildcard =
+        |host: &str| host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified());
+    let host = if is_wildcard(host) { &node.addresses.peer.host } else { host };
+    // The system chose the port, and only the node itself knows it.
+    let port = if *port == 0 && id == operator.identity.node { operator.admin_port } else { *port };
+    shown(&Address { host: host.clone(), port })
+}

@@ -1,0 +1,239 @@
+//! Snapshots of the whole cluster, for consoles.
+
+use std::sync::Arc;
+
+use walrus_admin_api::{
+    Document,
+    cluster::MetadataQuorum,
+    operation::{Operation, OperationState},
+    snapshot::{
+        Keeps, NodeEntry, NodeStats, NodeStatsEntry, NodeStatsList, OPERATIONS_MAX, PartitionEntry,
+        Snapshot, TopicEntry,
+    },
+};
+use walrus_broker::controller::monitor;
+use walrus_controller::retention;
+use walrus_frontend::groups;
+use walrus_metadata::{Metadata, Partition, Topic};
+use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
+
+use super::{
+    changes::{self, Changed},
+    nodes, raft,
+};
+use crate::{
+    node_stats,
+    operations::{census::Census, census_of, documents, node_change::Facts},
+    operator::Operator,
+};
+
+/// One metadata version with the state of the nodes at that moment.
+#[derive(Debug)]
+pub struct Look {
+    pub metadata: Arc<Metadata>,
+    /// In uptime of this node.
+    pub at: UptimeMs,
+    pub group: MetadataQuorum,
+    at_ms: TimestampMs,
+    nodes: Vec<NodeEntry>,
+    census: Arc<Census>,
+}
+
+/// The metadata version that a client has, and the newest remembered version that is not greater.
+/// The changes since the second one include those since the first.
+#[derive(Debug, Clone)]
+pub struct Known {
+    pub version: u64,
+    view: Arc<Metadata>,
+}
+
+impl Look {
+    /// Counts segments and queries the file system: do not call it on a thread that serves clients.
+    pub fn take(operator: &Arc<Operator>, metadata: Arc<Metadata>) -> Self {
+        let group = raft::group(operator);
+        let census = census_of(operator, &metadata);
+        let now = operator.clock.uptime();
+        let entry = |node: walrus_admin_api::node::Node| {
+            if node.node == operator.identity.node {
+                let vitals = Some(node_stats::of_self(operator));
+                return NodeEntry { node, vitals, vitals_age_ms: Some(0), silent: None };
+            }
+            let cached = operator.node_stats.of(node.node);
+            let age = cached.stats.as_ref().map(|(_, at)| now.since(*at));
+            let vitals = cached.stats.map(|(stats, _)| NodeStats::clone(&stats));
+            NodeEntry { node, vitals, vitals_age_ms: age, silent: cached.error.map(Into::into) }
+        };
+        let nodes = nodes::all(operator, &metadata, &census).into_iter().map(entry);
+        Self {
+            at: now,
+            at_ms: operator.clock.now(),
+            group: MetadataQuorum {
+                leader: group.leader,
+                term: group.term,
+                voters: group.voters,
+                quorum: group.quorum,
+            },
+            nodes: nodes.collect(),
+            census,
+            metadata,
+        }
+    }
+
+    pub fn version(&self) -> u64 {
+        self.metadata.applied()
+    }
+
+    /// Whether an operation runs. Its progress changes without a new metadata version.
+    pub fn has_operations(&self) -> bool {
+        self.metadata.operations().iter().any(|(_, known)| known.is_running())
+    }
+
+    /// The version that a client has; `None` if this node does not remember enough about it.
+    pub fn known(&self, operator: &Operator, version: u64) -> Option<Known> {
+        let view = operator.events.views.not_after(version, &self.metadata)?;
+        Some(Known { version, view })
+    }
+
+    /// The complete snapshot, or the changes since a known version.
+    pub fn snapshot(&self, operator: &Operator, known: Option<&Known>) -> Snapshot {
+        let metadata = &self.metadata;
+        let changed = known.and_then(|known| changes::since(metadata, &known.view));
+        let keeps = |topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
+        let topics = topics(metadata, changed.as_ref(), keeps);
+        let has_news = changed.as_ref().is_none_or(|changed| changed.operations);
+        let operations = operations(operator, metadata, &self.census, has_news);
+        Snapshot {
+            since: known.filter(|_| changed.is_some()).map(|known| known.version),
+            gone: changed.map_or_else(Vec::new, |changed| changed.gone.into_iter().collect()),
+            cluster: operator.identity.cluster.to_string(),
+            answered_by: operator.identity.node,
+            metadata_version: metadata.applied(),
+            at_ms: self.at_ms,
+            group: self.group.clone(),
+            nodes: self.nodes.clone(),
+            topics,
+            operations,
+        }
+    }
+
+    /// The stats of all nodes.
+    pub fn node_stats(&self, operator: &Operator) -> NodeStatsList {
+        let of = |entry: &NodeEntry| NodeStatsEntry {
+            node: entry.node.node,
+            vitals: entry.vitals.clone(),
+            vitals_age_ms: entry.vitals_age_ms,
+            silent: entry.silent.clone(),
+        };
+        NodeStatsList {
+            answered_by: operator.identity.node,
+            metadata_version: self.metadata.applied(),
+            at_ms: self.at_ms,
+            items: self.nodes.iter().map(of).collect(),
+        }
+    }
+}
+
+/// A snapshot as a JSON document.
+pub fn json(snapshot: &Snapshot) -> Vec<u8> {
+    serde_json::to_vec(&Document::of(snapshot)).expect("plain data")
+}
+
+/// Running operations and the last finished ones. `None` if none runs and the client knows the
+/// finished ones.
+fn operations(
+    operator: &Operator,
+    metadata: &Metadata,
+    census: &Census,
+    has_news: bool,
+) -> Option<Vec<Operation>> {
+    let runs = metadata.operations().iter().any(|(_, known)| known.is_running());
+    if !has_news && !runs {
+        return None;
+    }
+    let group = operator.raft.quorum();
+    let (members, leader) = (group.members(), group.leader());
+    let facts = Facts { metadata, census, members: &members, leader };
+    let mut operations = documents::all(facts, operator.clock.now());
+    let mut ended = 0;
+    operations.retain(|one| {
+        ended += usize::from(one.state != OperationState::Running);
+        one.state == OperationState::Running || ended <= OPERATIONS_MAX
+    });
+    Some(operations)
+}
+
+/// All topics or the changed ones, ordered by name. `keeps` returns the retention limits of a
+/// topic.
+fn topics(
+    metadata: &Metadata,
+    changed: Option<&Changed>,
+    keeps: impl Fn(&Arc<Topic>) -> retention::Keep,
+) -> Vec<Arc<TopicEntry>> {
+    let keep = |topic: &Arc<Topic>| {
+        // Only coordinators know which offsets are still needed, so retention does not apply to
+        // their topic.
+        let is_kept = *topic.name == *groups::TOPIC;
+        if is_kept { retention::Keep::default() } else { keeps(topic) }
+    };
+    let mut topics: Vec<Arc<TopicEntry>> = match changed {
+        None => metadata
+            .topics()
+            .map(|topic| topic_of(metadata, topic, topic.partitions().iter(), keep(topic)))
+            .collect(),
+        Some(changed) => changed
+            .topics
+            .iter()
+            .filter_map(|(id, partitions)| {
+                let topic = metadata.topic(*id)?;
+                let changed = partitions
+                    .iter()
+                    .filter_map(|index| topic.partitions().get(index).map(|chain| (index, chain)));
+                Some(topic_of(metadata, topic, changed, keep(topic)))
+            })
+            .collect(),
+    };
+    topics.sort_by(|one, other| one.topic.cmp(&other.topic));
+    topics
+}
+
+fn topic_of<'a>(
+    metadata: &Metadata,
+    topic: &Topic,
+    partitions: impl Iterator<Item = (&'a PartitionIndex, &'a Arc<Partition>)>,
+    keep: retention::Keep,
+) -> Arc<TopicEntry> {
+    let partition = |(index, chain): (&PartitionIndex, &Arc<Partition>)| {
+        let open = chain.open();
+        PartitionEntry {
+            partition: *index,
+            epoch: open.key.epoch,
+            base: open.key.base,
+            leader: open.leader.node,
+            leader_serves: metadata.is_led(chain),
+            members: open.replicas.iter().map(|member| member.node).collect(),
+            write_quorum: open.write_quorum,
+            log_start: chain.log_start(),
+            segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
+            sealed_bytes: chain.sealed().iter().map(|(_, sealed)| sealed.bytes).sum(),
+            oldest_ms: chain
+                .sealed()
+                .first()
+                .map(|(_, sealed)| sealed.max_timestamp)
+                .filter(|newest| *newest != TimestampMs::NONE),
+            reason: open.reason.to_string(),
+        }
+    };
+    Arc::new(TopicEntry {
+        topic: topic.name.to_string(),
+        replicas_target: topic.replicas_target,
+        keeps: Some(Keeps {
+            ms: keep.ms,
+            bytes: keep.bytes,
+            segments: keep.generations.map(|segments| u64::try_from(segments).unwrap_or(u64::MAX)),
+        }),
+        partitions: partitions.map(partition).collect(),
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,142 @@
+use std::{collections::BTreeSet, path::Path};
+
+use super::{Draws, Proof};
+use crate::{
+    parse::{load, parse},
+    run::{How, RunEntry, Sample},
+    spec::{Does, Playbook},
+    verdict::{Outcome, Verdict},
+};
+
+const SMALL: &str = "\
+playbook: 1
+topics: {orders: {partitions: 2}}
+workloads:
+  readers: {consume: orders}
+rounds:
+  lasts: 1m
+  features:
+    compaction:
+      topics: {orders: {config: {cleanup.policy: compact}}}
+      workloads: {readers: {clients: 2}, late: {clients: 3}}
+      shown-by: [compactions, reads of readers]
+    lag:
+      workloads: {late: {consume: orders, lag: 5s}}
+      not-with: compaction
+      shown-by: late reads of late
+  events:
+    kill: {kill: leader of orders/1, for: 3s}
+";
+
+fn read(text: &str) -> Result<Playbook, String> {
+    let read = |_: &Path| Ok(text.to_owned());
+    parse(Path::new("p.yaml"), &[].into(), &read).map_err(|mistakes| mistakes.to_string())
+}
+
+fn everything() -> Playbook {
+    let path = walrus_testing::docs::checkout().join("playbooks/everything.yaml");
+    load(&path, &[].into()).unwrap()
+}
+
+#[test]
+fn a_mistake_in_a_feature_is_found_before_any_round_has_it() {
+    for (right, wrong, expected) in [
+        ("late: {clients", "lat: {clients", "p.yaml:10:47: found a workload that does nothing"),
+        ("lag: 5s", "lag: 5", "p.yaml:13:48: found `5`, expected a duration"),
+        ("reads of readers", "reads of reader", "p.yaml:11:31: found `reads of reader`, expected"),
+        ("      shown-by: late reads of late\n", "", "p.yaml:13:7: found a feature without"),
+        ("not-with: compaction", "not-with: compact", "p.yaml:14:17: found `compact`, expected"),
+        ("orders/1", "orders/2", "p.yaml:17:18: found `leader of orders/2`, expected a partition"),
+        ("rounds:", "phases: {a: {lasts: 1s}}\nrounds:", "p.yaml:7:3: found `rounds` beside"),
+    ] {
+        let found = read(&SMALL.replace(right, wrong)).unwrap_err();
+        assert!(found.starts_with(expected) && found.lines().count() == 1, "{wrong}: {found}");
+    }
+}
+
+#[test]
+fn a_feature_changes_only_the_workloads_that_its_round_has() {
+    let whole = read(SMALL).unwrap();
+    let clients = |round: super::Round<'_>| {
+        let workloads = read(&round.text(&whole)).unwrap().workloads.into_iter();
+        let clients = workloads.map(|one| match one.does {
+            Does::Consume(load) => format!("{} {}", one.name, load.clients),
+            other => panic!("{other:?}"),
+        });
+        clients.collect::<Vec<_>>().join(", ")
+    };
+    let found: BTreeSet<String> =
+        Draws::new(whole.rounds.as_ref().unwrap(), 1).take(2).map(clients).collect();
+    assert_eq!(found, ["readers 2".to_owned(), "readers 1, late 1".to_owned()].into());
+}
+
+#[test]
+fn the_rounds_of_a_seed_are_valid_subsets_that_soon_have_every_pair() {
+    let whole = everything();
+    let rounds = whole.rounds.as_ref().unwrap();
+    for seed in 0..5 {
+        let drawn: Vec<_> = Draws::new(rounds, seed).take(8).collect();
+        assert_eq!(drawn[0], Draws::new(rounds, seed).next().unwrap());
+        assert_ne!(drawn[0], Draws::new(rounds, seed + 1).next().unwrap());
+        let mut pairs = BTreeSet::new();
+        for round in drawn {
+            let text = round.text(&whole);
+            let playbook = read(&text).unwrap_or_else(|why| panic!("{why}\n{text}"));
+            assert_eq!(playbook.seed, Some(round.seed));
+            assert!(round.features.len() < rounds.features.len(), "{}", round.words());
+            assert!(round.events.len() < rounds.events.len(), "{}", round.words());
+            for feature in &round.features {
+                let is_excluded = |other: &&super::Feature| feature.not_with.contains(&other.name);
+                assert!(!round.features.iter().any(is_excluded), "{}", round.words());
+                pairs.extend(round.events.iter().map(|event| (&feature.name, &event.name)));
+            }
+        }
+        assert_eq!(pairs.len(), rounds.features.len() * rounds.events.len(), "seed {seed}");
+    }
+}
+
+/// A run log in words, one second apart.
+fn log(words: &str) -> Vec<RunEntry> {
+    let mut compactions = 0;
+    let entry = |(t, word): (u64, &str)| match word {
+        "kill" | "after" => RunEntry::Phase { t, name: word.into() },
+        "began" | "next" => {
+            let (id, kind, what) = (u32::from(word == "next"), "kill".into(), String::new());
+            RunEntry::Began { t, id, kind, what, nodes: Vec::new() }
+        }
+        "took" => RunEntry::Took { t, id: 0, proof: String::new() },
+        "failed" => RunEntry::Failed { t, id: 0, why: String::new() },
+        "read" => {
+            let sample = Sample { read: 1, ..Sample::default() };
+            RunEntry::Sample { t, workload: "readers".into(), sample }
+        }
+        _ => {
+            compactions += u64::from(word == "compacted");
+            RunEntry::Reached { t, counts: [("compactions".into(), compactions)].into() }
+        }
+    };
+    (1..).zip(words.split(' ')).map(entry).collect()
+}
+
+#[test]
+fn a_pair_is_reached_only_if_its_event_took_effect_and_its_feature_was_seen_around_it() {
+    let mut rounds = read(SMALL).unwrap().rounds.unwrap();
+    rounds.features.truncate(1);
+    let round = Draws::new(&rounds, 1).next().unwrap();
+    for (words, expected) in [
+        ("read compacted kill began took after read compacted next", Outcome::Pass),
+        ("read compacted kill began after read compacted", Outcome::NotProven),
+        ("read compacted kill began took failed after read compacted", Outcome::NotProven),
+        ("read compacted kill after began took read compacted", Outcome::NotProven),
+        ("read counted kill began took after read compacted", Outcome::NotProven),
+        ("read compacted kill began took after read counted", Outcome::NotProven),
+        ("read compacted kill began read took after compacted", Outcome::NotProven),
+        ("read compacted kill began took after read next compacted", Outcome::NotProven),
+    ] {
+        let mut proof = Proof::new(&rounds);
+        proof.add(&round, (&Verdict::empty(Outcome::Pass), &log(words)), Default::default());
+        let verdict = proof.verdict(Some(&How::Finished));
+        assert_eq!(verdict.outcome, expected, "{words}");
+        assert_eq!(verdict.pairs[0].reached, u32::from(expected == Outcome::Pass), "{words}");
+    }
+}

@@ -1,0 +1,208 @@
+//! Loses all nodes, and restores the cluster from its bucket on empty ones with the same client
+//! ports. The plan goes into the history, so the checker compares the log with it.
+
+use std::{
+    fs::{self, File},
+    io::{self, Write as _},
+    os::unix::fs::FileExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+use walrus_admin_api::{
+    bucket::{BucketStatus, RestorePlan, TaskRequest},
+    cluster::ClusterStatus,
+};
+use walrus_admin_client::Client;
+use walrus_history::entry::Entry;
+use walrus_playbook::spec::RestoreCase;
+use walrus_types::TimestampMs;
+
+use super::Act;
+use crate::{
+    admin,
+    error::Error,
+    local::{Addresses, Node, Place, Setup, bucket_folder},
+    log::now_ms,
+    node_process::NodeProcess,
+    setup,
+};
+
+/// The figures of other nodes in `bucket status` may be this old.
+const STATUS_AGE_MS: u64 = 5_000;
+/// An old cluster reads the claims of the bucket once a minute at least.
+const NOTICES_MAX: Duration = Duration::from_secs(180);
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<(), Error> {
+    let (run, members) = (act.run, act.run.cluster.members());
+    let not_local = || Error::failed("cannot restore the cluster", "it has no local bucket");
+    let (client, place) = (run.cluster.admin()?, run.cluster.place.as_ref().ok_or_else(not_local)?);
+    let mut processes = act.lock_processes(&members).await?;
+    let cluster = client.get::<ClusterStatus>("/v1/cluster").await?.cluster;
+    let mut safe_until_ms = safe_until_ms(run.log.now(), &client.get("/v1/bucket").await?);
+    let at_ms = (case == RestoreCase::EarlierTime).then(|| TimestampMs(now_ms()));
+    if at_ms.is_some() {
+        act.hold().await;
+    }
+    let mut nodes: Vec<&mut Node> = Vec::new();
+    for process in &mut processes {
+        let NodeProcess::Local(node) = &mut **process else { return Err(not_local()) };
+        nodes.push(node);
+    }
+    let mut place = place.lock().await;
+    let old = replace(&mut place, &mut nodes, (act.id, case == RestoreCase::OldCluster))?;
+    let verify = case == RestoreCase::DamagedSegment;
+    if verify {
+        damage(&bucket_folder(&place.folder).join(&cluster).join("seg"))?;
+        safe_until_ms = 0;
+    }
+    let ready = join_all(nodes.iter_mut().map(|node| node.ready())).await;
+    ready.into_iter().collect::<Result<(), _>>()?;
+    setup::joined(client, nodes.len()).await?;
+
+    let url = place.bucket.clone().ok_or_else(not_local)?;
+    let request = |only_plan| TaskRequest::Restore {
+        url: url.clone(),
+        cluster: Some(cluster.clone()),
+        at_ms,
+        verify,
+        take_over: true,
+        hold_ms: 0,
+        read_only: false,
+        only_plan,
+    };
+    let planned = admin::bucket_task(client, &request(true)).await?;
+    if verify && !planned.notes.iter().any(|note| note.contains("damaged")) {
+        return Err(Error::failed("the plan has not found the damage", planned.notes.join(" ")));
+    }
+    let plan = planned.plan.unwrap_or_default();
+    let (history, t) = (place.folder.join("history/00-restores.jsonl"), run.log.now());
+    record(&history, &plan, (t * 1_000, safe_until_ms * 1_000))
+        .map_err(|why| Error::failed(format_args!("cannot write {}", history.display()), why))?;
+    admin::bucket_task(client, &request(false)).await?;
+    let offsets = plan.topics.iter().flat_map(|topic| &topic.partitions);
+    let offsets: u64 = offsets.map(|one| one.end.since(one.start)).sum();
+    let mut proof = format!("{offsets} offsets came back in {} ms", run.log.now() - t);
+    drop((processes, place));
+    if !old.is_empty() {
+        proof = format!("{proof}; the old cluster says: {}", run_again(act, old).await?);
+    }
+    act.took_effect(proof);
+    Ok(())
+}
+
+/// The time of the run up to which the cluster says that its bucket has everything.
+fn safe_until_ms(now_ms: u64, status: &BucketStatus) -> u64 {
+    let exposed = status.exposed.iter().map(|one| one.age_ms).max().unwrap_or(0);
+    let is_known = status.nodes.iter().all(|node| node.view.is_some());
+    if is_known { now_ms.saturating_sub(exposed + STATUS_AGE_MS) } else { 0 }
+}
+
+/// Kills the nodes, and starts empty ones. If the old ones `stay`, returns how to start them: they
+/// keep their peer ports, and the new ones get their other ports.
+fn replace(
+    place: &mut Place,
+    nodes: &mut [&mut Node],
+    (action, stay): (u32, bool),
+) -> Result<Vec<Setup>, Error> {
+    let cannot = |why: &str| Error::failed("cannot replace the nodes", why);
+    if (1..).zip(&*nodes).any(|(id, node)| node.setup.id.0 != id) {
+        return Err(cannot("a node was removed before; restore first"));
+    }
+    if stay && place.net.is_some() {
+        return Err(cannot("`old-cluster` does not work in a playbook with network faults"));
+    }
+    let (mut old, mut new) = (Vec::new(), Vec::new());
+    for node in nodes.iter_mut() {
+        let setup = node.setup.clone();
+        // Dropping a node kills it.
+        **node = Node::new(setup.clone());
+        new.push(setup);
+    }
+    for setup in &mut new {
+        let failed =
+            |why| Error::failed(format_args!("cannot remove the data of {}", setup.id), why);
+        if !stay {
+            fs::remove_dir_all(&setup.data_dir).map_err(failed)?;
+            continue;
+        }
+        let (name, free) = (format!("{}-before-{action}", setup.id), place.ports.node()?);
+        let (data_dir, log) = (place.data().join(&name), setup.log.with_file_name(name + ".log"));
+        fs::rename(&setup.data_dir, &data_dir).map_err(failed)?;
+        let addresses = Addresses { peer: setup.addresses.peer, ..free };
+        old.push(Setup { addresses, data_dir, log, pids: Default::default(), ..setup.clone() });
+        setup.addresses.peer = free.peer;
+    }
+    let peers: Vec<_> = new.iter().map(|setup| place.advertised(setup.addresses)).collect();
+    for (node, Setup { id, addresses, program, .. }) in nodes.iter_mut().zip(new) {
+        let setup = place.setup(id, addresses, ["--peers".to_owned(), peers.join(",")]);
+        node.setup = Setup { program, ..setup };
+        node.setup.flags.push("--await-restore".to_owned());
+        node.spawn()?;
+    }
+    Ok(old)
+}
+
+/// Flips a bit in the largest object of a segment.
+fn damage(segments: &Path) -> Result<(), Error> {
+    let flip = || -> io::Result<()> {
+        let (mut folders, mut largest) = (vec![segments.to_owned()], None::<(u64, PathBuf)>);
+        while let Some(folder) = folders.pop() {
+            for entry in fs::read_dir(folder)? {
+                let (path, found) = entry.and_then(|it| Ok((it.path(), it.metadata()?)))?;
+                if found.is_dir() {
+                    folders.push(path);
+                } else if !path.to_string_lossy().contains('#') {
+                    // The names of incomplete uploads have that sign.
+                    largest = largest.max(Some((found.len(), path)));
+                }
+            }
+        }
+        let (bytes, path) = largest.ok_or(io::ErrorKind::NotFound)?;
+        let (file, mut byte) = (File::options().read(true).write(true).open(path)?, [0]);
+        file.read_exact_at(&mut byte, bytes / 2)?;
+        file.write_all_at(&[byte[0] ^ 1], bytes / 2)
+    };
+    flip().map_err(|why| {
+        Error::failed("cannot damage a segment in the bucket", why)
+            .next("let the cluster seal one before: write more, or lower segments.bytes-max")
+    })
+}
+
+/// Adds the plan to the history. Times are in microseconds.
+fn record(path: &Path, plan: &RestorePlan, (t, safe_until): (u64, u64)) -> io::Result<()> {
+    let mut lines = Vec::new();
+    for topic in &plan.topics {
+        for one in &topic.partitions {
+            let (topic, p, start, end) =
+                (topic.name.clone(), one.partition.0, one.start.0, one.end.0);
+            serde_json::to_writer(
+                &mut lines,
+                &Entry::Restored { t, topic, p, start, end, safe_until },
+            )?;
+            lines.push(b'\n');
+        }
+    }
+    File::options().create(true).append(true).open(path)?.write_all(&lines)
+}
+
+/// Runs the old nodes until the fault ends and they have noticed the restore. Returns their finding.
+async fn run_again(act: &Act<'_>, old: Vec<Setup>) -> Result<String, Error> {
+    let mut nodes: Vec<Node> = old.into_iter().map(Node::new).collect();
+    nodes.iter_mut().try_for_each(Node::spawn)?;
+    let client = Client::new(nodes.iter().map(Node::admin).collect(), Duration::from_secs(5));
+    let began = Instant::now();
+    while began.elapsed() < NOTICES_MAX && !act.run.is_stopped() {
+        let status = client.get::<BucketStatus>("/v1/bucket").await.unwrap_or_default();
+        let mut problems = status.nodes.into_iter().filter_map(|node| node.view?.problem);
+        if let Some(problem) = problems.find(|it| it.contains("taken it over")) {
+            act.hold().await;
+            return Ok(problem);
+        }
+        sleep(POLL_EVERY).await;
+    }
+    Err(Error::failed("the old cluster has not noticed the restore", nodes[0].last_log_lines()))
+}

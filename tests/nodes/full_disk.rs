@@ -1,0 +1,197 @@
+//! Full disks: groups read from one, and one of three costs nothing.
+//!
+//! There one disk fills, stays full for a while and has room again, under a verified load: no send
+//! fails, and groups commit all along. Node 3 has a small file system of its own. `WALRUS_TESTS_FULL_SECONDS` says how long it is full.
+
+#![expect(clippy::print_stdout, reason = "a run tells how long it took")]
+
+use std::{
+    fs::{self, File},
+    io::Write as _,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use rdkafka::{
+    ClientConfig,
+    consumer::{BaseConsumer, CommitMode, Consumer as _},
+};
+use rustix::fs::statvfs;
+use walrus_load::topic::{self, Topics};
+use walrus_tests::{
+    Cluster, Node, NodeSettings, folder,
+    lab::{self, Lab},
+    load::{Load, PARTITIONS, until},
+    offsets::committed,
+    raw::RawClient,
+    text::TextClient,
+};
+
+const TOPIC: &str = "filled";
+const MIB: u64 = 1 << 20;
+/// The node whose disk fills.
+const FULL: i32 = 3;
+/// Of the nodes' settings below.
+const RESERVE: u64 = 64 * MIB;
+const SETTINGS: &str = "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16MiB\n  \
+                        disk-reserve-bytes: 64MiB\n";
+/// Coordinators of so many groups are on all nodes.
+const GROUPS: usize = 9;
+/// A commit that takes longer means that its group stood still.
+const COMMIT_MAX: Duration = Duration::from_secs(5);
+
+fn full_for() -> Result<Duration> {
+    let seconds = std::env::var("WALRUS_TESTS_FULL_SECONDS").unwrap_or_else(|_| "10".into());
+    Ok(Duration::from_secs(seconds.parse().context("WALRUS_TESTS_FULL_SECONDS")?))
+}
+
+/// A group of one member that reads and commits until it is told to stop; answers how many commits
+/// it made, and the longest time between two.
+fn group(
+    bootstrap: &str,
+    name: String,
+    stop: Arc<AtomicBool>,
+) -> Result<JoinHandle<Result<(usize, Duration)>>> {
+    let mut config = ClientConfig::new();
+    config
+        .set("bootstrap.servers", bootstrap)
+        .set("broker.address.family", "v4")
+        .set("group.id", &name)
+        .set("enable.auto.commit", "false")
+        .set("auto.offset.reset", "earliest");
+    let consumer: BaseConsumer = config.create()?;
+    consumer.subscribe(&[TOPIC])?;
+    Ok(thread::spawn(move || {
+        let (mut commits, mut longest, mut last) = (0, Duration::ZERO, None::<Instant>);
+        while !stop.load(Ordering::Relaxed) {
+            let Some(polled) = consumer.poll(Duration::from_millis(100)) else { continue };
+            if let Err(why) = polled {
+                println!("group {name}: {why}");
+                continue;
+            }
+            // One that is refused while a coordinator moves is made with the next record.
+            if consumer.commit_consumer_state(CommitMode::Sync).is_ok() {
+                let since = last.replace(Instant::now());
+                longest = longest.max(since.map_or(Duration::ZERO, |since| since.elapsed()));
+                commits += 1;
+            }
+        }
+        let waits = last.context("it never committed")?.elapsed();
+        Ok((commits, longest.max(waits)))
+    }))
+}
+
+fn free(dir: &Path) -> Result<u64> {
+    let found = statvfs(dir)?;
+    Ok(found.f_bavail * found.f_frsize)
+}
+
+/// Writes a file until half of the reserve is used, a piece at a time.
+fn fill(dir: &Path, file: &Path) -> Result<()> {
+    let mut ballast = File::create(file)?;
+    while free(dir)? > RESERVE / 2 {
+        ballast.write_all(&vec![7; 4 << 20])?;
+        thread::sleep(Duration::from_millis(10));
+    }
+    Ok(())
+}
+
+/// How many partitions of a topic each node leads.
+fn leads(cluster: &Cluster, topic: &str) -> Result<[usize; 3]> {
+    let mut leads = [0; 3];
+    for index in (0..).take(PARTITIONS) {
+        leads[usize::try_from(cluster.leader(1, topic, index)?)? - 1] += 1;
+    }
+    Ok(leads)
+}
+
+fn run() -> Result<()> {
+    let folder = folder()?;
+    let lab = Lab::raise(&["node1", "node2", "node3"])?;
+    let dir = folder.path().join(format!("n{FULL}"));
+    fs::create_dir(&dir)?;
+    lab::mount_small(&dir, 400 * MIB)?;
+    let config = folder.path().join("nodes.yaml");
+    fs::write(&config, SETTINGS)?;
+    let settings = NodeSettings::default().flag("--config", config.display());
+    let cluster = Cluster::across(&lab, folder.path(), &settings)?;
+    let load = Load::start(&cluster, TOPIC, 3)?;
+    let stop = Arc::new(AtomicBool::new(false));
+    let bootstrap = cluster.client().bootstrap;
+    let groups = (0..GROUPS).map(|at| group(&bootstrap, format!("g{at}"), Arc::clone(&stop)));
+    let groups = groups.collect::<Result<Vec<_>>>()?;
+    load.goes_on("at first")?;
+    let leads_again = || leads(&cluster, TOPIC).is_ok_and(|leads| leads[2] > 0);
+    until("a partition led by the node whose disk will fill", leads_again)?;
+
+    let ballast = dir.join("ballast");
+    fill(&dir, &ballast)?;
+    let left = until("no partition led by the full node", || {
+        leads(&cluster, TOPIC).is_ok_and(|leads| leads[2] == 0)
+    })?;
+    load.goes_on("with a full disk")?;
+    topic::create(&cluster.client(), &Topics::one("new", PARTITIONS), 3, &[])?;
+    ensure!(leads(&cluster, "new")?[2] == 0, "new partitions avoid the full node");
+    let full = Instant::now();
+    while full.elapsed() < full_for()? {
+        load.goes_on("with a full disk")?;
+        ensure!(leads(&cluster, TOPIC)?[2] == 0, "nothing comes back while the disk is full");
+    }
+
+    fs::remove_file(&ballast)?;
+    let back = until("leases at the node that has room again", leads_again)?;
+    load.goes_on("with room again")?;
+    println!("leases left after {left:?} and were back {back:?} after there was room");
+    stop.store(true, Ordering::Relaxed);
+    for group in groups {
+        let (commits, longest) = group.join().expect("a group does not panic")?;
+        println!("{commits} commits, {longest:?} between two at most");
+        ensure!(longest < COMMIT_MAX, "a group stood still");
+    }
+    let verdict = load.verify(&cluster.client())?;
+    println!("{verdict:?}");
+    Ok(())
+}
+
+/// Starts on a disk that is full up to its reserve, and says so.
+#[test]
+fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
+    let folder = folder()?;
+    let config = folder.path().join("node.yaml");
+    fs::write(&config, SETTINGS)?;
+    let settings = NodeSettings::default().flag("--config", config.display());
+    let mut node = Node::start(&folder.path().join("n"), settings)?;
+    let mut text = TextClient::connect(node.client_address())?;
+    ensure!(text.ask(format!("REGISTER {TOPIC}").as_bytes())? == b"OK");
+    ensure!(text.ask(format!("PUT {TOPIC} record").as_bytes())? == b"OK");
+    ensure!(node.terminate()?.success());
+    // No disk has so much free.
+    fs::write(&config, SETTINGS.replace("reserve-bytes: 64MiB", "reserve-bytes: 1024GiB"))?;
+    node.restart()?;
+    ensure!(node.log().contains("the disk is full up to its reserve"), "{}", node.log());
+    ensure!(node.metric("walrus_disk_full")? == 1, "health goes by this");
+    let stop = Arc::new(AtomicBool::new(false));
+    let reads = group(&node.cluster().bootstrap, "readers".into(), Arc::clone(&stop))?;
+    let mut client = RawClient::connect(node.client_address())?;
+    until("a commit on a full disk", || {
+        committed(&mut client, "readers", TOPIC, false).is_ok_and(|(_, offset)| offset == 1)
+    })?;
+    stop.store(true, Ordering::Relaxed);
+    let (commits, _) = reads.join().expect("a group does not panic")?;
+    ensure!(commits == 1, "{commits} commits of one record");
+    let mut text = TextClient::connect(node.client_address())?;
+    let refused = text.ask(format!("PUT {TOPIC} more").as_bytes())?;
+    ensure!(refused != b"OK", "producers leave the reserve alone");
+    Ok(())
+}
+
+#[test]
+fn a_disk_that_fills_among_three_costs_no_send_and_no_commit() -> Result<()> {
+    lab::inside(&["walrusd"], run)
+}

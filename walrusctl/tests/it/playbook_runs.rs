@@ -1,0 +1,79 @@
+//! Runs of playbooks between a runner, a node and the real `walrusctl`. The runner is this test.
+
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpStream,
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+
+use crate::tool::World;
+
+/// Reports a run, and returns what the node answers.
+fn report(world: &World, run: &Value) -> Result<Value> {
+    let mut stream = TcpStream::connect(world.node.admin_address())?;
+    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
+    let (body, number) = (run.to_string(), &run["run"]);
+    write!(
+        stream,
+        "PUT /v1/playbooks/{number} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\
+         content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    )?;
+    let mut text = String::new();
+    stream.read_to_string(&mut text)?;
+    let (head, body) = text.split_once("\r\n\r\n").context("an answer")?;
+    ensure!(head.contains(" 200 "), "{text}");
+    Ok(serde_json::from_str(body)?)
+}
+
+fn run(state: &str, ended: Option<u64>) -> Value {
+    let mut fault = json!({ "id": 1, "kind": "kill", "what": "kill n1", "nodes": [1] });
+    fault["began_at_ms"] = 1_767_268_800_000_u64.into();
+    if let Some(ended) = ended {
+        fault["ended_at_ms"] = ended.into();
+    }
+    json!({ "run": 7, "name": "smoke", "state": state, "faults": [fault] })
+}
+
+#[test]
+fn a_run_is_listed_stopped_and_remembered_and_its_faults_are_events() -> Result<()> {
+    let mut world = World::new()?;
+    let list = |world: &World| world.ctl(&["playbook", "list", "-o", "json"])?.json();
+    assert_eq!(list(&world)?["items"], json!([]));
+    assert_ne!(world.ctl(&["playbook", "stop", "--yes"])?.status, 0, "none runs");
+    let answer = report(&world, &run("running", None))?;
+    assert_eq!(answer["stop"], Value::Null);
+    report(&world, &run("running", None))?;
+    assert_eq!(list(&world)?["items"][0]["state"], "running");
+    let text = world.ctl(&["playbook", "list"])?.text()?;
+    ensure!(text.contains("smoke") && text.contains("running"), "{text}");
+
+    world.ctl(&["playbook", "stop", "--yes"])?.text()?;
+    let answer = report(&world, &run("running", None))?;
+    ensure!(answer["stop"]["actor"].is_string(), "the runner learns it: {answer}");
+    report(&world, &run("stopped", Some(1_767_268_812_000)))?;
+    let refused = world.ctl(&["playbook", "stop", "7", "--yes"])?;
+    ensure!(refused.status != 0 && refused.err.contains("has ended"), "{}", refused.err);
+
+    let events = || {
+        let list = world.ctl(&["event", "list", "--kind", "playbook", "-o", "json"])?.json()?;
+        let ids = list["items"].as_array().context("events")?.iter();
+        let ids = ids.map(|event| Ok(event["id"].as_str().context("an id")?.to_owned()));
+        ids.collect::<Result<Vec<String>>>()
+    };
+    let began = std::time::Instant::now();
+    while events()?.len() < 4 {
+        ensure!(began.elapsed() < Duration::from_secs(60), "{:?}", events()?);
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    let expected = ["began", "fault/1/began", "fault/1/ended", "ended"];
+    assert_eq!(events()?, expected.map(|id| format!("playbook/7/{id}")));
+
+    ensure!(world.node.terminate()?.success());
+    world.node.restart()?;
+    assert_eq!(list(&world)?["items"][0]["state"], "stopped");
+    Ok(())
+}
