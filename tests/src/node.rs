@@ -505,8 +505,8 @@ fn build(name: &str) -> Result<PathBuf> {
     // …/<profile>/deps/<test>: the programs lie beside `deps`.
     let profile = test.parent().and_then(Path::parent).context("a test has a target folder")?;
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    // Cargo describes the test's package in these. The build script of ring watches them, so cargo
-    // would build ring, and all that uses it, again for each package that has such a test.
+    // Cargo describes the test's package in these. Build scripts watch them, so cargo
+    // would build their crates, and all that uses those, again for each package that has such a test.
     for (variable, _) in std::env::vars_os() {
         let is = |start| variable.to_string_lossy().starts_with(start);
         if is("CARGO_PKG_") || is("CARGO_MANIFEST_") {

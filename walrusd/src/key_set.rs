@@ -1,18 +1,14 @@
 //! Reads the public keys of the identity provider: at the start, at intervals, and when a token has
 //! an unknown key. If that fails, the earlier keys stay in use.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use axum::body::{Body, to_bytes};
-use hyper::{Request, header};
-use hyper_util::rt::TokioIo;
-use tokio::{
-    net::TcpStream,
-    time::{sleep, timeout},
-};
+use reqwest::{Client, redirect::Policy};
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
-use walrus_admin_api::{Endpoint, settings};
+use walrus_admin_api::settings;
 use walrus_config::{KeySetSource, OauthConfig};
 use walrus_frontend::login::Provider;
 use walrus_login::oauth::KeySet;
@@ -22,13 +18,6 @@ use walrus_tls::Connector;
 const PAUSE: Duration = Duration::from_secs(5);
 const DOWNLOAD_MAX: Duration = Duration::from_secs(5);
 const DOWNLOAD_BYTES_MAX: usize = 1 << 20;
-/// Where Debian, Red Hat, SUSE and Alpine keep the authorities that they trust.
-const SYSTEM_AUTHORITIES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 
 /// Reads the keys, and keeps them current until the process ends.
 ///
@@ -41,7 +30,7 @@ pub(crate) async fn start(config: &OauthConfig) -> Result<Arc<Provider>> {
     let reader = Reader { source, config, provider: Arc::clone(&provider) };
     let usable = match &reader.source {
         KeySetSource::File(_) => reader.read().await.map(drop),
-        KeySetSource::Https { .. } => reader.connector().map(drop),
+        KeySetSource::Https { .. } => reader.client().map(drop),
     };
     usable.with_context(|| format!("cannot use {} as oauth.key-set", reader.source))?;
     reader.refresh().await;
@@ -89,41 +78,32 @@ impl Reader {
     async fn read(&self) -> Result<KeySet> {
         let text = match &self.source {
             KeySetSource::File(path) => settings::read(path)?,
-            KeySetSource::Https { host, endpoint, path } => {
-                let download = Box::pin(self.download(endpoint, host, path));
-                let text = timeout(DOWNLOAD_MAX, download).await.ok();
+            KeySetSource::Https { .. } => {
+                let text = timeout(DOWNLOAD_MAX, self.download()).await.ok();
                 text.with_context(|| format!("no response within {DOWNLOAD_MAX:?}"))??
             }
         };
         Ok(KeySet::read(&text)?)
     }
 
-    fn connector(&self) -> Result<Connector> {
-        let of_system = || SYSTEM_AUTHORITIES.map(Path::new).into_iter().find(|at| at.is_file());
-        let authorities = self.config.ca.as_deref().or_else(of_system).context(
-            "this machine has no list of trusted authorities; next: install ca-certificates, or set \
-             oauth.ca",
-        )?;
-        Ok(Connector::trusting(authorities)?)
+    /// A new one for each download, so that it has the CAs that are on disk now.
+    fn client(&self) -> Result<Client> {
+        let client = Client::builder()
+            .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
+            .redirect(Policy::none());
+        match &self.config.ca {
+            Some(ca) => Ok(client.tls_backend_preconfigured(Connector::trusting(ca)?.config()).build()?),
+            None => client.build().context(
+                "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
+            ),
+        }
     }
 
-    async fn download(&self, at: &Endpoint, host: &str, path: &str) -> Result<String> {
-        let stream = TcpStream::connect((at.host(), at.port())).await?;
-        let stream = self.connector()?.connect(at.host(), stream).await?;
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        let request = Request::get(path)
-            .header(header::HOST, host)
-            .header(header::USER_AGENT, concat!("walrusd/", env!("CARGO_PKG_VERSION")))
-            .header(header::CONNECTION, "close")
-            .body(Body::empty())?;
-        let exchange = async move {
-            let response = sender.send_request(request).await?;
-            ensure!(response.status().is_success(), "the server returned {}", response.status());
-            let body = to_bytes(Body::new(response.into_body()), DOWNLOAD_BYTES_MAX).await?;
-            Ok(settings::text(&body)?)
-        };
-        // An error of the connection is one of the exchange too.
-        tokio::join!(exchange, connection).0
+    async fn download(&self) -> Result<String> {
+        let response = self.client()?.get(self.source.to_string()).send().await;
+        let response = response.map_err(reqwest::Error::without_url)?;
+        ensure!(response.status().is_success(), "the server returned {}", response.status());
+        let body = to_bytes(Body::new(reqwest::Body::from(response)), DOWNLOAD_BYTES_MAX).await?;
+        Ok(settings::text(&body)?)
     }
 }

@@ -114,13 +114,7 @@ impl Asked {
         };
         let after = self.known.as_ref().map(|known| known.metadata_version);
         self.tells_lists = true;
-        match Following::begin(
-            (self.client.credentials(), &at),
-            WANTED,
-            after,
-            (ANSWER_MAX, ANSWER_MAX),
-        )
-        .await
+        match Following::begin(self.client.port(&at), WANTED, after, (ANSWER_MAX, ANSWER_MAX)).await
         {
             Ok(following) => self.follow(&at, following).await,
             // The node does not support streams, or has reached its limit.

@@ -97,7 +97,7 @@ pub(super) async fn watch(
     loop {
         let mut first: Option<ClientError> = None;
         for endpoint in client.endpoints() {
-            let (at, query) = ((client.credentials(), endpoint), "kinds=event&every_ms=250");
+            let (at, query) = (client.port(endpoint), "kinds=event&every_ms=250");
             let begun = Following::begin(at, query, after, (patience, SILENT_MAX)).await;
             let ended = match begun {
                 Ok(mut following) => {

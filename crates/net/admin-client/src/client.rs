@@ -10,82 +10,26 @@ mod kafka;
 
 use std::{
     collections::BTreeMap,
-    io,
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
-use hyper::{Method, Request, header};
-use hyper_util::rt::TokioIo;
+use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::{net::TcpStream, time::timeout};
-use walrus_tls::Stream;
+use walrus_admin_api::{
+    Endpoint, Head, Kind,
+    cluster::{ClusterStatus, Readiness, SelfStatus},
+};
 use walrus_types::NodeId;
 
 pub use self::actor::actor;
-use crate::credentials::Credentials;
-use walrus_admin_api::{
-    ApiError, Code, Endpoint, ErrorDocument, Head, Kind,
-    cluster::{ClusterStatus, Readiness, SelfStatus},
-};
+use crate::{AdminPort, ClientError, credentials::Credentials, error::refused};
 
-/// The time limit for a connection.
-const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// The time limit for a health check, which nodes answer from memory.
 const CHECK_MAX: Duration = Duration::from_secs(2);
 /// Addresses that are learned from the cluster, at most.
 const LEARNED_MAX: usize = 32;
-/// The size limit of a response.
-pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
-
-/// Why a request has no result.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ClientError {
-    /// The connection failed, so the node did not receive the request.
-    #[error("{endpoint}: {why}")]
-    Unreachable {
-        endpoint: Endpoint,
-        /// The error of the system.
-        why: String,
-    },
-    /// The request was sent, but no response came: its outcome is unknown.
-    #[error("{endpoint} did not respond: {why}")]
-    NoAnswer { endpoint: Endpoint, why: String },
-    /// The response is not from a node's admin port, or from an incompatible version.
-    #[error("{endpoint} sent an unexpected response: {why}")]
-    NotUnderstood { endpoint: Endpoint, why: String },
-    /// The node returned an error.
-    #[error("{error}")]
-    Refused { endpoint: Endpoint, error: ApiError },
-}
-
-impl ClientError {
-    /// The error that the node returned, if it returned one.
-    pub const fn refusal(&self) -> Option<&ApiError> {
-        match self {
-            Self::Refused { error, .. } => Some(error),
-            Self::Unreachable { .. } | Self::NoAnswer { .. } | Self::NotUnderstood { .. } => None,
-        }
-    }
-
-    /// Whether the request may succeed later or at another node.
-    pub fn is_passing(&self) -> bool {
-        match self {
-            Self::Unreachable { .. } | Self::NoAnswer { .. } => true,
-            Self::NotUnderstood { .. } => false,
-            Self::Refused { error, .. } => matches!(
-                error.code,
-                Code::Starting
-                    | Code::Stopping
-                    | Code::Unavailable
-                    | Code::Unknown
-                    | Code::NotLeader
-            ),
-        }
-    }
-}
 
 /// Sends requests to a cluster, through any of several nodes.
 #[derive(Debug, Clone)]
@@ -126,6 +70,11 @@ impl Client {
         &self.endpoints
     }
 
+    /// One admin port, with the login of this client.
+    pub const fn port<'a>(&'a self, at: &'a Endpoint) -> AdminPort<'a> {
+        AdminPort { at, credentials: &self.credentials }
+    }
+
     /// The time limit of a request.
     pub const fn answer_max(&self) -> Duration {
         self.answer_max
@@ -148,7 +97,7 @@ impl Client {
         at: &Endpoint,
         path: &str,
     ) -> Result<T, ClientError> {
-        ask((&self.credentials, at), Method::GET, path, None, self.answer_max).await
+        ask(self.port(at), Method::GET, path, None, self.answer_max).await
     }
 
     /// The state of the node at one endpoint. This request needs neither a login nor TLS.
@@ -157,7 +106,12 @@ impl Client {
     /// [`ClientError`].
     pub async fn readiness(&self, at: &Endpoint) -> Result<Readiness, ClientError> {
         let nobody = Credentials::default();
-        let answer = answer_of((&nobody, at), Method::GET, "/readyz", None, self.answer_max);
+        let answer = AdminPort { at, credentials: &nobody }.exchange(
+            Method::GET,
+            "/readyz",
+            None,
+            self.answer_max,
+        );
         let (_status, bytes) = answer.await?;
         serde_json::from_slice(&bytes).map_err(|error| {
             let why = error.to_string();
@@ -170,8 +124,8 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn metrics(&self, at: &Endpoint) -> Result<String, ClientError> {
-        let node = (&self.credentials, at);
-        match answer_of(node, Method::GET, "/metrics", None, self.answer_max).await? {
+        let node = self.port(at);
+        match node.exchange(Method::GET, "/metrics", None, self.answer_max).await? {
             (200, page) => Ok(String::from_utf8_lossy(&page).into_owned()),
             (status, _) => {
                 let why = format!("status {status}");
@@ -202,7 +156,7 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
-        ask((&self.credentials, at), Method::POST, path, Some(encode(body)), self.answer_max).await
+        ask(self.port(at), Method::POST, path, Some(encode(body)), self.answer_max).await
     }
 
     /// Sends a PUT request to one endpoint.
@@ -215,7 +169,7 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
-        ask((&self.credentials, at), Method::PUT, path, Some(encode(body)), self.answer_max).await
+        ask(self.port(at), Method::PUT, path, Some(encode(body)), self.answer_max).await
     }
 
     async fn anywhere<T: Kind + DeserializeOwned>(
@@ -226,7 +180,7 @@ impl Client {
     ) -> Result<T, ClientError> {
         let mut first = None;
         for at in self.endpoints.iter() {
-            let at = (&self.credentials, at);
+            let at = self.port(at);
             let asked = ask(at, method.clone(), path, body.clone(), self.answer_max).await;
             match asked {
                 Err(why) if why.is_passing() => first = first.or(Some(why)),
@@ -304,110 +258,19 @@ fn encode(body: &impl Serialize) -> Bytes {
 
 /// Requests the identity of a node.
 async fn ask_self(credentials: &Credentials, at: &Endpoint) -> Result<SelfStatus, ClientError> {
-    ask((credentials, at), Method::GET, "/v1/self", None, CHECK_MAX).await
+    ask(AdminPort { at, credentials }, Method::GET, "/v1/self", None, CHECK_MAX).await
 }
 
 /// Sends one request to one node.
 async fn ask<T: Kind + DeserializeOwned>(
-    at: (&Credentials, &Endpoint),
+    port: AdminPort<'_>,
     method: Method,
     path: &str,
     body: Option<Bytes>,
     answer_max: Duration,
 ) -> Result<T, ClientError> {
-    let (status, bytes) = answer_of(at, method, path, body, answer_max).await?;
-    read(at.1, status, &bytes)
-}
-
-/// Status and body of the response.
-async fn answer_of(
-    (credentials, at): (&Credentials, &Endpoint),
-    method: Method,
-    path: &str,
-    body: Option<Bytes>,
-    answer_max: Duration,
-) -> Result<(u16, Bytes), ClientError> {
-    let stream = connect(credentials, at).await.map_err(|why| {
-        let (endpoint, why) = (at.clone(), why.to_string());
-        ClientError::Unreachable { endpoint, why }
-    })?;
-    let no_answer = |why: String| ClientError::NoAnswer { endpoint: at.clone(), why };
-    let answer = timeout(answer_max, exchange(stream, (credentials, at), method, path, body)).await;
-    match answer {
-        Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(why)) => Err(no_answer(why.to_string())),
-        Err(_elapsed) => Err(no_answer(format!("no response within {answer_max:?}"))),
-    }
-}
-
-pub(crate) async fn connect(credentials: &Credentials, at: &Endpoint) -> io::Result<Stream> {
-    let connecting = async {
-        let stream = TcpStream::connect((at.host(), at.port())).await?;
-        stream.set_nodelay(true)?;
-        credentials.begin(at.host(), stream).await
-    };
-    timeout(CONNECT_MAX, connecting).await.map_err(|_elapsed| {
-        io::Error::new(io::ErrorKind::TimedOut, format!("no connection within {CONNECT_MAX:?}"))
-    })?
-}
-
-/// Why a request on an open connection failed.
-#[derive(Debug, thiserror::Error)]
-enum ExchangeError {
-    #[error(transparent)]
-    Http(#[from] hyper::Error),
-    #[error(transparent)]
-    Request(#[from] hyper::http::Error),
-    #[error("the response is longer than {ANSWER_BYTES_MAX} bytes")]
-    TooLong,
-    #[error(transparent)]
-    Body(Box<dyn std::error::Error + Send + Sync>),
-}
-
-async fn exchange(
-    stream: Stream,
-    (credentials, at): (&Credentials, &Endpoint),
-    method: Method,
-    path: &str,
-    body: Option<Bytes>,
-) -> Result<(u16, Bytes), ExchangeError> {
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let mut request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header(header::HOST, at.to_string())
-        .header(header::ACCEPT, "application/json")
-        .header(header::CONNECTION, "close");
-    if let Some(authorization) = credentials.authorization() {
-        request = request.header(header::AUTHORIZATION, authorization.expose());
-    }
-    if body.is_some() {
-        request = request.header(header::CONTENT_TYPE, "application/json");
-    }
-    let request = request.body(Full::new(body.unwrap_or_default()))?;
-    let exchange = async {
-        let response = sender.send_request(request).await?;
-        let status = response.status().as_u16();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let body = body.map_err(|error| {
-            if error.is::<LengthLimitError>() {
-                ExchangeError::TooLong
-            } else {
-                ExchangeError::Body(error)
-            }
-        })?;
-        Ok((status, body.to_bytes()))
-    };
-    tokio::pin!(exchange);
-    // The connection task moves the bytes, so it is polled together with the exchange.
-    tokio::select! {
-        answer = &mut exchange => answer,
-        ended = connection => match ended {
-            Ok(()) => exchange.await,
-            Err(why) => Err(why.into()),
-        },
-    }
+    let (status, bytes) = port.exchange(method, path, body, answer_max).await?;
+    read(port.at, status, &bytes)
 }
 
 fn read<T: Kind + DeserializeOwned>(
@@ -424,18 +287,6 @@ fn read<T: Kind + DeserializeOwned>(
         return Err(other(format!("a {} of {}, not a {}", head.kind, head.api_version, T::KIND)));
     }
     serde_json::from_slice(bytes).map_err(|error| other(error.to_string()))
-}
-
-/// The error in the body of a response.
-pub(crate) fn refused(at: &Endpoint, status: u16, bytes: &[u8]) -> ClientError {
-    let endpoint = at.clone();
-    match serde_json::from_slice::<ErrorDocument>(bytes) {
-        Ok(refused) => ClientError::Refused { endpoint, error: refused.error },
-        Err(_of_something_else) => {
-            let why = format!("HTTP {status} without an error document of this API");
-            ClientError::NotUnderstood { endpoint, why }
-        }
-    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,11 @@
 mod client;
 pub mod context;
 mod credentials;
+mod error;
+mod http;
 pub mod stream;
 
-pub use client::{Client, ClientError, actor};
+pub use client::{Client, actor};
 pub use credentials::{Credentials, CredentialsError, LoginSettings};
+pub use error::ClientError;
+pub use http::{AdminPort, Method};

@@ -10,9 +10,9 @@
 
 use std::{fs, path::Path};
 
+use aws_lc_rs::{digest::SHA256_OUTPUT_LEN, hmac, rand::SystemRandom};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use rcgen::{KeyPair, SubjectPublicKeyInfo};
-use ring::{digest::SHA256_OUTPUT_LEN, hmac, rand::SystemRandom};
 use walrus_tls::folder::{self, CA, NODE_CA};
 
 use crate::{Authority, IssueError, Purpose, Wanted, new_key, text, write, write_pair};
@@ -45,7 +45,7 @@ impl Token {
     /// # Errors
     /// The system has no random numbers.
     pub fn new(address: String) -> Result<Self, IssueError> {
-        let secret = ring::rand::generate(&SystemRandom::new());
+        let secret = aws_lc_rs::rand::generate(&SystemRandom::new());
         let secret = secret.map_err(|_unspecified| rcgen::Error::RingUnspecified)?.expose();
         Ok(Self { address, secret })
     }

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use ring::{digest, hmac, pbkdf2};
+use aws_lc_rs::{digest, hmac, pbkdf2};
 use subtle::ConstantTimeEq as _;
 use walrus_security::{Credential, Mechanism};
 

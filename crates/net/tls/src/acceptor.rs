@@ -103,7 +103,7 @@ impl Current {
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain, files.key(&contents)?)
             .map_err(refused)?;
-        config.ticketer = rustls::crypto::ring::Ticketer::new().map_err(refused)?;
+        config.ticketer = rustls::crypto::aws_lc_rs::Ticketer::new().map_err(refused)?;
         Ok(Self { contents, config: Arc::new(config), certificate })
     }
 }

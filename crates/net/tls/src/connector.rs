@@ -63,6 +63,11 @@ impl Connector {
         Ok(true)
     }
 
+    /// For a library that makes its own connections.
+    pub fn config(&self) -> ClientConfig {
+        ClientConfig::clone(&self.current.read().1)
+    }
+
     /// Performs the handshake. The certificate of the server must be valid for `host`.
     ///
     /// # Errors

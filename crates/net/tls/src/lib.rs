@@ -29,7 +29,6 @@ use std::sync::Arc;
 /// The first byte of every TLS connection.
 pub const FIRST_BYTE: u8 = 0x16;
 
-#[expect(deprecated, reason = "aws-lc-rs takes minutes to build; see Cargo.toml")]
 fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }

@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, fmt, path::Path, sync::Arc, time::Duration};
 
 use object_store::{
-    ObjectStore, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
+    Certificate, ObjectStore, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder, local::LocalFileSystem, prefix::PrefixStore,
 };
 
 use crate::{
     BucketError,
-    http::Http,
+    http::{Connector, default_options},
     url::{Scheme, Url},
 };
 
@@ -90,8 +90,24 @@ impl Access {
             .collect())
     }
 
+    fn connector(&self) -> Result<Connector, BucketError> {
+        let read = |path: &String| {
+            let unusable = |why: &dyn fmt::Display| {
+                BucketError::Setup(format!("cannot use {path} as SSL_CERT_FILE: {why}"))
+            };
+            let pem = std::fs::read(path).map_err(|why| unusable(&why))?;
+            let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
+            let trusted = Certificate::from_pem_bundle(pem).map_err(|why| unusable(&why))?;
+            if trusted.is_empty() {
+                Err(unusable(&"it has no certificate in PEM format"))
+            } else {
+                Ok(trusted)
+            }
+        };
+        Ok(Connector { trusted: self.variables.get("SSL_CERT_FILE").map(read).transpose()? })
+    }
+
     pub(crate) fn open(&self, url: &Url) -> Result<Arc<dyn ObjectStore>, BucketError> {
-        let http = Http::new(self.variables.get("SSL_CERT_FILE").map(Path::new));
         // Retries repeat a signature, which expires. The caller tries again later.
         let retry_timeout = Duration::from_secs(120);
         let retry = RetryConfig { max_retries: 4, retry_timeout, ..RetryConfig::default() };
@@ -108,23 +124,26 @@ impl Access {
             }
             Scheme::S3 => {
                 let options = self.options("AWS_", S3_CREDENTIALS)?.into_iter();
-                let new = options.fold(AmazonS3Builder::new(), |it, (k, v)| it.with_config(k, v));
+                let new = options.fold(
+                    AmazonS3Builder::new().with_client_options(default_options()),
+                    |it, (k, v)| it.with_config(k, v),
+                );
                 let new = new.with_bucket_name(&url.bucket).with_retry(retry);
-                Arc::new(new.with_http_connector(http).build().map_err(invalid)?)
+                Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();
-                let new = GoogleCloudStorageBuilder::new();
+                let new = GoogleCloudStorageBuilder::new().with_client_options(default_options());
                 let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
                 let new = new.with_bucket_name(&url.bucket).with_retry(retry);
-                Arc::new(new.with_http_connector(http).build().map_err(invalid)?)
+                Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }
             Scheme::Azure => {
                 let options = self.options("AZURE_", AZURE_CREDENTIALS)?.into_iter();
-                let new = MicrosoftAzureBuilder::new();
+                let new = MicrosoftAzureBuilder::new().with_client_options(default_options());
                 let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
                 let new = new.with_container_name(&url.bucket).with_retry(retry);
-                Arc::new(new.with_http_connector(http).build().map_err(invalid)?)
+                Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }
         };
         Ok(Arc::new(PrefixStore::new(store, url.prefix.as_str())))
@@ -149,6 +168,7 @@ mod tests {
             ("s3://b", &[("AWS_WEB_IDENTITY_TOKEN_FILE", "/t")], Some("no credentials")),
             ("s3://b", &[("AWS_ACCESS_KEY_ID", "hunter2")], Some("SecretAccessKey")),
             ("s3://b", &[("S3_ACCESS_KEY", "a"), ("S3_SECRET_KEY", "hunter2")], None),
+            ("s3://b", &[("S3_ACCESS_KEY", "a"), ("SSL_CERT_FILE", "/dev/null")], Some("PEM")),
             ("gs://b", &[("AWS_ACCESS_KEY_ID", "a")], Some("GOOGLE_APPLICATION_CREDENTIALS")),
             ("az://b", &[("AZURE_CLIENT_SECRET", "hunter2")], Some("no credentials")),
         ] {

@@ -27,7 +27,6 @@ pub mod cluster;
 pub mod counts;
 pub mod course;
 pub mod error;
-pub mod http;
 pub mod judge;
 pub mod load;
 pub mod local;

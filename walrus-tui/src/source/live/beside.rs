@@ -44,9 +44,7 @@ pub(super) async fn begin(client: Client, at: Endpoint, wish: Detail, tells_list
     };
     let mut tells_lists = tells_lists;
     if let Some(kinds) = kinds.filter(|_| tells_lists) {
-        match Following::begin((client.credentials(), &at), kinds, None, (ANSWER_MAX, SILENT_MAX))
-            .await
-        {
+        match Following::begin(client.port(&at), kinds, None, (ANSWER_MAX, SILENT_MAX)).await {
             Ok(following) => return next(client, at, wish, following).await,
             // An older version, or the limit of streams is reached: polls instead.
             Err(_) => tells_lists = false,

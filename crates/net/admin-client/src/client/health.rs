@@ -84,7 +84,7 @@ async fn relay(credentials: &Credentials, status: &ClusterStatus, checks: &mut [
         let asking = there.iter().cloned().map(|at| {
             let (path, credentials) = (path.clone(), credentials.clone());
             async move {
-                let at = (&credentials, &at);
+                let at = crate::AdminPort { at: &at, credentials: &credentials };
                 ask::<Snapshot>(at, Method::GET, &path, None, CHECK_MAX).await.ok()
             }
         });

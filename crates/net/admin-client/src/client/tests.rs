@@ -2,9 +2,9 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
 };
+use walrus_admin_api::{ApiError, Code, Document, ErrorDocument, operation::CancelRequest};
 
 use super::*;
-use walrus_admin_api::{Document, operation::CancelRequest};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, serde::Deserialize)]
 struct Answered {

@@ -8,13 +8,9 @@ mod frames;
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::{Method, Request, body::Incoming, client::conn::http1, header};
-use hyper_util::rt::TokioIo;
+use http_body_util::BodyExt as _;
+use hyper::{Request, body::Incoming, header};
 use tokio::time::timeout;
-
-pub use self::frames::{Frame, Frames, MESSAGE_BYTES_MAX, TooLong};
 use walrus_admin_api::{
     Endpoint, Head, Kind,
     connection::ClientList,
@@ -23,10 +19,8 @@ use walrus_admin_api::{
     snapshot::{NodeStatsList, Snapshot},
 };
 
-use crate::{
-    client::{ANSWER_BYTES_MAX, ClientError, connect, refused},
-    credentials::Credentials,
-};
+pub use self::frames::{Frame, Frames, MESSAGE_BYTES_MAX, TooLong};
+use crate::{AdminPort, ClientError, error::refused};
 
 /// The connection is closed after this time without any data. Nodes send at least a comment every
 /// 10 s.
@@ -51,18 +45,10 @@ pub enum News {
 pub struct Following {
     endpoint: Endpoint,
     body: Incoming,
-    /// Reads from the connection; aborted on drop.
-    connection: tokio::task::JoinHandle<()>,
     silent_max: Duration,
     frames: Frames,
     waiting: std::collections::VecDeque<Frame>,
     after: Option<u64>,
-}
-
-impl Drop for Following {
-    fn drop(&mut self) {
-        self.connection.abort();
-    }
 }
 
 impl Following {
@@ -72,43 +58,20 @@ impl Following {
     /// # Errors
     /// [`ClientError`]. Nodes that are too old do not have this route.
     pub async fn begin(
-        (credentials, endpoint): (&Credentials, &Endpoint),
+        port: AdminPort<'_>,
         query: &str,
         after: Option<u64>,
         (patience, silent_max): (Duration, Duration),
     ) -> Result<Self, ClientError> {
-        let stream = connect(credentials, endpoint).await.map_err(|why| {
-            ClientError::Unreachable { endpoint: endpoint.clone(), why: why.to_string() }
-        })?;
-        let no_answer = |why: String| ClientError::NoAnswer { endpoint: endpoint.clone(), why };
-        let handshake = http1::handshake::<_, Empty<Bytes>>(TokioIo::new(stream)).await;
-        let (mut sender, connection) = handshake.map_err(|why| no_answer(why.to_string()))?;
-        let connection = tokio::spawn(async move { drop(connection.await) });
-        // Aborts the connection task if this function returns an error.
-        let connection = Abort(Some(connection));
-        let mut request = Request::builder()
-            .method(Method::GET)
-            .uri(format!("/v1/stream?{query}"))
-            .header(header::HOST, endpoint.to_string())
+        let (stream, endpoint) = (port.connect().await?, port.at);
+        let mut request = Request::get(format!("/v1/stream?{query}"))
             .header(header::ACCEPT, "text/event-stream, application/json");
-        if let Some(authorization) = credentials.authorization() {
-            request = request.header(header::AUTHORIZATION, authorization.expose());
-        }
         if let Some(after) = after {
             request = request.header("last-event-id", after.to_string());
         }
-        let request = request.body(Empty::new()).map_err(|why| no_answer(why.to_string()))?;
-        let asked = timeout(patience, sender.send_request(request)).await;
-        let response = asked
-            .map_err(|_elapsed| no_answer(format!("no response within {patience:?}")))?
-            .map_err(|why| no_answer(why.to_string()))?;
-        let status = response.status().as_u16();
+        let response = port.within(patience, port.send(stream, request, None)).await?;
         if !response.status().is_success() {
-            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
-            let body = timeout(patience, body).await;
-            let body =
-                body.map_err(|_elapsed| no_answer("the error response is incomplete".into()))?;
-            let body = body.map_err(|why| no_answer(why.to_string()))?.to_bytes();
+            let (status, body) = port.within(patience, port.whole(response)).await?;
             return Err(refused(endpoint, status, &body));
         }
         let kind = response.headers().get(header::CONTENT_TYPE);
@@ -119,7 +82,6 @@ impl Following {
         Ok(Self {
             endpoint: endpoint.clone(),
             body: response.into_body(),
-            connection: connection.keep(),
             silent_max,
             frames: Frames::default(),
             waiting: std::collections::VecDeque::new(),
@@ -194,23 +156,6 @@ impl Following {
 
     fn other(&self, why: &impl ToString) -> ClientError {
         ClientError::NotUnderstood { endpoint: self.endpoint.clone(), why: why.to_string() }
-    }
-}
-
-/// Aborts a task on drop, unless it is kept.
-struct Abort(Option<tokio::task::JoinHandle<()>>);
-
-impl Abort {
-    fn keep(mut self) -> tokio::task::JoinHandle<()> {
-        self.0.take().expect("keep() takes it only once")
-    }
-}
-
-impl Drop for Abort {
-    fn drop(&mut self) {
-        if let Some(task) = &self.0 {
-            task.abort();
-        }
     }
 }
 

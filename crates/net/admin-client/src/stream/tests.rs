@@ -2,10 +2,11 @@ use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
 };
+use walrus_admin_api::{ApiError, Code, Document, ErrorDocument};
 use walrus_types::{NodeId, TimestampMs};
 
 use super::*;
-use walrus_admin_api::{ApiError, Code, Document, ErrorDocument};
+use crate::Credentials;
 
 const PATIENCE: (Duration, Duration) = (Duration::from_secs(20), Duration::from_secs(20));
 
@@ -49,10 +50,14 @@ async fn news_are_read_and_the_last_id_is_where_to_go_on() {
         data(2)
     );
     let (at, asked) = node(stream(&body)).await;
-    let mut following =
-        Following::begin((&Credentials::default(), &at), "kinds=vitals", Some(3), PATIENCE)
-            .await
-            .unwrap();
+    let mut following = Following::begin(
+        AdminPort { at: &at, credentials: &Credentials::default() },
+        "kinds=vitals",
+        Some(3),
+        PATIENCE,
+    )
+    .await
+    .unwrap();
     assert_eq!(following.after(), Some(3));
     assert_eq!(following.next().await, Ok(News::NodeStats(vitals(1))));
     assert_eq!(following.after(), Some(5));
@@ -74,8 +79,14 @@ async fn a_node_that_refuses_says_why() {
     let body = body.unwrap();
     let (at, _asked) =
         node(format!("HTTP/1.1 404 x\r\ncontent-length: {}\r\n\r\n{body}", body.len())).await;
-    let refused =
-        Following::begin((&Credentials::default(), &at), "", None, PATIENCE).await.unwrap_err();
+    let refused = Following::begin(
+        AdminPort { at: &at, credentials: &Credentials::default() },
+        "",
+        None,
+        PATIENCE,
+    )
+    .await
+    .unwrap_err();
     assert_eq!(refused.refusal(), Some(&error));
 }
 
@@ -89,7 +100,13 @@ async fn what_is_no_stream_of_ours_is_not_read() {
         stream(":\nid: -1\n\n"),
     ] {
         let (at, _asked) = node(answer.clone()).await;
-        let error = match Following::begin((&Credentials::default(), &at), "", None, PATIENCE).await
+        let error = match Following::begin(
+            AdminPort { at: &at, credentials: &Credentials::default() },
+            "",
+            None,
+            PATIENCE,
+        )
+        .await
         {
             Ok(mut following) => following.next().await.unwrap_err(),
             Err(why) => why,
@@ -110,8 +127,14 @@ async fn a_node_that_is_silent_is_given_up() {
     });
     let silent_max = Duration::from_millis(50);
     let patience = (Duration::from_secs(20), silent_max);
-    let mut following =
-        Following::begin((&Credentials::default(), &at), "", None, patience).await.unwrap();
+    let mut following = Following::begin(
+        AdminPort { at: &at, credentials: &Credentials::default() },
+        "",
+        None,
+        patience,
+    )
+    .await
+    .unwrap();
     assert!(matches!(following.next().await, Err(ClientError::NoAnswer { .. })));
     drop(following);
     held.await.unwrap();

@@ -1,12 +1,7 @@
 //! The public keys of an identity provider: a JSON Web Key Set (RFC 7517).
-//!
-//! The libraries for tokens each bring another library of cryptography, which takes minutes to build.
-//! So this file hands the keys to ring, which TLS uses too.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use ring::signature::{
-    self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
-};
+use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header, crypto};
 use serde_json::Value;
 
 use super::error::TokenError;
@@ -15,7 +10,7 @@ use super::error::TokenError;
 const KEYS_MAX: usize = 100;
 
 /// Keys for signatures. The default has none and accepts no token.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct KeySet(Vec<Key>);
 
 /// Why a text is not a key set.
@@ -31,41 +26,16 @@ pub enum KeySetError {
     TooMany,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 struct Key {
-    id: Option<String>,
-    /// The only algorithm that the key is for, if the provider names one.
-    algorithm: Option<String>,
-    public: Public,
+    /// As the provider wrote it.
+    listed: Value,
+    public: DecodingKey,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Public {
-    Rsa { n: Vec<u8>, e: Vec<u8> },
-    Point { curve: String, bytes: Vec<u8> },
-}
-
-#[derive(Clone, Copy)]
-enum Algorithm {
-    Rsa(&'static RsaParameters),
-    Curve(&'static str, &'static dyn VerificationAlgorithm),
-}
-
-impl Algorithm {
-    /// Neither `none` nor HMAC: with those, whoever knows a public key could sign.
-    fn named(name: &str) -> Option<Self> {
-        Some(match name {
-            "RS256" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Self::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
-            "ES384" => Self::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
-            "EdDSA" => Self::Curve("Ed25519", &signature::ED25519),
-            _ => return None,
-        })
+impl PartialEq for Key {
+    fn eq(&self, other: &Self) -> bool {
+        self.listed == other.listed
     }
 }
 
@@ -87,24 +57,27 @@ impl KeySet {
 
     /// The ids of the keys that have one.
     pub fn ids(&self) -> Vec<&str> {
-        self.0.iter().filter_map(|key| key.id.as_deref()).collect()
+        self.0.iter().filter_map(Key::id).collect()
     }
 
-    /// Verifies a signature with the key of this id; without an id, with each key.
+    /// Verifies a signature with the key that the header names; without an id, with each key.
     pub(super) fn verify(
         &self,
-        name: &str,
-        id: Option<&str>,
-        signed: &[u8],
-        signature: &[u8],
+        header: &Header,
+        signed: &str,
+        signature: &str,
     ) -> Result<(), TokenError> {
-        let algorithm = Algorithm::named(name).ok_or(TokenError::Algorithm)?;
-        let mut keys =
-            self.0.iter().filter(|key| id.is_none() || key.id.as_deref() == id).peekable();
+        // With HMAC, whoever knows a public key could sign.
+        if AlgorithmFamily::Hmac.algorithms().contains(&header.alg) {
+            return Err(TokenError::Algorithm);
+        }
+        let id = header.kid.as_deref();
+        let mut keys = self.0.iter().filter(|key| id.is_none() || key.id() == id).peekable();
         let is_known = id.is_some() && keys.peek().is_some();
         let has_signed = |key: &Key| {
-            key.algorithm.as_ref().is_none_or(|only| only == name)
-                && key.public.has_signed(algorithm, signed, signature)
+            key.listed["alg"].as_str().is_none_or(|only| only.parse().ok() == Some(header.alg))
+                && crypto::verify(signature, signed.as_bytes(), &key.public, header.alg)
+                    .unwrap_or(false)
         };
         match keys.any(has_signed) {
             true => Ok(()),
@@ -115,43 +88,33 @@ impl KeySet {
 }
 
 impl Key {
+    /// Not `DecodingKey::from_jwk`, which refuses what some providers write: padding, and in Java a
+    /// zero before large numbers.
     fn read(key: &Value) -> Option<Self> {
-        let text = |name: &str| key[name].as_str().map(str::to_owned);
-        let bytes = |name: &str| decoded(key[name].as_str()?);
-        // Providers in Java write a zero before large numbers, which ring refuses.
-        let number = |name| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
-        let public = match (key["kty"].as_str()?, key["crv"].as_str()) {
-            ("RSA", _) => Public::Rsa { n: number("n")?, e: number("e")? },
-            ("EC", Some(curve @ ("P-256" | "P-384"))) => {
-                // 4: both coordinates follow.
-                let bytes = [vec![4], bytes("x")?, bytes("y")?].concat();
-                Public::Point { curve: curve.into(), bytes }
+        let text = |name: &str| Some(key[name].as_str()?.trim_end_matches('='));
+        let number = |name| -> Option<Vec<u8>> {
+            Some(
+                BASE64
+                    .decode(text(name)?)
+                    .ok()?
+                    .into_iter()
+                    .skip_while(|byte| *byte == 0)
+                    .collect(),
+            )
+        };
+        let public = match (text("kty")?, text("crv")) {
+            ("RSA", _) => DecodingKey::from_rsa_raw_components(&number("n")?, &number("e")?),
+            ("EC", Some("P-256" | "P-384")) => {
+                DecodingKey::from_ec_components(text("x")?, text("y")?).ok()?
             }
-            ("OKP", Some(curve @ "Ed25519")) => {
-                Public::Point { curve: curve.into(), bytes: bytes("x")? }
-            }
+            ("OKP", Some("Ed25519")) => DecodingKey::from_ed_components(text("x")?).ok()?,
             _ => return None,
         };
         let signs = text("use").is_none_or(|purpose| purpose == "sig");
-        signs.then(|| Self { id: text("kid"), algorithm: text("alg"), public })
+        signs.then(|| Self { listed: key.clone(), public })
     }
-}
 
-impl Public {
-    fn has_signed(&self, algorithm: Algorithm, signed: &[u8], signature: &[u8]) -> bool {
-        match (self, algorithm) {
-            (Self::Rsa { n, e }, Algorithm::Rsa(how)) => {
-                RsaPublicKeyComponents { n, e }.verify(how, signed, signature).is_ok()
-            }
-            (Self::Point { curve, bytes }, Algorithm::Curve(needed, how)) if curve == needed => {
-                UnparsedPublicKey::new(how, bytes).verify(signed, signature).is_ok()
-            }
-            _ => false,
-        }
+    fn id(&self) -> Option<&str> {
+        self.listed["kid"].as_str()
     }
-}
-
-/// Base64 for URLs. Some providers add padding, which the standard leaves out.
-pub(super) fn decoded(text: &str) -> Option<Vec<u8>> {
-    BASE64.decode(text.trim_end_matches('=')).ok()
 }

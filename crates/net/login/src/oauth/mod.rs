@@ -10,10 +10,10 @@ mod tests;
 
 use std::time::Duration;
 
+use jsonwebtoken::{dangerous::insecure_decode_claims, decode_header, errors::ErrorKind};
 use serde_json::Value;
 use walrus_security::limits::NAME_BYTES_MAX;
 
-use self::keys::decoded;
 pub use self::{
     error::TokenError,
     keys::{KeySet, KeySetError},
@@ -73,20 +73,23 @@ fn read(message: &[u8]) -> Option<(String, &str)> {
     scheme.eq_ignore_ascii_case("bearer").then(|| (acts_as, token.trim()))
 }
 
+/// The steps of `jsonwebtoken::decode`, which itself reads the clock and refuses the padding that some
+/// providers add and sign.
 fn verified_claims(token: &str, keys: &KeySet) -> Result<Value, TokenError> {
-    let json = |part: &str| serde_json::from_slice::<Value>(&decoded(part)?).ok();
-    let parts = || {
-        let (signed, signature) = token.rsplit_once('.')?;
-        let (header, claims) = signed.split_once('.')?;
-        let header =
-            Some(header).filter(|header| header.len() <= HEADER_BYTES_MAX).and_then(json)?;
-        // `crit` lists extensions that a reader must understand, and this one knows none.
-        header["crit"].is_null().then_some((header, claims, signed, decoded(signature)?))
-    };
-    let (header, claims, signed, signature) = parts().ok_or(TokenError::Malformed)?;
-    let algorithm = header["alg"].as_str().ok_or(TokenError::Algorithm)?;
-    keys.verify(algorithm, header["kid"].as_str(), signed.as_bytes(), &signature)?;
-    json(claims).ok_or(TokenError::Malformed)
+    let is_short = token.find('.').is_some_and(|header| header <= HEADER_BYTES_MAX);
+    let (signed, signature) =
+        token.rsplit_once('.').filter(|_| is_short).ok_or(TokenError::Malformed)?;
+    let unpadded = token.replace('=', "");
+    let header = decode_header(&unpadded).map_err(|why| match why.kind() {
+        ErrorKind::Json(why) if why.is_data() => TokenError::Algorithm,
+        _ => TokenError::Malformed,
+    })?;
+    // `crit` lists extensions that a reader must understand, and this one knows none.
+    if header.crit.is_some() {
+        return Err(TokenError::Malformed);
+    }
+    keys.verify(&header, signed, signature.trim_end_matches('='))?;
+    insecure_decode_claims(&unpadded).map_err(|_not_json| TokenError::Malformed)
 }
 
 fn judge(claims: &Value, expected: Expected<'_>, now: Duration) -> Result<Bearer, TokenError> {

@@ -1,5 +1,5 @@
+use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::json;
 
 use super::{TokenError::*, *};

@@ -1,20 +1,19 @@
 //! Disk and clock faults, which local nodes inject into themselves on request. They expire unless
 //! the runner renews them.
 
-use std::{sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 use walrus_admin_api::Endpoint;
-use walrus_admin_client::Credentials;
+use walrus_admin_client::{AdminPort, Credentials, Method};
 use walrus_playbook::spec::Fault;
 
 use super::Act;
 use crate::{
     cluster::Member,
     error::{Error, Kind},
-    http,
     local::how,
     node_process::NodeProcess,
 };
@@ -111,9 +110,23 @@ async fn failing(
     begun.and(served.into_iter().collect::<Result<Vec<()>, _>>().map(drop))
 }
 
+/// Sets the faults of a node, or only reads them.
+async fn ask(place: &Place, wanted: Option<&Value>) -> io::Result<String> {
+    const ANSWER_MAX: Duration = Duration::from_secs(10);
+    let (at, credentials) = place;
+    let method = if wanted.is_some() { Method::POST } else { Method::GET };
+    let body = wanted.map(|wanted| wanted.to_string().into());
+    let response = AdminPort { at, credentials }.exchange(method, "/test/fault", body, ANSWER_MAX);
+    let (status, body) = response.await.map_err(io::Error::other)?;
+    let body = String::from_utf8_lossy(&body);
+    match status {
+        200..300 => Ok(body.into_owned()),
+        _ => Err(io::Error::other(format!("status {status}: {}", body.trim()))),
+    }
+}
+
 async fn set(places: &[Place], wanted: &Value) -> Result<(), Error> {
-    let body = wanted.to_string();
-    let asked = join_all(places.iter().map(|at| http::ask(at, "POST", "/test/fault", &body))).await;
+    let asked = join_all(places.iter().map(|at| ask(at, Some(wanted)))).await;
     for answer in asked {
         answer.map_err(|why| Error::failed("cannot inject the fault into a node", why))?;
     }
@@ -126,7 +139,7 @@ async fn proof(fault: &Fault, places: &[Place], wanted: &Value) -> Result<String
     sleep(Duration::from_millis(200)).await;
     let failed = |why| Error::failed("cannot read the active faults of a node", why);
     for at in places {
-        let response = http::ask(at, "GET", "/test/fault", "").await.map_err(failed)?;
+        let response = ask(at, None).await.map_err(failed)?;
         let response: Value = serde_json::from_str(&response).unwrap_or_default();
         for section in ["disk", "clock"] {
             for (name, value) in wanted[section].as_object().into_iter().flatten() {

@@ -1,0 +1,62 @@
+//! Why a request to an admin port has no result.
+
+use walrus_admin_api::{ApiError, Code, Endpoint, ErrorDocument};
+
+/// Why a request has no result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ClientError {
+    /// The connection failed, so the node did not receive the request.
+    #[error("{endpoint}: {why}")]
+    Unreachable {
+        endpoint: Endpoint,
+        /// The error of the system.
+        why: String,
+    },
+    /// The request was sent, but no response came: its outcome is unknown.
+    #[error("{endpoint} did not respond: {why}")]
+    NoAnswer { endpoint: Endpoint, why: String },
+    /// The response is not from a node's admin port, or from an incompatible version.
+    #[error("{endpoint} sent an unexpected response: {why}")]
+    NotUnderstood { endpoint: Endpoint, why: String },
+    /// The node returned an error.
+    #[error("{error}")]
+    Refused { endpoint: Endpoint, error: ApiError },
+}
+
+impl ClientError {
+    /// The error that the node returned, if it returned one.
+    pub const fn refusal(&self) -> Option<&ApiError> {
+        match self {
+            Self::Refused { error, .. } => Some(error),
+            Self::Unreachable { .. } | Self::NoAnswer { .. } | Self::NotUnderstood { .. } => None,
+        }
+    }
+
+    /// Whether the request may succeed later or at another node.
+    pub fn is_passing(&self) -> bool {
+        match self {
+            Self::Unreachable { .. } | Self::NoAnswer { .. } => true,
+            Self::NotUnderstood { .. } => false,
+            Self::Refused { error, .. } => matches!(
+                error.code,
+                Code::Starting
+                    | Code::Stopping
+                    | Code::Unavailable
+                    | Code::Unknown
+                    | Code::NotLeader
+            ),
+        }
+    }
+}
+
+/// The error in the body of a response.
+pub(crate) fn refused(at: &Endpoint, status: u16, bytes: &[u8]) -> ClientError {
+    let endpoint = at.clone();
+    match serde_json::from_slice::<ErrorDocument>(bytes) {
+        Ok(refused) => ClientError::Refused { endpoint, error: refused.error },
+        Err(_of_something_else) => {
+            let why = format!("HTTP {status} without an error document of this API");
+            ClientError::NotUnderstood { endpoint, why }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! HTTP requests to one admin port, each on a connection of its own.
+//!
+//! This is hyper and not reqwest, whose URLs would take a group named `..` for a step in the path.
+
+use std::{error::Error, time::Duration};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, Limited};
+pub use hyper::Method;
+use hyper::{
+    Request, Response, body::Incoming, client::conn::http1, header, http::request::Builder,
+};
+use hyper_util::rt::TokioIo;
+use tokio::{net::TcpStream, time::timeout};
+use walrus_admin_api::Endpoint;
+use walrus_tls::Stream;
+
+use crate::{ClientError, Credentials};
+
+/// The time limit for a connection.
+const CONNECT_MAX: Duration = Duration::from_secs(2);
+/// The size limit of a response.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// The admin port of a node, and the login there.
+#[derive(Debug, Clone, Copy)]
+pub struct AdminPort<'a> {
+    pub at: &'a Endpoint,
+    pub credentials: &'a Credentials,
+}
+
+impl AdminPort<'_> {
+    /// Sends JSON or nothing, and returns status and body of the response.
+    ///
+    /// # Errors
+    /// [`ClientError::Unreachable`], [`ClientError::NoAnswer`].
+    pub async fn exchange(
+        self,
+        method: Method,
+        path: &str,
+        body: Option<Bytes>,
+        answer_max: Duration,
+    ) -> Result<(u16, Bytes), ClientError> {
+        let request =
+            Request::builder().method(method).uri(path).header(header::ACCEPT, "application/json");
+        let stream = self.connect().await?;
+        self.within(answer_max, async { self.whole(self.send(stream, request, body).await?).await })
+            .await
+    }
+
+    pub(crate) async fn connect(self) -> Result<Stream, ClientError> {
+        let connecting = async {
+            let stream = TcpStream::connect((self.at.host(), self.at.port())).await?;
+            stream.set_nodelay(true)?;
+            self.credentials.begin(self.at.host(), stream).await
+        };
+        let why = match timeout(CONNECT_MAX, connecting).await {
+            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Err(why)) => why.to_string(),
+            Err(_elapsed) => format!("no connection within {CONNECT_MAX:?}"),
+        };
+        Err(ClientError::Unreachable { endpoint: self.at.clone(), why })
+    }
+
+    /// Waits until the response begins.
+    pub(crate) async fn send(
+        self,
+        stream: Stream,
+        mut request: Builder,
+        body: Option<Bytes>,
+    ) -> Result<Response<Incoming>, ClientError> {
+        request =
+            request.header(header::HOST, self.at.to_string()).header(header::CONNECTION, "close");
+        if let Some(authorization) = self.credentials.authorization() {
+            request = request.header(header::AUTHORIZATION, authorization.expose());
+        }
+        if body.is_some() {
+            request = request.header(header::CONTENT_TYPE, "application/json");
+        }
+        let request =
+            request.body(Full::new(body.unwrap_or_default())).map_err(|why| self.no_answer(why))?;
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(|why| self.no_answer(why))?;
+        // It ends when request or response are dropped, and these get its errors.
+        tokio::spawn(connection);
+        sender.send_request(request).await.map_err(|why| self.no_answer(why))
+    }
+
+    pub(crate) async fn whole(
+        self,
+        response: Response<Incoming>,
+    ) -> Result<(u16, Bytes), ClientError> {
+        let status = response.status().as_u16();
+        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
+        Ok((status, body.map_err(|why| self.no_answer(why))?.to_bytes()))
+    }
+
+    pub(crate) async fn within<T>(
+        self,
+        limit: Duration,
+        step: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        timeout(limit, step)
+            .await
+            .map_err(|_elapsed| self.no_answer(format!("no response within {limit:?}")))?
+    }
+
+    /// With its cause, such as a TLS alert: hyper prints only "connection error".
+    fn no_answer(self, why: impl Into<Box<dyn Error + Send + Sync>>) -> ClientError {
+        let why: Box<dyn Error> = why.into();
+        let why = why.source().map_or_else(|| why.to_string(), |cause| format!("{why}: {cause}"));
+        ClientError::NoAnswer { endpoint: self.at.clone(), why }
+    }
+}
