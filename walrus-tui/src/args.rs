@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand, ValueEnum};
 use walrus_admin_api::Endpoint;
+use walrus_types::units;
 
 use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
 
@@ -178,13 +179,8 @@ fn size(given: &str) -> Result<(u16, u16), String> {
 
 /// Parses `20s`, `2m`, or a number of seconds.
 fn seconds(given: &str) -> Result<Duration, String> {
-    const MOST: u64 = 3_600;
-    let units = [("s", 1), ("m", 60)];
-    let unit = units.iter().find_map(|(unit, one)| Some((given.strip_suffix(unit)?, *one)));
-    let (number, one) = unit.unwrap_or((given, 1));
-    let seconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(one));
-    match seconds {
-        Some(seconds @ 1..=MOST) => Ok(Duration::from_secs(seconds)),
+    match units::millis_or_seconds(given) {
+        Some(ms @ 1_000..=3_600_000) => Ok(Duration::from_millis(ms)),
         _ => Err("use a duration from 1s to 60m".to_owned()),
     }
 }

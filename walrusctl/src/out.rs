@@ -164,19 +164,10 @@ pub fn bytes(number: u64) -> String {
     walrus_types::size::Size(number).to_string()
 }
 
-/// Formats a duration with its two largest units, like `3 h 12 m`.
+/// Formats a duration with its two largest units, like `3 h 12 min`.
 pub fn age(ms: u64) -> String {
-    const UNITS: [(&str, u64); 4] =
-        [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000)];
-    let Some(at) = UNITS.iter().position(|(_, unit)| ms >= *unit) else {
-        return format!("{ms} ms");
-    };
-    let (name, unit) = UNITS[at];
-    let whole = format!("{} {name}", ms / unit);
-    match UNITS.get(at + 1) {
-        Some((name, next)) => format!("{whole} {} {name}", ms % unit / next),
-        None => whole,
-    }
+    let ms = if ms < 1_000 { ms } else { ms - ms % 1_000 };
+    walrus_types::time::short_span(std::time::Duration::from_millis(ms))
 }
 
 /// Formats a time by RFC 3339, in UTC.
@@ -223,12 +214,12 @@ mod tests {
     #[test]
     fn a_time_has_its_two_greatest_units() {
         for (ms, expected) in [
-            (0, "0 ms"),
+            (0, "0 s"),
             (999, "999 ms"),
             (1_999, "1 s"),
-            (127_000, "2 m 7 s"),
-            (3_600_000, "1 h 0 m"),
-            (11_520_000, "3 h 12 m"),
+            (127_000, "2 min 7 s"),
+            (3_600_000, "1 h"),
+            (11_520_000, "3 h 12 min"),
             (7 * 86_400_000 - 1, "6 d 23 h"),
         ] {
             assert_eq!(age(ms), expected);

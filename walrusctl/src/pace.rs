@@ -2,6 +2,8 @@
 
 use std::{str::FromStr, time::Duration};
 
+use walrus_types::units;
+
 /// The longest duration: a year.
 const SECONDS_MAX: u64 = 366 * 24 * 3600;
 
@@ -10,18 +12,10 @@ const SECONDS_MAX: u64 = 366 * 24 * 3600;
 /// # Errors
 /// The text has another form, or is zero or longer than a year.
 pub fn duration(given: &str) -> Result<Duration, String> {
-    let refuse = || format!("{given:?} is not a duration: use a form like 500ms, 30s, 5m or 1h");
-    let digits = given.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = given.split_at(digits);
-    let number: u64 = number.parse().map_err(|_error| refuse())?;
-    let ms = match unit {
-        "ms" => Some(number),
-        "s" => number.checked_mul(1_000),
-        "m" => number.checked_mul(60_000),
-        "h" => number.checked_mul(3_600_000),
-        _ => None,
-    };
-    let ms = ms.filter(|ms| *ms > 0 && *ms <= SECONDS_MAX * 1000).ok_or_else(refuse)?;
+    let refuse = || format!("{given:?} is not a duration: use a form like 500ms, 30s, 1h30m or 7d");
+    let ms = units::millis(given)
+        .filter(|ms| *ms > 0 && *ms <= SECONDS_MAX * 1000)
+        .ok_or_else(refuse)?;
     Ok(Duration::from_millis(ms))
 }
 
@@ -63,11 +57,10 @@ mod tests {
 
     #[test]
     fn a_duration_has_a_unit() {
-        for (given, ms) in [("500ms", 500), ("30s", 30_000), ("5m", 300_000), ("1h", 3_600_000)] {
+        for (given, ms) in [("500ms", 500), ("30s", 30_000), ("5m", 300_000), ("7d", 604_800_000)] {
             assert_eq!(duration(given), Ok(Duration::from_millis(ms)));
         }
-        for given in ["", "5", "s", "0s", "-1s", "1d", "1.5s", "99999999999999999999s", "9999999h"]
-        {
+        for given in ["", "5", "s", "0s", "-1s", "99999999999999999999s", "9999999h"] {
             assert!(duration(given).is_err(), "{given:?}");
         }
     }

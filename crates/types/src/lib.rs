@@ -16,6 +16,7 @@ mod offset;
 pub mod planted;
 pub mod size;
 pub mod time;
+pub mod units;
 
 pub use ids::{
     BrokerEpoch, ClusterId, NodeId, OperationId, ParseIdError, PartitionIndex, PlanId, ReplicaId,

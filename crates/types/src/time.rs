@@ -2,7 +2,9 @@
 //!
 //! Reads no clock: callers pass the current time.
 
-use std::fmt;
+use std::{fmt, time::Duration};
+
+use chrono::{DateTime, Datelike as _, Timelike as _};
 
 use crate::TimestampMs;
 
@@ -54,25 +56,16 @@ pub struct Utc {
 
 impl From<TimestampMs> for Utc {
     fn from(at: TimestampMs) -> Self {
-        let seconds = at.0.div_euclid(1_000);
-        let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-        // With years that start in March, the leap day is the last day. An era is 400 years.
-        let days = days + 719_468;
-        let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-        let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - (365 * year + year / 4 - year / 100);
-        let month = (5 * day + 2) / 153;
-        let day = day - (153 * month + 2) / 5 + 1;
-        let (month, later) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-        let year = year + era * 400 + later;
-        Self {
-            year,
-            month,
-            day,
-            hour: second / 3_600,
-            minute: second / 60 % 60,
-            second: second % 60,
-        }
+        // Records may have any timestamp. The calendar ends after 262,000 years.
+        let last = if at.0 < 0 {
+            DateTime::<chrono::Utc>::MIN_UTC
+        } else {
+            DateTime::<chrono::Utc>::MAX_UTC
+        };
+        let at = DateTime::from_timestamp_millis(at.0).unwrap_or(last);
+        let [month, day, hour, minute, second] =
+            [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(i64::from);
+        Self { year: at.year().into(), month, day, hour, minute, second }
     }
 }
 
@@ -109,6 +102,22 @@ impl fmt::Display for Span {
             Some(rest @ Count(1.., _)) => write!(f, " {rest}"),
             _ => Ok(()),
         }
+    }
+}
+
+/// A duration for tables: `7 d`, `1 h 30 min`.
+pub fn short_span(span: Duration) -> String {
+    const UNITS: [(&str, u128); 5] =
+        [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
+    let ms = span.as_millis();
+    let Some(at) = UNITS.iter().position(|(_, unit)| ms >= *unit) else { return "0 s".into() };
+    let (name, unit) = UNITS[at];
+    let whole = format!("{} {name}", ms / unit);
+    match UNITS.get(at + 1) {
+        Some((name, next)) if ms % unit / next > 0 => {
+            format!("{whole} {} {name}", ms % unit / next)
+        }
+        _ => whole,
     }
 }
 

@@ -363,10 +363,10 @@ mod tests {
              12:00:00 UTC",
             "n1    orders/3 epoch 7  2.0 MiB  deleted, file still open for 5 s  read by client \
              \"c\" at 10.0.0.1:5 for 6 s, write, 2 unnamed",
-            "n1    topic old               -  removal failing for 1 m 0 s       read-only",
+            "n1    topic old               -  removal failing for 1 min         read-only",
             "n1    orders/4 epoch 1  1.0 MiB  waiting for its seal              its newest record \
              is old",
-            "n1    orders/5 epoch 2  1.0 KiB  1 m 0 s  1.0 MiB more",
+            "n1    orders/5 epoch 2  1.0 KiB   1 min  1.0 MiB more",
         ] {
             assert!(text.lines().any(|one| one == line), "{line}\n{text}");
         }

@@ -31,6 +31,7 @@ pub mod security;
 pub mod settings;
 pub mod snapshot;
 pub mod transaction;
+pub mod yaml;
 
 pub use document::{API_VERSION, Document, Head, Kind};
 pub use endpoint::{Endpoint, NotAnEndpoint};

@@ -354,8 +354,8 @@ impl Config {
     fn unknown(&mut self, source: Source, key: &str) -> Problem {
         let settings = self.settings();
         let as_kafka = settings.iter().find(|one| one.kafka.is_some_and(|(name, _)| name == key));
-        let nearest = settings.iter().min_by_key(|one| distance(one.key, key));
-        let nearest = nearest.filter(|one| distance(one.key, key) <= 1 + key.len() / 4);
+        let nearest = settings.iter().min_by_key(|one| strsim::levenshtein(one.key, key));
+        let nearest = nearest.filter(|one| strsim::levenshtein(one.key, key) <= 1 + key.len() / 4);
         let section = key.split('.').next().unwrap_or(key);
         let mut siblings =
             settings.iter().filter(|one| one.key.split('.').next() == Some(section)).peekable();
@@ -392,20 +392,4 @@ impl Config {
         };
         found.into_iter().map(place).collect()
     }
-}
-
-/// The edit distance of two texts.
-fn distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (above, letter) in one.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = above + 1;
-        for (at, &opposite) in other.iter().enumerate() {
-            let change = diagonal + usize::from(letter != opposite);
-            diagonal = row[at + 1];
-            row[at + 1] = change.min(row[at] + 1).min(diagonal + 1);
-        }
-    }
-    row[other.len()]
 }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use serde_json::Value;
+use walrus_types::units;
 
 use super::kafka_kind::KafkaKind;
 
@@ -152,16 +153,13 @@ impl<T> WholeNumber<'_, T> {
     }
 
     fn parse(&self, given: &str) -> Option<i128> {
-        let ending = self.unit.endings().iter().find_map(|&(ending, size)| {
-            let (digits, last) = given.split_at_checked(given.len().checked_sub(ending.len())?)?;
-            last.eq_ignore_ascii_case(ending).then(|| (digits.trim_end(), size))
+        let (sign, amount) = given.strip_prefix('-').map_or((1, given), |amount| (-1, amount));
+        let amount = units::whole(amount).or_else(|| match self.unit {
+            Unit::Plain => None,
+            Unit::Bytes => units::bytes(amount),
+            Unit::Millis => units::millis(amount),
         });
-        let (digits, size) = ending.unwrap_or((given, 1));
-        let plain = digits.strip_prefix('-').unwrap_or(digits);
-        if plain.is_empty() || !plain.bytes().all(|b| b.is_ascii_digit()) {
-            return None;
-        }
-        digits.parse::<i128>().ok()?.checked_mul(size)
+        Some(sign * i128::from(amount?))
     }
 }
 
@@ -359,7 +357,7 @@ mod tests {
             ("1 KiB", Some(1024)),
             ("2MiB", Some(2 << 20)),
             ("2 mib", Some(2 << 20)),
-            ("2MB", None),
+            ("2MB", Some(2_000_000)),
             ("1é", None),
             ("3MiB", None),
             ("9", None),
@@ -368,7 +366,7 @@ mod tests {
             ("+64", None),
             ("1e3", None),
             ("-1", None),
-            ("64 ", None),
+            ("64 ", Some(64)),
             ("99999999999999999999999999999999999999999", None),
             ("99999999999999999999999999999TiB", None),
         ] {

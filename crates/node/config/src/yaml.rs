@@ -1,14 +1,9 @@
 //! Flattens the YAML file: `section.key`, the value as text, and its line.
-//!
-//! The parser returns values without lines. To find a line, the document is parsed again by a
-//! deserializer that fails at the wanted key: the error has the position. This works for every YAML
-//! style, and is fast enough for a file of a few dozen keys.
 
-use std::{collections::BTreeSet, fmt, path::Path, sync::Arc};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
-use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, Visitor};
 use serde_yaml::Value;
-use walrus_admin_api::settings;
+use walrus_admin_api::{settings, yaml};
 
 use super::{ConfigError, Source, client_listeners::LISTENERS};
 
@@ -112,57 +107,10 @@ fn scalar(value: &Value) -> Result<String, String> {
 
 /// The line of the value at `place`, counted from 1; 0 if it is unknown.
 fn line_of(text: &str, place: &[String]) -> usize {
-    let stopped = Stop { place }.deserialize(serde_yaml::Deserializer::from_str(text)).err();
-    stopped.and_then(|error| error.location()).map_or(0, |at| at.line())
-}
-
-/// A deserializer that fails at the value at `place`.
-struct Stop<'p> {
-    place: &'p [String],
-}
-
-impl<'de> DeserializeSeed<'de> for Stop<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        match self.place {
-            [] => deserializer.deserialize_any(RejectValue),
-            _ => deserializer.deserialize_map(self),
-        }
-    }
-}
-
-impl<'de> Visitor<'de> for Stop<'_> {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a mapping")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while let Some(key) = map.next_key::<Value>()? {
-            match self.place.split_first() {
-                Some((first, rest)) if *first == name(&key) => {
-                    map.next_value_seed(Stop { place: rest })?;
-                }
-                _ => {
-                    map.next_value::<IgnoredAny>()?;
-                }
-            }
-        }
-        Err(A::Error::custom("not there"))
-    }
-}
-
-/// Rejects every value, so that the parser returns an error with the position.
-struct RejectValue;
-
-impl Visitor<'_> for RejectValue {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("nothing")
-    }
+    let root = yaml::read(0, text).ok();
+    let node =
+        root.as_ref().and_then(|root| place.iter().try_fold(root, |node, key| node.get(key)));
+    node.map_or(0, |node| yaml::position(text, node.place.node).0)
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use walrus_types::time::short_span as span;
+
 use crate::spec::{Direction, Fault, RestoreCase};
 
 impl Fault {
@@ -99,23 +101,6 @@ const fn restored(case: RestoreCase) -> &'static str {
         RestoreCase::EarlierTime => "what the bucket had at an earlier time",
         RestoreCase::DamagedSegment => "from a bucket with a damaged segment",
         RestoreCase::OldCluster => "all that the bucket has; then start the old nodes again",
-    }
-}
-
-/// A duration in its two largest units: `1 min 30 s`.
-#[must_use]
-pub fn span(span: Duration) -> String {
-    const UNITS: [(&str, u128); 5] =
-        [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
-    let ms = span.as_millis();
-    let Some(at) = UNITS.iter().position(|(_, unit)| ms >= *unit) else { return "0 s".into() };
-    let (name, unit) = UNITS[at];
-    let whole = format!("{} {name}", ms / unit);
-    match UNITS.get(at + 1) {
-        Some((name, next)) if ms % unit / next > 0 => {
-            format!("{whole} {} {name}", ms % unit / next)
-        }
-        _ => whole,
     }
 }
 

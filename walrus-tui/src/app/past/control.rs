@@ -1,6 +1,6 @@
 //! Looks at the past: pause, step, play, go to a time, return to the present.
 
-use walrus_types::{TimestampMs, UptimeMs};
+use walrus_types::{TimestampMs, UptimeMs, units};
 
 use super::{Pace, Past, Speed, TimeError};
 use crate::{
@@ -275,10 +275,10 @@ impl Time {
     fn of(typed: &str) -> Option<Self> {
         let typed = typed.trim();
         if let Some(ago) = typed.strip_prefix('-') {
-            return span(ago).map(Self::Before);
+            return units::millis_or_seconds(ago).map(Self::Before);
         }
         if let Some(on) = typed.strip_prefix('+') {
-            return span(on).map(Self::After);
+            return units::millis_or_seconds(on).map(Self::After);
         }
         let mut parts = typed.split(':').map(|part| part.parse::<u32>().ok());
         let hours = parts.next()??;
@@ -288,14 +288,6 @@ impl Time {
         let seconds = i64::from(hours) * 3_600 + i64::from(minutes) * 60 + i64::from(seconds);
         is_time.then_some(Self::OfDay(seconds * 1_000))
     }
-}
-
-/// Parses `90s`, `5m`, `2h`, or a number of seconds.
-fn span(given: &str) -> Option<u64> {
-    let units = [("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let unit = units.iter().find_map(|(unit, ms)| Some((given.strip_suffix(unit)?, *ms)));
-    let (number, ms) = unit.unwrap_or((given, 1_000));
-    number.parse::<u64>().ok()?.checked_mul(ms)
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use std::{str::FromStr, time::Duration};
 
-use walrus_types::{TimestampMs, time::Utc};
+use chrono::DateTime;
+use walrus_types::TimestampMs;
 
 use crate::pace::duration;
 
@@ -54,58 +55,12 @@ impl FromStr for Start {
 
 /// Parses a date, or a date and a time of RFC 3339; UTC unless the time has an offset.
 fn moment(given: &str) -> Option<TimestampMs> {
-    let (date, time) = match given.split_once(['T', 't', ' ']) {
-        Some((date, time)) => (date, time),
-        None => (given, "00:00:00"),
-    };
-    let (time, ahead) = offset(time)?;
-    let (time, ms) = match time.split_once('.') {
-        Some((time, fraction)) => (time, milliseconds(fraction)?),
-        None => (time, 0),
-    };
-    let [year, month, day] = numbers(date, '-', &[4, 2, 2])?;
-    let time = if time.len() == 5 { format!("{time}:00") } else { time.to_owned() };
-    let [hour, minute, second] = numbers(&time, ':', &[2, 2, 2])?;
-    let utc = Utc { year, month, day, hour, minute, second };
-    // Years that begin with March end with the leap day.
-    let (from_march, year_from_march) =
-        if month > 2 { (month - 3, year) } else { (month + 9, year - 1) };
-    let leap_days = year_from_march / 4 - year_from_march / 100 + year_from_march / 400;
-    let days = 365 * year_from_march + leap_days + (153 * from_march + 2) / 5 + day - 1 - 719_468;
-    let at = TimestampMs((days * 86_400 + hour * 3_600 + minute * 60 + second) * 1_000);
-    // There is no 30 February and no 25 o'clock.
-    (Utc::from(at) == utc).then_some(TimestampMs(at.0 + ms - ahead * 60_000))
-}
-
-/// Splits a time into the time itself and its offset from UTC in minutes.
-fn offset(time: &str) -> Option<(&str, i64)> {
-    if let Some(time) = time.strip_suffix(['Z', 'z']) {
-        return Some((time, 0));
-    }
-    let Some(at) = time.rfind(['+', '-']) else { return Some((time, 0)) };
-    let (time, offset) = time.split_at(at);
-    let (sign, offset) = offset.split_at(1);
-    let [hours, minutes] = numbers(offset, ':', &[2, 2])?;
-    let ahead = hours * 60 + minutes;
-    (hours < 24 && minutes < 60).then_some((time, if sign == "-" { -ahead } else { ahead }))
-}
-
-fn milliseconds(fraction: &str) -> Option<i64> {
-    let is_number = !fraction.is_empty() && fraction.bytes().all(|byte| byte.is_ascii_digit());
-    let three: String = fraction.chars().chain("000".chars()).take(3).collect();
-    three.parse().ok().filter(|_| is_number)
-}
-
-/// Parses numbers, each with its exact count of digits.
-fn numbers<const N: usize>(text: &str, between: char, digits: &[usize; N]) -> Option<[i64; N]> {
-    let mut parts = text.split(between);
-    let mut found = [0; N];
-    for (number, digits) in found.iter_mut().zip(digits) {
-        let part = parts.next()?;
-        let fits = part.len() == *digits && part.bytes().all(|byte| byte.is_ascii_digit());
-        *number = part.parse().ok().filter(|_| fits)?;
-    }
-    parts.next().is_none().then_some(found)
+    let (date, time) = given.split_once(['T', 't', ' ']).unwrap_or((given, "00:00"));
+    let (time, offset) =
+        time.find(['Z', 'z', '+', '-']).map_or((time, "Z"), |at| time.split_at(at));
+    let seconds = if time.len() == 5 { ":00" } else { "" };
+    let at = DateTime::parse_from_rfc3339(&format!("{date}T{time}{seconds}{offset}")).ok()?;
+    Some(TimestampMs(at.timestamp_millis()))
 }
 
 #[cfg(test)]

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use walrus_admin_api::yaml::Node;
 use walrus_types::NodeId;
 
 use super::{
     include::NODE,
     reading::{Fields, Reading, shown},
-    tree::Node,
     values,
 };
 use crate::{
@@ -23,7 +23,10 @@ pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Targ
     let node = if let Some(node) = node {
         node
     } else {
-        nothing = Node { place: super::reading::COMMAND_LINE, value: super::tree::Value::Nothing };
+        nothing = Node {
+            place: super::reading::COMMAND_LINE,
+            value: walrus_admin_api::yaml::Value::Nothing,
+        };
         &nothing
     };
     let fields = reading.fields(node, CLUSTER, "`cluster`");

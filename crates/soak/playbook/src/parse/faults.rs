@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use walrus_admin_api::yaml::{Node, Place, Value};
+
 use super::{
     load,
     mistake::nearest,
     reading::{Fields, Reading, shown},
-    tree::{Node, Place, Value},
     values, verbs,
 };
 use crate::{

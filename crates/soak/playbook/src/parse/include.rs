@@ -6,12 +6,16 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
+use walrus_admin_api::{
+    yaml,
+    yaml::{Node, Place, Value},
+};
+
 use super::{
     Variables,
     mistake::{Mistake, nearest},
     reading::{COMMAND_LINE, Reading},
     syntax,
-    tree::{self, Node, Place, Value},
 };
 use crate::language::Kind;
 
@@ -49,7 +53,7 @@ fn file(
     files: &dyn Fn(&Path) -> io::Result<String>,
 ) -> Option<Node> {
     let number = reading.files.len();
-    let mut root = match tree::read(number, &text) {
+    let mut root = match yaml::read(number, &text) {
         Ok(root) => root,
         Err(error) => {
             reading.add(syntax::mistake(path, &text, &error));

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use walrus_admin_api::yaml::Node;
+
 use super::{
     mistake::nearest,
     reading::{Fields, Reading, shown},
-    tree::Node,
     values, verbs,
 };
 use crate::{

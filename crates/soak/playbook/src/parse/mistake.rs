@@ -59,24 +59,9 @@ impl fmt::Display for Mistakes {
 /// The most similar word, if one is similar enough. Case and separators are ignored.
 pub(super) fn nearest<'w>(given: &str, words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let given = plain(given);
-    let near = words.into_iter().map(|word| (distance(&plain(word), &given), word)).min()?;
+    let near =
+        words.into_iter().map(|word| (strsim::levenshtein(&plain(word), &given), word)).min()?;
     (near.0 <= 1 + given.len() / 4 && near.0 < given.len()).then(|| near.1.to_owned())
-}
-
-/// Levenshtein distance.
-fn distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (above, letter) in one.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = above + 1;
-        for (at, &opposite) in other.iter().enumerate() {
-            let change = diagonal + usize::from(letter != opposite);
-            diagonal = row[at + 1];
-            row[at + 1] = change.min(row[at] + 1).min(diagonal + 1);
-        }
-    }
-    row[other.len()]
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ mod mistake;
 mod reading;
 mod rounds;
 mod syntax;
-mod tree;
 mod values;
 mod verbs;
 
@@ -19,16 +18,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use self::{
-    reading::Reading,
-    tree::{Node, Value},
-};
+use walrus_admin_api::yaml::{Node, Value};
+
+pub use self::mistake::{Mistake, Mistakes};
+use self::reading::Reading;
 use crate::{
     language::{EXPECT, Key, PLAYBOOK, VERSION, Without, plain},
     spec::{Expect, Playbook},
 };
-
-pub use self::mistake::{Mistake, Mistakes};
 
 /// Variables from the command line, by name.
 pub type Variables = BTreeMap<String, String>;

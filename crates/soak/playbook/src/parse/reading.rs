@@ -5,10 +5,9 @@ use std::{
     path::PathBuf,
 };
 
-use super::{
-    mistake::{Mistake, Mistakes, nearest, plain},
-    tree::{Node, Place, Value, position},
-};
+use walrus_admin_api::yaml::{Node, Place, Value, position};
+
+use super::mistake::{Mistake, Mistakes, nearest, plain};
 use crate::language::{Key, Kind, Without};
 
 /// Longest text that a message quotes.

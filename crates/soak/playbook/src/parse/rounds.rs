@@ -1,6 +1,7 @@
 //! `rounds` with its features, settings and events.
 
 use serde_yaml::{Mapping, Value as Yaml};
+use walrus_admin_api::yaml::{Node, Value};
 
 use super::{
     cluster, faults,
@@ -8,7 +9,6 @@ use super::{
     load,
     mistake::{nearest, plain},
     reading::{Fields, Known, Reading, shown},
-    tree::{Node, Value},
     values,
 };
 use crate::{

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use walrus_types::NodeId;
+pub(super) use walrus_types::units::{bytes, whole};
+use walrus_types::{NodeId, units};
 
 use crate::spec::{Acks, Codec, Direction, Library, RestoreCase, Sizes, Until, Who};
 
@@ -12,12 +13,6 @@ const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
 
 pub(super) fn text(given: &str) -> Option<String> {
     (!given.trim().is_empty()).then(|| given.trim().to_owned())
-}
-
-pub(super) fn whole(given: &str) -> Option<u64> {
-    let digits: String = given.trim().chars().filter(|one| *one != '_').collect();
-    let is_whole = digits.bytes().all(|byte| byte.is_ascii_digit());
-    if is_whole { digits.parse().ok() } else { None }
 }
 
 pub(super) fn count<T: TryFrom<u64>>(given: &str) -> Option<T> {
@@ -35,29 +30,7 @@ pub(super) fn duration(given: &str) -> Option<Duration> {
 
 /// Like [`duration`], but also `0s` or `0`.
 pub(super) fn since(given: &str) -> Option<Duration> {
-    let mut rest = given.trim();
-    if rest == "0" {
-        return Some(Duration::ZERO);
-    }
-    let mut sum = Duration::ZERO;
-    while !rest.is_empty() {
-        let (number, after) = split(rest, |one| one.is_ascii_digit() || one == '.');
-        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
-        let seconds = match unit.to_ascii_lowercase().as_str() {
-            "ms" | "millisecond" | "milliseconds" => 0.001,
-            "s" | "sec" | "second" | "seconds" => 1.0,
-            "m" | "min" | "minute" | "minutes" => 60.0,
-            "h" | "hour" | "hours" => 3600.0,
-            "d" | "day" | "days" => 86_400.0,
-            _ => return None,
-        };
-        let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * seconds).ok()?;
-        sum = sum.checked_add(part)?;
-        rest = after.trim_start();
-    }
-    // The run log has whole milliseconds.
-    let ms = u64::try_from((sum + Duration::from_micros(500)).as_millis()).ok()?;
-    Some(Duration::from_millis(ms)).filter(|_| !given.trim().is_empty() && sum <= DURATION_MAX)
+    units::duration(given).filter(|duration| *duration <= DURATION_MAX)
 }
 
 /// `10s`, or `10s to 30s`.
@@ -76,24 +49,6 @@ pub(super) fn shift(given: &str) -> Option<i64> {
     };
     let shift = duration(amount).filter(|shift| shift.subsec_nanos() == 0)?;
     i64::try_from(shift.as_secs()).ok().map(|seconds| sign * seconds)
-}
-
-/// `500`, `10KiB`, `1 MB`.
-pub(super) fn bytes(given: &str) -> Option<u64> {
-    let (number, unit) = split(given.trim(), |one| one.is_ascii_digit() || one == '_');
-    let factor = match unit.trim().to_ascii_lowercase().as_str() {
-        "" | "b" | "byte" | "bytes" => 1,
-        "kib" => 1 << 10,
-        "mib" => 1 << 20,
-        "gib" => 1 << 30,
-        "tib" => 1 << 40,
-        "kb" => 1_000,
-        "mb" => 1_000_000,
-        "gb" => 1_000_000_000,
-        "tb" => 1_000_000_000_000,
-        _ => return None,
-    };
-    whole(number)?.checked_mul(factor)
 }
 
 /// Shortest value that has room for the number of its record.
@@ -250,10 +205,6 @@ fn partition(given: &str) -> Option<(String, i32)> {
 /// Both ends of `A to B`. For a single value both are the same.
 fn range(given: &str) -> (&str, &str) {
     given.split_once(" to ").or_else(|| given.split_once("..")).unwrap_or((given, given))
-}
-
-fn split(text: &str, is_first: impl Fn(char) -> bool) -> (&str, &str) {
-    text.split_at(text.find(|one: char| !is_first(one)).unwrap_or(text.len()))
 }
 
 #[cfg(test)]

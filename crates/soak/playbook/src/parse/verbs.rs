@@ -1,9 +1,10 @@
 //! Parses mappings in which one key is the verb: workloads and faults.
 
+use walrus_admin_api::yaml::{Node, Value};
+
 use super::{
     mistake::{nearest, plain},
     reading::{Fields, Reading, shown},
-    tree::{Node, Value},
 };
 use crate::language::{Key, Kind, Verb, Without};
 

@@ -79,11 +79,7 @@ fn numbers(given: &str) -> Result<Numbers, String> {
 }
 
 fn time(given: &str) -> Result<Duration, String> {
-    let units = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
-    let number = given.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
-    let unit = units.iter().find(|(unit, _)| *unit == &given[number.len()..]);
-    let ms = unit.and_then(|(_, ms)| number.parse::<u64>().ok()?.checked_mul(*ms));
-    ms.map(Duration::from_millis)
+    walrus_types::units::duration(given)
         .ok_or_else(|| format!("{given:?} is not a time such as 90s, 5m or 1h"))
 }
 

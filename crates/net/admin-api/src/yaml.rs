@@ -9,24 +9,24 @@ use std::{cell::Cell, fmt};
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 
 /// Values in a file, including those that aliases repeat. A playbook has a few hundred.
-pub(super) const NODES_MAX: u32 = 100_000;
+pub const NODES_MAX: u32 = 100_000;
 
 /// The position of a node: the number of its file, and of its visit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
-    pub(super) file: usize,
-    pub(super) node: u32,
+pub struct Place {
+    pub file: usize,
+    pub node: u32,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Node {
-    pub(super) place: Place,
-    pub(super) value: Value,
+pub struct Node {
+    pub place: Place,
+    pub value: Value,
 }
 
 /// Scalars are text, because their type depends on the key.
 #[derive(Debug, Clone)]
-pub(super) enum Value {
+pub enum Value {
     Nothing,
     Text(String),
     List(Vec<Node>),
@@ -34,18 +34,24 @@ pub(super) enum Value {
 }
 
 impl Node {
-    pub(super) fn text(&self) -> Option<&str> {
+    /// The value of a key of this mapping.
+    pub fn get(&self, key: &str) -> Option<&Self> {
+        let Value::Map(entries) = &self.value else { return None };
+        entries.iter().find(|(given, _)| given.text() == Some(key)).map(|(_, value)| value)
+    }
+
+    pub fn text(&self) -> Option<&str> {
         if let Value::Text(text) = &self.value { Some(text) } else { None }
     }
 }
 
-pub(super) fn read(file: usize, text: &str) -> Result<Node, serde_yaml::Error> {
+pub fn read(file: usize, text: &str) -> Result<Node, serde_yaml::Error> {
     let reader = Reader { file, visited: &Cell::new(0), stop_at: None };
     reader.deserialize(serde_yaml::Deserializer::from_str(text))
 }
 
 /// Line and column of a node, counted from 1.
-pub(super) fn position(text: &str, node: u32) -> (usize, usize) {
+pub fn position(text: &str, node: u32) -> (usize, usize) {
     let reader = Reader { file: 0, visited: &Cell::new(0), stop_at: Some(node) };
     let stopped = reader.deserialize(serde_yaml::Deserializer::from_str(text)).err();
     let location = stopped.and_then(|error| error.location());

@@ -1,0 +1,96 @@
+//! Reads numbers, durations and sizes as people write them, for every flag and file. Each function
+//! returns `None` for an invalid text: the caller knows the bounds, and what to say.
+
+use std::time::Duration;
+
+/// `1000`, `1_000`.
+pub fn whole(given: &str) -> Option<u64> {
+    let digits: String = given.trim().chars().filter(|one| *one != '_').collect();
+    let is_whole = digits.bytes().all(|byte| byte.is_ascii_digit());
+    if is_whole { digits.parse().ok() } else { None }
+}
+
+/// `90s`, `7d`, `1m 30s`, `1.5 minutes`, in milliseconds. Only `0` needs no unit.
+pub fn millis(given: &str) -> Option<u64> {
+    let mut rest = given.trim();
+    if rest == "0" {
+        return Some(0);
+    }
+    let mut sum = 0_u64;
+    loop {
+        let (number, after) = split(rest, |one| one.is_ascii_digit() || one == '.');
+        let (unit, after) = split(after.trim_start(), char::is_alphabetic);
+        let unit_ms: u32 = match unit.to_ascii_lowercase().as_str() {
+            "ms" | "millisecond" | "milliseconds" => 1,
+            "s" | "sec" | "second" | "seconds" => 1_000,
+            "m" | "min" | "minute" | "minutes" => 60_000,
+            "h" | "hour" | "hours" => 3_600_000,
+            "d" | "day" | "days" => 86_400_000,
+            _ => return None,
+        };
+        // Whole numbers stay exact, however large.
+        let ms = match whole(number) {
+            Some(number) => number.checked_mul(unit_ms.into())?,
+            None => {
+                let rounded_ms = number.parse::<f64>().ok()? * f64::from(unit_ms) + 0.5;
+                Duration::try_from_secs_f64(rounded_ms / 1e3).ok()?.as_millis().try_into().ok()?
+            }
+        };
+        (sum, rest) = (sum.checked_add(ms)?, after.trim_start());
+        if rest.is_empty() {
+            return Some(sum);
+        }
+    }
+}
+
+/// As [`millis`].
+pub fn duration(given: &str) -> Option<Duration> {
+    millis(given).map(Duration::from_millis)
+}
+
+/// As [`millis`], and a number without a unit is seconds.
+pub fn millis_or_seconds(given: &str) -> Option<u64> {
+    millis(given).or_else(|| whole(given)?.checked_mul(1_000))
+}
+
+/// `500`, `10KiB`, `1 MB`.
+pub fn bytes(given: &str) -> Option<u64> {
+    let (number, unit) = split(given.trim(), |one| one.is_ascii_digit() || one == '_');
+    let factor = match unit.trim().to_ascii_lowercase().as_str() {
+        "" | "b" | "byte" | "bytes" => 1,
+        "kib" => 1 << 10,
+        "mib" => 1 << 20,
+        "gib" => 1 << 30,
+        "tib" => 1 << 40,
+        "kb" => 1_000,
+        "mb" => 1_000_000,
+        "gb" => 1_000_000_000,
+        "tb" => 1_000_000_000_000,
+        _ => return None,
+    };
+    whole(number)?.checked_mul(factor)
+}
+
+fn split(text: &str, is_first: impl Fn(char) -> bool) -> (&str, &str) {
+    text.split_at(text.find(|one: char| !is_first(one)).unwrap_or(text.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_is_exact_or_refused() {
+        for (given, expected) in [
+            ("7d", Some(604_800_000)),
+            ("1.1 H", Some(3_960_000)),
+            ("9223372036854775807ms", Some(i64::MAX.unsigned_abs())),
+            ("9223372036854775807s", None),
+            ("99999999999999999999ms", None),
+            ("7", None),
+            ("", None),
+        ] {
+            assert_eq!(millis(given), expected, "{given:?}");
+        }
+    }
+}
