@@ -8,8 +8,8 @@ use std::{
 
 use axum::{
     body::Body,
-    extract::{ConnectInfo, Request, State as Extract},
-    http::{HeaderMap, Method, Uri, header},
+    extract::{ConnectInfo, MatchedPath, Request, State as Extract},
+    http::{HeaderMap, Method, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
@@ -22,7 +22,7 @@ use walrus_metadata::security::{PrincipalRules, Role};
 use super::{
     caller::{Caller, Remembered, Who, identify},
     sources::Sources,
-    v1::Refused,
+    v1::{ROUTES, Refused},
 };
 
 /// The route whose response has no end.
@@ -106,33 +106,20 @@ fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
 
 /// Whether a request only asks for the state of the node, which everybody may know. Probes need no
 /// TLS either, because they do not know the names in the certificate.
-fn is_probe(uri: &Uri) -> bool {
-    matches!(uri.path(), "/healthz" | "/readyz")
+fn is_probe(route: &str) -> bool {
+    matches!(route, "/healthz" | "/readyz")
 }
 
-/// The smallest role that may send the request. `None`: everybody may.
-fn needed(method: &Method, uri: &Uri, open_metrics: bool) -> Option<Role> {
-    let path = uri.path();
-    match (method.as_str(), path) {
-        ("GET" | "HEAD", _) if is_probe(uri) => None,
-        ("GET" | "HEAD", "/metrics") if open_metrics => None,
-        ("GET" | "HEAD", _) => Some(Role::Viewer),
-        // What such a request may do depends on its plan: see `v1/operations.rs`.
-        ("POST", "/v1/plans" | "/v1/rules/test") => Some(Role::Viewer),
-        ("POST" | "PUT", path)
-            if [
-                "/v1/plans/",
-                "/v1/operations/",
-                "/v1/playbooks/",
-                "/v1/gc/",
-                "/v1/transactions/",
-            ]
-            .iter()
-            .any(|start| path.starts_with(start)) =>
-        {
-            Some(Role::Operator)
-        }
-        _ => Some(Role::Admin),
+/// The smallest role that may use a route, such as `/v1/users/{user}`. `None`: everybody may.
+fn needed(method: &Method, route: &str, open_metrics: bool) -> Option<Role> {
+    let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+    let listed = ROUTES.iter().find(|(listed, _)| listed.split_once(' ') == Some((method, route)));
+    match (listed, method) {
+        (Some((_, role)), _) => Some(*role),
+        (None, "GET") if is_probe(route) || (route == "/metrics" && open_metrics) => None,
+        // The metrics, the hooks of tests, and unknown paths.
+        (None, "GET") => Some(Role::Viewer),
+        (None, _) => Some(Role::Admin),
     }
 }
 
@@ -143,8 +130,9 @@ impl Guard {
 
     async fn check(&self, caller: &Caller, request: &mut Request) -> Result<(), ApiError> {
         let Policy { tls, open_metrics, .. } = &*self.policy;
-        let needed = needed(request.method(), request.uri(), *open_metrics);
-        if *tls == Some(Tls::Required) && !caller.is_encrypted && !is_probe(request.uri()) {
+        let route = request.extensions().get().map_or("", MatchedPath::as_str);
+        let needed = needed(request.method(), route, *open_metrics);
+        if *tls == Some(Tls::Required) && !caller.is_encrypted && !is_probe(route) {
             return Err(ApiError::new(Code::NotLoggedIn, "this port uses TLS")
                 .hint("walrusctl --tls-dir DIR, or https:// with the ca.pem of that folder"));
         }
@@ -282,18 +270,19 @@ mod tests {
             ("GET", "/metrics", Some(Role::Viewer)),
             ("GET", "/v1/users", Some(Role::Viewer)),
             ("POST", "/v1/plans", Some(Role::Viewer)),
-            ("POST", "/v1/plans/7/run", Some(Role::Operator)),
-            ("POST", "/v1/operations/7/cancel", Some(Role::Operator)),
-            ("POST", "/v1/transactions/a/abort", Some(Role::Operator)),
-            ("POST", "/v1/topics/a/partitions/0/abort-hanging", Some(Role::Admin)),
+            ("POST", "/v1/plans/{plan}/run", Some(Role::Operator)),
+            ("POST", "/v1/operations/{operation}/cancel", Some(Role::Operator)),
+            ("POST", "/v1/transactions/{id}/abort", Some(Role::Operator)),
+            ("POST", "/v1/topics/{topic}/partitions/{partition}/abort-hanging", Some(Role::Admin)),
             ("POST", "/v1/cluster/join", Some(Role::Admin)),
-            ("PUT", "/v1/users/alice", Some(Role::Admin)),
+            ("PUT", "/v1/users/{user}", Some(Role::Admin)),
+            ("POST", "/v1/gc/unlisted", Some(Role::Admin)),
             ("POST", "/test/fail", Some(Role::Admin)),
             ("DELETE", "/healthz", Some(Role::Admin)),
         ] {
-            let found = needed(&method.parse().unwrap(), &path.parse().unwrap(), false);
+            let found = needed(&method.parse().unwrap(), path, false);
             assert_eq!(found, expected, "{method} {path}");
         }
-        assert_eq!(needed(&Method::GET, &"/metrics".parse().unwrap(), true), None);
+        assert_eq!(needed(&Method::GET, "/metrics", true), None);
     }
 }

@@ -109,6 +109,10 @@ async fn other_method(request: Request) -> Response {
 
 fn refused(code: Code, message: &str) -> Response {
     let hint = "this is the admin port; Kafka clients connect to the client port";
-    let routes = ROUTES.iter().chain(&v1::ROUTES).map(|route| (*route).to_owned()).collect();
+    let routes = ROUTES
+        .iter()
+        .chain(v1::ROUTES.iter().map(|(route, _)| route))
+        .map(|route| (*route).to_owned())
+        .collect();
     v1::refusal(ApiError::new(code, message).hint(hint), routes)
 }

@@ -40,113 +40,76 @@ mod users;
 
 use axum::{
     Extension, Router,
-    routing::{get, post, put},
+    routing::{MethodFilter, on},
 };
+use walrus_metadata::security::Role;
 
 pub(super) use self::answer::{Refused, Sent, refusal};
 use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
-/// All routes, for the error response of unknown paths.
-pub(super) const ROUTES: [&str; 46] = [
-    "GET /v1/self",
-    "GET /v1/self/vitals",
-    "GET /v1/snapshot",
-    "GET /v1/events",
-    "GET /v1/stream",
-    "GET /v1/openapi.json",
-    "GET /v1/cluster",
-    "GET /v1/cluster/health",
-    "GET /v1/cluster/features",
-    "POST /v1/cluster/upgrade/finish",
-    "POST /v1/cluster/bootstrap",
-    "POST /v1/cluster/join",
-    "GET /v1/nodes",
-    "GET /v1/partitions",
-    "GET /v1/topics/{topic}/partitions/{partition}/segments",
-    "GET /v1/groups",
-    "GET /v1/groups/{group}",
-    "GET /v1/transactions",
-    "GET /v1/transactions/{id}",
-    "POST /v1/transactions/{id}/abort",
-    "POST /v1/topics/{topic}/partitions/{partition}/abort-hanging",
-    "GET /v1/clients",
-    "GET /v1/gc",
-    "POST /v1/gc/resume",
-    "GET /v1/bucket",
-    "POST /v1/bucket/tasks",
-    "GET /v1/bucket/tasks/{task}",
-    "GET /v1/raft",
-    "POST /v1/plans",
-    "GET /v1/plans/{plan}",
-    "POST /v1/plans/{plan}/run",
-    "GET /v1/operations",
-    "GET /v1/operations/{operation}",
-    "POST /v1/operations/{operation}/cancel",
-    "GET /v1/playbooks",
-    "PUT /v1/playbooks/{run}",
-    "POST /v1/playbooks/{run}/stop",
-    "GET /v1/users",
-    "PUT /v1/users/{user}",
-    "POST /v1/users/{user}/delete",
-    "GET /v1/rules",
-    "POST /v1/rules",
-    "POST /v1/rules/test",
-    "GET /v1/tokens",
-    "PUT /v1/tokens/{token}",
-    "POST /v1/tokens/{token}/delete",
-];
+/// Makes the router and the list of roles from the same rows, so that no route lacks its role.
+macro_rules! routes {
+    ($($method:ident $path:literal $role:ident $handler:path,)+) => {
+        /// Each route, as `GET /v1/self`, with the smallest role that may use it.
+        pub(super) const ROUTES: &[(&str, Role)] =
+            &[$((concat!(stringify!($method), " ", $path), Role::$role)),+];
 
-pub(super) fn router() -> Router<Sources> {
-    Router::new()
-        .route("/v1/self", get(cluster::myself))
-        .route("/v1/self/vitals", get(snapshot::vitals))
-        .route("/v1/snapshot", get(snapshot::snapshot))
-        .route("/v1/events", get(events::list))
-        .route("/v1/stream", get(stream::stream))
-        .route("/v1/openapi.json", get(openapi::description))
-        .route("/v1/cluster", get(cluster::status))
-        .route("/v1/cluster/health", get(cluster::health))
-        .route("/v1/cluster/features", get(cluster::features))
-        .route("/v1/cluster/upgrade/finish", post(cluster::finish_upgrade))
-        .route("/v1/cluster/bootstrap", post(cluster::bootstrap))
-        .route("/v1/cluster/join", post(cluster::join))
-        .route("/v1/nodes", get(nodes::list))
-        .route("/v1/partitions", get(partitions::list))
-        .route("/v1/topics/{topic}/partitions/{partition}/segments", get(partitions::chain))
-        .route("/v1/groups", get(groups::list))
-        .route("/v1/groups/{group}", get(groups::one))
-        .route("/v1/transactions", get(transactions::list))
-        .route("/v1/transactions/{id}", get(transactions::one))
-        .route("/v1/transactions/{id}/abort", post(transactions::abort))
-        .route(
-            "/v1/topics/{topic}/partitions/{partition}/abort-hanging",
-            post(transactions::abort_hanging),
-        )
-        .route("/v1/clients", get(clients::list))
-        .route("/v1/gc", get(gc::status))
-        .route("/v1/gc/resume", post(gc::resume))
-        .route("/v1/bucket", get(bucket::status))
-        .route("/v1/bucket/tasks", post(bucket::start))
-        .route("/v1/bucket/tasks/{task}", get(bucket::task))
-        .route("/v1/raft", get(raft::status))
-        .route("/v1/plans", post(operations::plan))
-        .route("/v1/plans/{plan}", get(operations::planned))
-        .route("/v1/plans/{plan}/run", post(operations::run))
-        .route("/v1/operations", get(operations::list))
-        .route("/v1/operations/{operation}", get(operations::one))
-        .route("/v1/operations/{operation}/cancel", post(operations::cancel))
-        .route("/v1/playbooks", get(playbooks::list))
-        .route("/v1/playbooks/{run}", put(playbooks::report))
-        .route("/v1/playbooks/{run}/stop", post(playbooks::stop))
-        .route("/v1/users", get(users::list))
-        .route("/v1/users/{user}", put(users::set))
-        .route("/v1/users/{user}/delete", post(users::delete))
-        .route("/v1/rules", get(rules::list).merge(post(rules::alter)))
-        .route("/v1/rules/test", post(rules::test))
-        .route("/v1/tokens", get(users::tokens))
-        .route("/v1/tokens/{token}", put(users::set_token))
-        .route("/v1/tokens/{token}/delete", post(users::delete_token))
-        .layer(Extension(Hub::default()))
-        .layer(Extension(Playbooks::default()))
+        pub(super) fn router() -> Router<Sources> {
+            Router::new()
+                $(.route($path, on(MethodFilter::$method, $handler)))+
+                .layer(Extension(Hub::default()))
+                .layer(Extension(Playbooks::default()))
+        }
+    };
+}
+
+routes! {
+    GET "/v1/self" Viewer cluster::myself,
+    GET "/v1/self/vitals" Viewer snapshot::vitals,
+    GET "/v1/snapshot" Viewer snapshot::snapshot,
+    GET "/v1/events" Viewer events::list,
+    GET "/v1/stream" Viewer stream::stream,
+    GET "/v1/openapi.json" Viewer openapi::description,
+    GET "/v1/cluster" Viewer cluster::status,
+    GET "/v1/cluster/health" Viewer cluster::health,
+    GET "/v1/cluster/features" Viewer cluster::features,
+    POST "/v1/cluster/upgrade/finish" Admin cluster::finish_upgrade,
+    POST "/v1/cluster/bootstrap" Admin cluster::bootstrap,
+    POST "/v1/cluster/join" Admin cluster::join,
+    GET "/v1/nodes" Viewer nodes::list,
+    GET "/v1/partitions" Viewer partitions::list,
+    GET "/v1/topics/{topic}/partitions/{partition}/segments" Viewer partitions::chain,
+    GET "/v1/groups" Viewer groups::list,
+    GET "/v1/groups/{group}" Viewer groups::one,
+    GET "/v1/transactions" Viewer transactions::list,
+    GET "/v1/transactions/{id}" Viewer transactions::one,
+    POST "/v1/transactions/{id}/abort" Operator transactions::abort,
+    POST "/v1/topics/{topic}/partitions/{partition}/abort-hanging" Admin transactions::abort_hanging,
+    GET "/v1/clients" Viewer clients::list,
+    GET "/v1/gc" Viewer gc::status,
+    POST "/v1/gc/resume" Operator gc::resume,
+    GET "/v1/bucket" Viewer bucket::status,
+    POST "/v1/bucket/tasks" Admin bucket::start,
+    GET "/v1/bucket/tasks/{task}" Viewer bucket::task,
+    GET "/v1/raft" Viewer raft::status,
+    POST "/v1/plans" Viewer operations::plan,
+    GET "/v1/plans/{plan}" Viewer operations::planned,
+    // Some plans need more: see `operations.rs`.
+    POST "/v1/plans/{plan}/run" Operator operations::run,
+    GET "/v1/operations" Viewer operations::list,
+    GET "/v1/operations/{operation}" Viewer operations::one,
+    POST "/v1/operations/{operation}/cancel" Operator operations::cancel,
+    GET "/v1/playbooks" Viewer playbooks::list,
+    PUT "/v1/playbooks/{run}" Operator playbooks::report,
+    POST "/v1/playbooks/{run}/stop" Operator playbooks::stop,
+    GET "/v1/users" Viewer users::list,
+    PUT "/v1/users/{user}" Admin users::set,
+    POST "/v1/users/{user}/delete" Admin users::delete,
+    GET "/v1/rules" Viewer rules::list,
+    POST "/v1/rules" Admin rules::alter,
+    POST "/v1/rules/test" Viewer rules::test,
+    GET "/v1/tokens" Viewer users::tokens,
+    PUT "/v1/tokens/{token}" Admin users::set_token,
+    POST "/v1/tokens/{token}/delete" Admin users::delete_token,
 }

@@ -298,7 +298,7 @@ fn every_route_is_described_and_nothing_else() {
         .iter()
         .map(|route| format!("{} {}", route.method.to_uppercase(), route.path))
         .collect();
-    let there: BTreeSet<String> = ROUTES.iter().map(|route| (*route).to_owned()).collect();
+    let there: BTreeSet<String> = ROUTES.iter().map(|(route, _)| (*route).to_owned()).collect();
     assert_eq!(described, there, "see the head of openapi/mod.rs");
     let names: BTreeSet<String> = routes().iter().map(Route::operation).collect();
     assert_eq!(names.len(), there.len(), "two operations have one name: {names:?}");
