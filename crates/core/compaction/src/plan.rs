@@ -104,12 +104,26 @@ impl Plan {
         let is_dirty = dirty * 1_000_000 >= (clean + dirty) * u128::from(policy.dirty_ppm);
         let is_due = (dirty > 0 && (is_dirty || age_ms(dirty_since) >= policy.lag_ms_max))
             || tombstones_expired_to > chain.log_start();
-        is_due.then(|| Self {
+        let plan = is_due.then(|| Self {
             inputs: inputs().map(|(key, sealed)| (*key, sealed.clone())).collect(),
             log_start: chain.log_start(),
             before: before.clone(),
             tombstones_expired_to,
-        })
+        })?;
+        plan.check(last_stable);
+        Some(plan)
+    }
+
+    /// Asserts the rules of `docs/internals/compaction.md`.
+    fn check(&self, last_stable: Offset) {
+        let (clean, expired) = (self.before.to, self.tombstones_expired_to);
+        assert!(
+            expired <= clean,
+            "tombstones go up to {expired}, but older records only to {clean}"
+        );
+        for (_, Sealed { end, .. }) in &self.inputs {
+            assert!(*end <= clean.max(last_stable), "{end} is past the last stable offset");
+        }
     }
 
     /// What is clean after the segments of `marked` were rewritten at the time `now`.
@@ -129,6 +143,7 @@ impl Plan {
             let nearest = (0..TOMBSTONE_RANGES_MAX).min_by_key(later_ms).unwrap_or(0);
             tombstones.remove(nearest);
         }
+        assert!(tombstones.iter().all(|(end, _)| *end <= to), "{tombstones:?} are not below {to}");
         Cleaned { to, tombstones }
     }
 }

@@ -168,6 +168,8 @@ impl Rewriting {
     }
 
     fn emit(&mut self, header: &BatchHeader, records: &[u8]) {
+        assert_eq!(header.base_offset, self.end, "a compacted segment has a gap or an overlap");
+        assert!(!header.is_transactional(), "a compacted batch belongs to a transaction");
         self.finished.extend_from_slice(&batch::build(header, records));
         self.end = header.end();
     }

@@ -263,8 +263,10 @@ impl Coordinator {
 
     /// Makes `next` the state of the id and writes it, unless it is the same.
     fn change(&mut self, id: &str, next: Transaction, at: At, out: &mut Vec<Effect>) {
-        if self.describe(id) == Some(&next) {
-            return;
+        match self.describe(id) {
+            Some(now) if *now == next => return,
+            Some(now) => now.check_step(&next),
+            None => {}
         }
         let next = Transaction { updated_at: at.wall, ..next };
         let mut then = markers(id, &next);
@@ -379,7 +381,8 @@ impl Coordinator {
 
     fn delete(&mut self, ids: Vec<String>, out: &mut Vec<Effect>) {
         for id in ids {
-            self.ids.remove(&id);
+            let was_open = self.ids.remove(&id).is_some_and(|old| old.transaction.state.is_open());
+            assert!(!was_open, "{id:?} is deleted with an open transaction");
             let written = self.append(&id, None, out);
             self.in_flight.push_back((written, None));
         }

@@ -261,4 +261,61 @@ impl Transaction {
             ..*self
         }
     }
+
+    /// Asserts that `next` may follow this state. The rules are in `docs/internals/transactions.md`.
+    pub(crate) fn check_step(&self, next: &Self) {
+        let (from, to) = (self.state, next.state);
+        let is_allowed = match (from, to) {
+            // A decision is final, and its markers come before anything else.
+            (State::Prepare(ending), _) => to == State::Complete(ending),
+            (State::Ongoing, _) => to.is_open(),
+            (_, State::Prepare(ending)) => ending == Ending::Abort,
+            (_, State::Complete(_)) => from == to,
+            (_, State::Empty | State::Ongoing) => true,
+        };
+        assert!(is_allowed, "a transaction goes from {from:?} to {to:?}");
+        let (old, new) = (self.producer, next.producer);
+        assert!(old.id != new.id || old.epoch <= new.epoch, "{new:?} follows {old:?}");
+        assert!(self.started_at <= next.started_at, "the number of the transaction falls");
+        if from == State::Ongoing {
+            assert_eq!(self.started_at, next.started_at, "an open transaction changes its number");
+            assert!(self.partitions.is_subset(&next.partitions), "a partition would get no marker");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::catch_unwind;
+
+    use super::*;
+
+    #[test]
+    fn a_step_that_breaks_a_rule_stops_the_coordinator() {
+        let new = Transaction::new(ProducerId(1), 1_000);
+        let open = new.add(new.producer, &[("t".into(), 0)], TimestampMs(5)).unwrap();
+        let aborted = open.fenced(None);
+        let done = aborted.completed(Ending::Abort);
+        for (what, from, to, holds) in [
+            ("decided", &open, aborted.clone(), true),
+            ("completed", &aborted, done.clone(), true),
+            ("the other result", &aborted, aborted.completed(Ending::Commit), false),
+            ("no markers", &open, Transaction { state: done.state, ..open.clone() }, false),
+            ("an older epoch", &done, open.clone(), false),
+            (
+                "a lower number",
+                &done,
+                Transaction { started_at: TimestampMs(4), ..done.clone() },
+                false,
+            ),
+            (
+                "a partition less",
+                &open,
+                Transaction { partitions: [].into(), ..open.clone() },
+                false,
+            ),
+        ] {
+            assert_eq!(catch_unwind(|| from.check_step(&to)).is_ok(), holds, "{what}");
+        }
+    }
 }
