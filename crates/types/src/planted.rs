@@ -14,7 +14,7 @@ pub fn is(name: &str) -> bool {
 
 /// Planted bugs that real nodes can have, each with its effect. The playbooks and
 /// `tests/interop/bucket/planted` must catch them; simulations catch all others.
-pub const OF_NODES: [(&str, &str); 13] = [
+pub const OF_NODES: [(&str, &str); 11] = [
     ("ack-before-flush", "a node acknowledges records before they are written and flushed"),
     ("fence-one-too-few", "a segment is sealed with one vote less than its write quorum needs"),
     ("table-forgotten", "a new leader does not know the sequence numbers of producers"),
@@ -26,8 +26,6 @@ pub const OF_NODES: [(&str, &str); 13] = [
     ("written-without-claim", "a cluster uploads to a bucket that another one has taken over"),
     ("commit-not-lowered", "a restored commit stays beyond the end of its partition"),
     ("store-error-is-no-data", "a Fetch returns no records and no error when the store fails"),
-    ("produce-waits-for-bucket", "producers wait while the store fails"),
-    ("secret-logged", "the log has the secret key when the store fails"),
 ];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.

@@ -10,7 +10,6 @@ use std::{
     time::Duration,
 };
 
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::AbortHandle};
 

@@ -20,7 +20,7 @@ use walrus_admin_api::bucket::BucketView;
 use walrus_bucket::{Access, Bucket, Counts, Url};
 use walrus_config::Config;
 use walrus_metadata::Metadata;
-use walrus_types::{Offset, TopicPartition, planted};
+use walrus_types::{Offset, TopicPartition};
 
 pub use self::{
     error::BucketFailure,
@@ -96,9 +96,6 @@ impl ClusterBucket {
             Err(why) => {
                 if problems.insert(what, why.to_string()).is_none() {
                     tracing::warn!(%why, "{what} fail; will retry");
-                    if planted::is("secret-logged") {
-                        tracing::warn!(key = ?std::env::var("AWS_SECRET_ACCESS_KEY"));
-                    }
                 }
             }
         }

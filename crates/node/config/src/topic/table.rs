@@ -1,6 +1,6 @@
 //! The table of topic configs. Requests, tools and docs all use it.
 //!
-//! `docs/topic-configs.md` is generated from it, by `api/configs/page.rs` in the crate `kafka-admin`.
+//! `docs/topic-configs.md` is generated from it, by `api/configs/page.rs` in the crate `frontend`.
 
 use walrus_types::limits;
 

@@ -22,6 +22,7 @@ use super::{
     transactions,
 };
 use crate::{
+    api::quirks::Library,
     cluster_view::Endpoint,
     codes::Refusal,
     frontend::Frontend,
@@ -47,9 +48,7 @@ pub fn begin(
     let kind = request.key_type;
     let served = match kind {
         GROUP => Ok(()),
-        TRANSACTION => {
-            transactions::check_available(frontend, client.connection.software().as_deref())
-        }
+        TRANSACTION => transactions::check_available(frontend, Library::of(client)),
         SHARE => {
             Err(Refusal::invalid("Walrus does not support share groups: use a consumer group"))
         }
@@ -61,10 +60,8 @@ pub fn begin(
         let refused = keys.into_iter().map(|key| (key, Err(refusal.clone())));
         return head.ready(&respond(head.version, refused.collect()));
     }
-    // In send_offsets_to_transaction, librdkafka asks three times for the coordinator of the group.
-    // After three errors it waits, without a timeout, until one of its connections changes.
-    let stops_asking = kind == GROUP && client.is_librdkafka();
-    let tries = if stops_asking { Tries::Few } else { Tries::Unlimited };
+    let tries =
+        if kind == GROUP { Library::of(client).coordinator_tries() } else { Tries::Unlimited };
     let (frontend, local, began) = (Arc::clone(frontend), client.local, Instant::now());
     Reply::later(async move {
         let endpoints = frontend.endpoints(local);

@@ -18,6 +18,7 @@ pub mod list_offsets;
 pub mod metadata;
 pub mod offset_for_leader_epoch;
 pub mod produce;
+mod quirks;
 mod quotas;
 pub mod security;
 mod telemetry;
@@ -36,6 +37,7 @@ use walrus_wire::{Api, Body, Request, RequestError};
 pub use self::head::Head;
 use self::security::{acls, sasl, users};
 use crate::{
+    api::quirks::Library,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
     throttle::Throttle,
@@ -147,7 +149,7 @@ async fn dispatch(
         Body::EndTxn(body) => transactions::end(frontend, client, head, body).await,
         Body::TxnOffsetCommit(body) => groups::commit_in_transaction(frontend, head, body).await,
         Body::OffsetForLeaderEpoch(body) => {
-            offset_for_leader_epoch::begin(frontend, head, body, client.is_librdkafka()).await
+            offset_for_leader_epoch::begin(frontend, head, body, Library::of(client)).await
         }
         Body::CreateTopics(body) => topics::create(frontend, head, body).await,
         Body::DeleteTopics(body) => topics::delete(frontend, head, body).await,

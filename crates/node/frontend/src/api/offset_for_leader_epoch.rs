@@ -16,22 +16,17 @@ use walrus_wire::kafka_protocol::messages::{
 };
 
 use super::Head;
-use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
+use crate::{api::quirks::Library, codes::Refusal, frontend::Frontend, net::replies::Reply};
 
 /// Epoch and end offset of an unknown epoch in the Kafka protocol.
 const UNDEFINED: (i32, i64) = (-1, -1);
-
-/// The end of an epoch without a loss, for librdkafka. It compares the response with its position
-/// when the response arrives, and a Fetch from a follower may have moved that past any log end
-/// meanwhile. It would then go back there and drop the records before, which it has not delivered.
-const NO_END: Offset = Offset(i64::MAX);
 
 /// Returns the end offsets.
 pub async fn begin(
     frontend: &Arc<Frontend>,
     head: Head,
     request: OffsetForLeaderEpochRequest,
-    is_librdkafka: bool,
+    library: Library,
 ) -> Reply {
     let mut topics = Vec::with_capacity(request.topics.len());
     let patience = EpochDeadline::new();
@@ -40,7 +35,7 @@ pub async fn begin(
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
             let answer = EpochEndOffset::default().with_partition(asked.partition);
-            let end = answer_one(frontend, view.as_ref(), asked, patience, is_librdkafka).await;
+            let end = answer_one(frontend, view.as_ref(), asked, patience, library).await;
             partitions.push(match end {
                 Ok((epoch, end)) => answer.with_leader_epoch(epoch).with_end_offset(end),
                 Err(refusal) => answer.with_error_code(refusal.code.code()),
@@ -57,7 +52,7 @@ async fn answer_one(
     topic: Result<&TopicView, &Refusal>,
     asked: &OffsetForLeaderPartition,
     patience: EpochDeadline,
-    is_librdkafka: bool,
+    library: Library,
 ) -> Result<(i32, i64), Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
     let partition =
@@ -73,7 +68,7 @@ async fn answer_one(
     }
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.
-    let log_end = if is_librdkafka { NO_END } else { partition.marks().log_end };
+    let log_end = library.end_without_loss(partition.marks().log_end);
     let metadata = frontend.metadata();
     let chain = metadata.partition(partition.id()).ok_or_else(Refusal::unknown_topic)?;
     let end = end_of(chain, topic.topic.first_epoch, log_end, Epoch(asked.leader_epoch));

@@ -17,11 +17,3 @@ pub struct Client {
     /// Who the client is.
     pub session: Session,
 }
-
-impl Client {
-    /// Whether the client is librdkafka, or a library around it that sends a name of its own.
-    pub fn is_librdkafka(&self) -> bool {
-        let software = self.connection.software();
-        software.is_some_and(|name| name.contains("rdkafka") || name.starts_with("confluent-kafka"))
-    }
-}

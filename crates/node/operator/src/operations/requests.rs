@@ -7,7 +7,6 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
 use tracing::info;
 use walrus_admin_api::{

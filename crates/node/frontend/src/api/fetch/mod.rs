@@ -1,4 +1,4 @@
-//! Fetch, versions 4 to 16: returns records, or waits until there are some.
+//! Fetch, versions 4 to 18: returns records, or waits until there are some.
 //!
 //! [`begin`] determines the partitions of the request ([`sessions`]). [`gather`] reads them, waits
 //! for new records if there are too few, and builds the response. Records are not decoded: batches

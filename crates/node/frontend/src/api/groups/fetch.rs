@@ -28,7 +28,7 @@ use walrus_wire::{
 use super::convert::{name_of, text, told};
 use crate::{
     access::Access,
-    api::Head,
+    api::{Head, quirks::Library},
     codes::Refusal,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
@@ -70,14 +70,14 @@ pub async fn fetch(
     request: OffsetFetchRequest,
 ) -> Reply {
     // Older versions do not know unstable offsets.
-    let is_librdkafka = head.version >= STABLE_SINCE && client.is_librdkafka();
+    let library = if head.version >= STABLE_SINCE { Library::of(client) } else { Library::Other };
     if head.version < MANY_SINCE {
         let topics = request.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
         let of = (&head.access, request.group_id.as_str(), None);
         let found = find(frontend, of, &topics, request.require_stable).await;
-        return head.ready(&one(&head, is_librdkafka, topics, found));
+        return head.ready(&one(&head, library, topics, found));
     }
     let mut groups = Vec::with_capacity(request.groups.len());
     let by_id = (head.version >= OFFSETS_BY_ID_SINCE).then(|| frontend.metadata());
@@ -91,7 +91,7 @@ pub async fn fetch(
         let who = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).map(who);
         let of = (&head.access, group.group_id.as_str(), who);
         let found = find(frontend, of, &topics, request.require_stable).await;
-        let mut answer = one_of_many(&head, is_librdkafka, topics, found);
+        let mut answer = one_of_many(&head, library, topics, found);
         if let Some(metadata) = &by_id {
             give_ids(metadata, &mut answer, unknown.unwrap_or_default());
         }
@@ -183,17 +183,6 @@ fn code_of(access: &Access, topic: &str) -> i16 {
     if access.sees_topic(topic) { 0 } else { ResponseError::TopicAuthorizationFailed.code() }
 }
 
-/// The error code for each partition that makes the client repeat a refused request, if it needs one.
-///
-/// When the coordinator has moved, librdkafka finds the new one but does not request the offsets again:
-/// its consumer stays in the group and reads nothing until the next rebalance. It does repeat a request
-/// for offsets that are not stable yet.
-fn code_for_retry(refusal: &Refusal, is_librdkafka: bool) -> Option<i16> {
-    let moved = [ResponseError::NotCoordinator, ResponseError::CoordinatorNotAvailable];
-    (is_librdkafka && moved.contains(&refusal.code))
-        .then(|| ResponseError::UnstableOffsetCommit.code())
-}
-
 fn without_offsets(wanted: RequestedPartitions) -> FoundOffsets {
     let none = |(topic, indexes): (TopicName, Vec<i32>)| {
         (topic, indexes.into_iter().map(|index| (index, Found::Nothing)).collect())
@@ -203,7 +192,7 @@ fn without_offsets(wanted: RequestedPartitions) -> FoundOffsets {
 
 fn one(
     head: &Head,
-    is_librdkafka: bool,
+    library: Library,
     wanted: RequestedPartitions,
     found: Result<FoundOffsets, Refusal>,
 ) -> OffsetFetchResponse {
@@ -212,7 +201,7 @@ fn one(
         Err(refusal) => {
             // A partition without an error would say that the group has never committed.
             let code = refusal.code.code();
-            (without_offsets(wanted), code, code_for_retry(&refusal, is_librdkafka).or(Some(code)))
+            (without_offsets(wanted), code, library.code_for_retry(&refusal).or(Some(code)))
         }
     };
     let topics = found.into_iter().map(|(name, partitions)| {
@@ -235,14 +224,14 @@ fn one(
 
 fn one_of_many(
     head: &Head,
-    is_librdkafka: bool,
+    library: Library,
     wanted: RequestedPartitions,
     found: Result<FoundOffsets, Refusal>,
 ) -> OffsetFetchResponseGroup {
     let (found, code, for_all) = match found {
         Ok(found) => (found, 0, None),
         Err(refusal) => {
-            let for_all = code_for_retry(&refusal, is_librdkafka);
+            let for_all = library.code_for_retry(&refusal);
             (without_offsets(for_all.and(wanted)), refusal.code.code(), for_all)
         }
     };
@@ -293,7 +282,7 @@ mod tests {
             let found =
                 vec![(name(), vec![(0, Found::Committed(offset.clone())), (1, Found::Nothing)])];
             let head = Head::of_test(Api::OffsetFetch, version);
-            let answer = one(&head, false, None, Ok(found));
+            let answer = one(&head, Library::Other, None, Ok(found));
             response::encode(1, version, &answer).unwrap();
             let told: Vec<_> = answer.topics[0]
                 .partitions
@@ -307,26 +296,26 @@ mod tests {
     #[test]
     fn no_partition_of_a_refused_request_is_without_an_error() {
         use ResponseError::{GroupAuthorizationFailed as Denied, NotCoordinator};
-        for (version, is_librdkafka, error, expected) in [
-            (1, false, NotCoordinator, (0, Some(16))),
-            (2, false, NotCoordinator, (16, Some(16))),
-            (7, true, NotCoordinator, (16, Some(88))),
-            (7, true, Denied, (30, Some(30))),
-            (9, false, NotCoordinator, (16, None)),
-            (9, true, NotCoordinator, (16, Some(88))),
-            (9, true, Denied, (30, None)),
+        for (version, library, error, expected) in [
+            (1, Library::Other, NotCoordinator, (0, Some(16))),
+            (2, Library::Other, NotCoordinator, (16, Some(16))),
+            (7, Library::Librdkafka, NotCoordinator, (16, Some(88))),
+            (7, Library::Librdkafka, Denied, (30, Some(30))),
+            (9, Library::Other, NotCoordinator, (16, None)),
+            (9, Library::Librdkafka, NotCoordinator, (16, Some(88))),
+            (9, Library::Librdkafka, Denied, (30, None)),
         ] {
             let head = Head::of_test(Api::OffsetFetch, version);
             let (wanted, refused) = (Some(vec![(name(), vec![0])]), Err(Refusal::new(error, "")));
             let codes = if version < MANY_SINCE {
-                let answer = one(&head, is_librdkafka, wanted, refused);
+                let answer = one(&head, library, wanted, refused);
                 response::encode(1, version, &answer).unwrap();
                 (answer.error_code, Some(answer.topics[0].partitions[0].error_code))
             } else {
-                let group = one_of_many(&head, is_librdkafka, wanted, refused);
+                let group = one_of_many(&head, library, wanted, refused);
                 (group.error_code, group.topics.first().map(|one| one.partitions[0].error_code))
             };
-            assert_eq!(codes, expected, "version {version}, {is_librdkafka}, {error:?}");
+            assert_eq!(codes, expected, "version {version}, {library:?}, {error:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ use super::{
     convert::{kept, kept_if},
 };
 use crate::{
-    api::{Head, transactions},
+    api::{Head, quirks::Library, transactions},
     codes::Refusal,
     frontend::Frontend,
     groups::TOPIC,
@@ -40,7 +40,7 @@ pub async fn commit_in_transaction(
 ) -> Reply {
     let may = head.access.transactional_id(&request.transactional_id);
     let may = may.and_then(|()| head.access.group(&request.group_id));
-    let may = may.and_then(|()| transactions::check_available(frontend, None));
+    let may = may.and_then(|()| transactions::check_available(frontend, Library::Other));
     let (places, results) = match may {
         Ok(()) => {
             let (places, offsets) = commit::known(frontend, &head, offsets(&request));

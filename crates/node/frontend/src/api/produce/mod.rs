@@ -20,9 +20,7 @@ use walrus_broker::{
     TopicView,
     partition::{Acks, AppendFailure, Appended, Origin, Prepared, Receipt, registry::Unavailable},
 };
-use walrus_types::{
-    PartitionIndex, TopicId, TopicPartition, batch::BatchHeader, hash::hash_64, planted,
-};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition, batch::BatchHeader, hash::hash_64};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -97,9 +95,6 @@ pub async fn begin(
         version: head.version,
         patient_until: Instant::now() + timeout.min(CROWDED_WAIT_MAX),
     };
-    while planted::is("produce-waits-for-bucket") && frontend.bucket.problem().is_some() {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
     let mut answers = Vec::with_capacity(request.topic_data.len());
     let mut parts = Vec::new();
     for (at, topic) in request.topic_data.into_iter().enumerate() {

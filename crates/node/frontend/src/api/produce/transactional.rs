@@ -13,7 +13,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 use crate::{
-    api::{Head, topics, transactions},
+    api::{Head, quirks::Library, topics, transactions},
     codes::Refusal,
     frontend::Frontend,
     transactions::{Confirmation, Unconfirmed},
@@ -60,7 +60,7 @@ pub(super) async fn confirm(
         return Err(Refusal::new(ResponseError::TransactionalIdAuthorizationFailed, why));
     };
     head.access.transactional_id(transactional_id)?;
-    transactions::check_available(frontend, None)?;
+    transactions::check_available(frontend, Library::Other)?;
     let (mut partitions, mut headers) = (Vec::new(), Vec::new());
     for topic in &request.topic_data {
         // The append reports topics and partitions that cannot be written.

@@ -12,7 +12,7 @@ use walrus_wire::kafka_protocol::messages::{
 
 use super::request::{Undecided, check_available, decide, producer_id};
 use crate::{
-    api::Head,
+    api::{Head, quirks::Library},
     codes::Refusal,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
@@ -52,7 +52,7 @@ async fn producer(
         return Ok(Producer { id: producer_id(frontend).await?, epoch: ProducerEpoch(0) });
     };
     head.access.transactional_id(id)?;
-    check_available(frontend, client.connection.software().as_deref())?;
+    check_available(frontend, Library::of(client))?;
     let decided = decide((frontend, head, FENCED_SINCE), id, |coordinator, unused, at, out| {
         coordinator.init((id, given), (request.transaction_timeout_ms, unused), at, out)
     });

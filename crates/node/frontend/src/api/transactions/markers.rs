@@ -19,7 +19,7 @@ use walrus_wire::kafka_protocol::messages::{
 
 use crate::{
     Frontend,
-    api::{Head, transactions::check_available},
+    api::{Head, quirks::Library, transactions::check_available},
     codes::Refusal,
     net::replies::Reply,
     transactions::write_here,
@@ -31,7 +31,7 @@ pub(crate) async fn begin(
     head: Head,
     request: &WriteTxnMarkersRequest,
 ) -> Reply {
-    let may = head.access.cluster().and_then(|()| check_available(frontend, None));
+    let may = head.access.cluster().and_then(|()| check_available(frontend, Library::Other));
     let mut markers = Vec::with_capacity(request.markers.len());
     for marker in &request.markers {
         let mut topics = Vec::with_capacity(marker.topics.len());

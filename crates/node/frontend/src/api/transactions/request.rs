@@ -8,26 +8,21 @@ use walrus_transactions::{At, Connection, Coordinator, Effect, TransactionError}
 use walrus_types::ProducerId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
-use crate::{api::Head, codes::Refusal, frontend::Frontend, net::client::Client};
+use crate::{
+    api::{Head, quirks::Library},
+    codes::Refusal,
+    frontend::Frontend,
+    net::client::Client,
+};
 
 /// Checks that every node knows transactions. The error makes the client stop and show it.
-///
-/// librdkafka stops only at authorization errors, whose message it shows, and retries all others
-/// for ever. The Java client stops at every fatal code, but shows the message only of codes that it
-/// does not expect. The Java client sends its name in ApiVersions.
-pub fn check_available(frontend: &Frontend, software: Option<&str>) -> Result<(), Refusal> {
+pub fn check_available(frontend: &Frontend, library: Library) -> Result<(), Refusal> {
     if frontend.metadata().features().allows(Feature::Transactions) {
         return Ok(());
     }
-    let is_java = software.is_some_and(|name| name.starts_with("apache-kafka-java"));
-    let code = if is_java {
-        ResponseError::InvalidRequest
-    } else {
-        ResponseError::TransactionalIdAuthorizationFailed
-    };
     let why = "transactions begin when the upgrade of the cluster is finished: run walrusctl cluster \
                upgrade finish, or remove transactional.id from the producer";
-    Err(Refusal::new(code, why))
+    Err(Refusal::new(library.fatal_for_transactions(), why))
 }
 
 /// Why a request to a coordinator has failed.
