@@ -118,7 +118,7 @@ fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;
     let client = node.cluster();
     create(&client, 1, 1)?;
-    let mut one = RawProducer::init(node.client_address(), ("one", TOPIC), (true, 600_000))?;
+    let mut one = RawProducer::init(node.client_address(), "one", TOPIC, true, 600_000)?;
     ensure!([one.send("k", "old")?, one.send("k", "kept")?, one.end(true)?] == [0; 3]);
     ensure!([one.send("k", "aborted")?, one.send("other", "aborted")?] == [0; 2]);
     let table = Table::from([("k".to_owned(), "kept".to_owned())]);

@@ -115,7 +115,7 @@ fn records_of_aborted_and_open_transactions_are_marked() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     walrusctl(&node, &["topic", "create", "paid", "--partitions", "1"])?;
-    let mut one = RawProducer::init(node.client_address(), ("one", "paid"), (true, 600_000))?;
+    let mut one = RawProducer::init(node.client_address(), "one", "paid", true, 600_000)?;
     ensure!([one.send("k", "pay-1")?, one.end(false)?, one.send("k", "pay-2")?] == [0; 3]);
     ensure!([one.end(true)?, one.send("k", "pay-3")?] == [0; 2]);
     let mut terminal = console(&node, &[])?;

@@ -184,7 +184,7 @@ fn compaction_goes_on_when_the_disk_is_full() -> Result<()> {
 fn a_transaction_ends_on_a_full_disk_and_an_abort_succeeds_only_with_its_markers() -> Result<()> {
     let folder = folder()?;
     let (node, mut client) = start(folder.path(), &[])?;
-    let mut job = RawProducer::init(node.client_address(), ("job", TOPIC), (true, 600_000))?;
+    let mut job = RawProducer::init(node.client_address(), "job", TOPIC, true, 600_000)?;
     ensure!(job.send("open", "v")? == 0);
     store(&mut client, &request(TOPIC, "backlog", Some(b"v"), 0))?;
     fill_disk(&node)?;

@@ -21,7 +21,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-fn create(node: &Node, name: &str, (config, value): (&str, &str)) -> Result<()> {
+fn create(node: &Node, name: &str, config: &str, value: &str) -> Result<()> {
     topic::create(&node.cluster(), &Topics::one(name, 1), 1, &[(config.into(), value.into())])
 }
 
@@ -51,7 +51,7 @@ fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
         fs::write(&config, "node: { test-hooks: true }\nstorage: { wal-ring-bytes: 128MiB }")?;
         let settings = NodeSettings::default().flag("--config", config.display());
         let node = Node::start(&folder.path().join("n"), settings)?;
-        create(&node, topic, ("walrus.segment.entries", entries))?;
+        create(&node, topic, "walrus.segment.entries", entries)?;
         store(&mut RawClient::connect(node.client_address())?, &request(topic, "k", None, 0))?;
         let slow = r#"{"disk": {"flush_delay_ms": 3000}, "expires_ms": 3000}"#;
         ensure!(node.admin_post("/test/fault", slow)?.0 == 200);
@@ -68,8 +68,8 @@ fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
 fn batches_that_were_sent_behind_a_refused_one_are_refused_too() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(folder.path(), configured(folder.path(), "")?)?;
-    create(&node, "strict", ("min.insync.replicas", "2"))?;
-    create(&node, "other", ("min.insync.replicas", "1"))?;
+    create(&node, "strict", "min.insync.replicas", "2")?;
+    create(&node, "other", "min.insync.replicas", "1")?;
     let mut client = RawClient::connect(node.client_address())?;
     // Only `acks=all` needs the second replica, so the node could accept these.
     let acceptable = |topic, key| request(topic, key, None, 0).with_acks(1);

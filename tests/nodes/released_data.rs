@@ -119,7 +119,7 @@ fn look(cluster: &Cluster, topic: &str, partition: i32) -> Result<((i64, i64), V
     let mut client = RawClient::connect(cluster.node(leader).client_address())?;
     let low = end(&mut client, topic, partition, -2)?;
     let high = end(&mut client, topic, partition, -1)?;
-    Ok(((low, high), read(&mut client, (topic, partition), (low, high))?))
+    Ok(((low, high), read(&mut client, topic, partition, low, high)?))
 }
 
 /// The first offset (-2) or the one behind the last (-1).
@@ -144,8 +144,10 @@ type Record = (i64, i64, Option<Vec<u8>>, Option<Vec<u8>>, Headers);
 /// All records from `low` to `high`.
 fn read(
     client: &mut RawClient,
-    (topic, partition): (&str, i32),
-    (low, high): (i64, i64),
+    topic: &str,
+    partition: i32,
+    low: i64,
+    high: i64,
 ) -> Result<Vec<Record>> {
     let mut found: Vec<Record> = Vec::new();
     while let next = found.last().map_or(low, |last| last.0 + 1)

@@ -33,7 +33,7 @@ fn start() -> Result<(tempfile::TempDir, Node)> {
 }
 
 fn producer(node: &Node, id: &str, has_v2: bool) -> Result<RawProducer> {
-    RawProducer::init(node.client_address(), (id, TOPIC), (has_v2, MINUTE))
+    RawProducer::init(node.client_address(), id, TOPIC, has_v2, MINUTE)
 }
 
 /// The values that a consumer with `read_committed` gets once the last stable offset is `stable`.
@@ -106,7 +106,7 @@ fn a_successor_aborts_the_open_transaction_and_fences_its_producer() -> Result<(
 #[test]
 fn a_transaction_times_out_after_a_restart_without_any_request_of_its_producer() -> Result<()> {
     let (_folder, mut node) = start()?;
-    let mut gone = RawProducer::init(node.client_address(), ("gone", TOPIC), (true, 3_000))?;
+    let mut gone = RawProducer::init(node.client_address(), "gone", TOPIC, true, 3_000)?;
     ensure!(gone.send("k", "X")? == 0);
     node.kill()?;
     node.restart()?;

@@ -53,8 +53,10 @@ impl RawProducer {
     /// When it gets none.
     pub fn init(
         address: SocketAddr,
-        (id, topic): (&str, &str),
-        (has_v2, timeout_ms): (bool, i32),
+        id: &str,
+        topic: &str,
+        has_v2: bool,
+        timeout_ms: i32,
     ) -> Result<Self> {
         let mut this = Self {
             client: RawClient::connect(address)?,

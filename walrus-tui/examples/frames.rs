@@ -97,7 +97,7 @@ impl Bench {
         let app = &mut self.app;
         self.terminal.draw(|frame| {
             let area = frame.area();
-            app.fit((area.width, area.height));
+            app.fit(area.width, area.height);
             frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
         })?;
         self.terminal.backend_mut().flush()

@@ -34,14 +34,25 @@ pub(crate) struct Scheduled {
     pub(crate) ticks: ScheduledTicks,
 }
 
+/// What the process has before it opens its data.
+pub(crate) struct Process<'a> {
+    pub(crate) config: &'a Arc<Config>,
+    pub(crate) metrics: Metrics,
+    pub(crate) tasks: &'a Tasks,
+    pub(crate) admin_port: u16,
+    pub(crate) certificates: Option<&'a Certificates>,
+    pub(crate) provider: &'a Arc<Provider>,
+}
+
 /// Creates the parts of a node and registers them for requests of other nodes.
 pub(crate) fn assemble(
-    (config, metrics, tasks, admin_port): (&Arc<Config>, Metrics, &Tasks, u16),
-    (certificates, provider): (Option<&Certificates>, &Arc<Provider>),
-    (clock, time): (Clock, Timekeeper),
+    process: Process<'_>,
+    clock: Clock,
+    time: Timekeeper,
     opened: Opened,
     peers: &Peers,
 ) -> (Arc<Operator>, Scheduled) {
+    let Process { config, metrics, tasks, admin_port, certificates, provider } = process;
     let Opened { identity, raft, store, backend, .. } = opened;
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
@@ -62,8 +73,8 @@ pub(crate) fn assemble(
         metrics: metrics.clone(),
     });
     let (rolls, roll_worker) = roll::orders();
-    let ways = (rolls, Arc::clone(&streams));
-    let (leader_context, ticks) = LeaderContext::new(writer, ways, (Arc::clone(&lease), clock));
+    let (leader_context, ticks) =
+        LeaderContext::new(writer, rolls, Arc::clone(&streams), Arc::clone(&lease), clock);
     let config = Arc::clone(config);
     if let Some(opened) = raft.state().newest_opening() {
         time.knew(opened);

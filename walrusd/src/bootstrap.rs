@@ -285,7 +285,7 @@ enum Met {
 
 async fn greet(links: &Links, at: &HostPort) -> Result<Met, BootstrapError> {
     let PeerIdentity { node, storage, .. } = links.me();
-    match links.greet((at.host.as_str(), at.port)).await {
+    match links.greet(at.host.as_str(), at.port).await {
         Ok(there) if there.storage == storage => Ok(Met::Itself),
         Ok(there) if there.node == node => Err(BootstrapError::SameNumber { at: at.clone(), node }),
         Ok(there) => Ok(Met::Other(there)),
@@ -319,7 +319,7 @@ pub async fn sent_away(
 ) -> Option<BootstrapError> {
     let me = links.me().node;
     let met = join_all(others.filter(|peer| peer.node != me).map(|peer| async move {
-        match links.greet((peer.host.as_str(), peer.port)).await {
+        match links.greet(peer.host.as_str(), peer.port).await {
             Err(GreetError::SentAway(why)) => {
                 let host = peer.host.parse().ok()?;
                 Some(BootstrapError::SentAway { at: HostPort { host, port: peer.port }, why })

@@ -36,7 +36,7 @@ fn main() -> ExitCode {
         }
         Some(Command::Storage { command, output }) => with_config(&args.flags, |config| {
             let out = &mut io::BufWriter::new(io::stdout().lock());
-            match tools::run(&command, &config, (output, out)) {
+            match tools::run(&command, &config, output, out) {
                 Ok(Verdict::Intact) => ExitCode::SUCCESS,
                 Ok(Verdict::Damaged) => ExitCode::from(DAMAGED),
                 Err(error) if error.downcast_ref().is_some_and(is_closed) => ExitCode::SUCCESS,

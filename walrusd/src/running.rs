@@ -74,11 +74,11 @@ impl Running {
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
-        show(&operator, &data_dir, (&clients, peers.address(), admin.address()), begun);
+        show(&operator, &data_dir, &clients, peers.address(), admin.address(), begun);
         // After the node is ready, because this takes a second on a slow disk.
         operator.store.make_all_files();
         let ending = tokio::select! {
-            ending = until_it_ends(&clients, &operator, (&tasks, peers), signals, &health) => ending,
+            ending = until_it_ends(&clients, &operator, &tasks, peers, signals, &health) => ending,
             why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
         };
         let stopping = Instant::now();
@@ -143,7 +143,9 @@ enum Ending {
 fn show(
     operator: &Operator,
     data_dir: &DataDir,
-    (clients, peer, admin): (&[ClientPort], Option<SocketAddr>, SocketAddr),
+    clients: &[ClientPort],
+    peer: Option<SocketAddr>,
+    admin: SocketAddr,
     begun: Instant,
 ) {
     let metadata = operator.metadata();
@@ -176,7 +178,8 @@ fn show(
 async fn until_it_ends(
     clients: &[ClientPort],
     operator: &Arc<Operator>,
-    (tasks, peers): (&Tasks, &Peers),
+    tasks: &Tasks,
+    peers: &Peers,
     signals: &mut Signals,
     health: &Health,
 ) -> Ending {
@@ -211,7 +214,7 @@ async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks)
         drop(frontend.raft.watch().wait_for(|metadata| !frontend.awaits_restore(metadata)).await);
     }
     let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
-    join_all(clients.iter().map(|port| connection::accept(port, &admission, (frontend, tasks))))
+    join_all(clients.iter().map(|port| connection::accept(port, &admission, frontend, tasks)))
         .await;
 }
 

@@ -30,7 +30,7 @@ use walrus_types::planted;
 
 use crate::{
     admin::{AdminServer, Health, Hooks, Policy},
-    assembly::assemble,
+    assembly::{Process, assemble},
     banner,
     data_dir::DataDir,
     exposure, founding, key_set,
@@ -95,8 +95,10 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
     if let Some(certificates) = certificates.clone() {
         tokio::spawn(certificates.follow());
     }
-    let keys = (certificates.as_ref(), &provider);
-    while serve((&config, &metrics), keys, &systemd, begun, &mut signals).await? == Ended::Fenced {
+    while serve(&config, &metrics, certificates.as_ref(), &provider, &systemd, begun, &mut signals)
+        .await?
+        == Ended::Fenced
+    {
         info!("this node was fenced: restarting with a new broker epoch");
         begun = Instant::now();
     }
@@ -113,8 +115,10 @@ pub(crate) enum Ended {
 }
 
 async fn serve(
-    (config, metrics): (&Arc<Config>, &Metrics),
-    (certificates, provider): (Option<&Certificates>, &Arc<Provider>),
+    config: &Arc<Config>,
+    metrics: &Metrics,
+    certificates: Option<&Certificates>,
+    provider: &Arc<Provider>,
     systemd: &Systemd,
     begun: Instant,
     signals: &mut Signals,
@@ -139,7 +143,8 @@ async fn serve(
         disk_reserve_bytes: config.storage.disk_reserve_bytes,
     });
     let admin = AdminServer::start(
-        (&config.admin, Policy::new(config)),
+        &config.admin,
+        Policy::new(config),
         certificates.map(|all| Arc::clone(&all.server)),
         health.clone(),
         metrics.clone(),
@@ -158,12 +163,13 @@ async fn serve(
     let clock = Clock::start();
     let time = Timekeeper::start(clock, data_dir.path());
     let mut startup =
-        Startup::new(config, &mut data_dir, &peers, addresses, (health.clone(), admin.bootstrap()));
+        Startup::new(config, &mut data_dir, &peers, addresses, health.clone(), admin.bootstrap());
     let ended = match open(&mut startup, clock, signals).await {
         Ok(ControlFlow::Continue(opened)) => {
-            let parts = (config, metrics.clone(), &tasks, admin.address().port());
-            let (operator, scheduled) =
-                assemble(parts, (certificates, provider), (clock, time), opened, &peers);
+            let (metrics, admin_port) = (metrics.clone(), admin.address().port());
+            let process =
+                Process { config, metrics, tasks: &tasks, admin_port, certificates, provider };
+            let (operator, scheduled) = assemble(process, clock, time, opened, &peers);
             let running = Running { operator, scheduled, data_dir, health, tasks, begun };
             running.serve(ports.clients, &peers, &admin, signals).await
         }

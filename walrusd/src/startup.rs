@@ -125,7 +125,8 @@ impl<'a> Startup<'a> {
         data_dir: &'a mut DataDir,
         peers: &'a Peers,
         (me, addresses): (RaftPeer, NodeAddresses),
-        (health, bootstrap): (Health, BootstrapSignal),
+        health: Health,
+        bootstrap: BootstrapSignal,
     ) -> Self {
         let backend =
             if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };

@@ -43,20 +43,21 @@ impl PageWriter {
                     buffer[filled..filled + now.len()].copy_from_slice(now);
                     (filled, rest) = (filled + now.len(), later);
                     if filled == WRITE_BYTES {
-                        write_out((file, past_cache), buffer, start, buffer_at)?;
+                        write_out(file, past_cache, buffer, start, buffer_at)?;
                         (start, filled, buffer_at) = (0, 0, buffer_at + in_file(WRITE_BYTES));
                     }
                 }
             }
         }
         assert_eq!(buffer_at + in_file(filled), piece.unwritten.end, "all pages are written");
-        write_out((file, past_cache), &buffer[..filled], start, buffer_at)
+        write_out(file, past_cache, &buffer[..filled], start, buffer_at)
     }
 }
 
 /// Writes `pages[start..]`. `at` is the position of `pages[0]` in the file.
 fn write_out(
-    (file, past_cache): (&dyn DiskFile, Option<&dyn DiskFile>),
+    file: &dyn DiskFile,
+    past_cache: Option<&dyn DiskFile>,
     pages: &[u8],
     start: usize,
     at: u64,

@@ -381,7 +381,7 @@ impl<'a> Replay<'a> {
     }
 
     fn log(&mut self, id: SegmentId) -> io::Result<Arc<dyn crate::disk::DiskFile>> {
-        self.unsynced.log(&**self.disk, self.files, (self.dir, id)).map_err(io_error)
+        self.unsynced.log(&**self.disk, self.files, self.dir, id).map_err(io_error)
     }
 
     /// Ends the replay: truncates the files, and creates the state of each segment.

@@ -58,7 +58,8 @@ impl Unsynced {
         &mut self,
         disk: &dyn Disk,
         files: &OpenFiles,
-        (dir, id): (&Path, SegmentId),
+        dir: &Path,
+        id: SegmentId,
     ) -> Result<Arc<dyn DiskFile>, StoreFailed> {
         let path = path::file(dir, id, FileKind::Log);
         // The file in `self.files` may belong to a pruned segment with the same id, so it is not

@@ -181,7 +181,7 @@ impl Writer {
         let id = segment.id();
         let shared = Arc::clone(&self.shared);
         let path = || path::file(&shared.dir, id, FileKind::Log);
-        let file = self.unsynced.log(&*shared.disk, &shared.files, (&shared.dir, id))?;
+        let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
             let cut_off = |source| failed(&path(), "cut", source);
             if file.len_bytes().map_err(cut_off)? > cut {

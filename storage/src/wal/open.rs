@@ -80,7 +80,7 @@ pub(crate) fn open(
     };
     let (shape, files_ready, first_ready) = (start.shape, start.files_ready, start.first_ready);
     let eraser = Eraser::new(Arc::clone(disk), dir, &start);
-    let shared = Arc::new(Shared::new(dir, config, &shape, (writer.waker(), eraser)));
+    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser));
     shared.release(start.released);
     shared.first_was_made(first_ready);
     shared.files_were_made(files_ready);

@@ -258,7 +258,7 @@ impl Walk<'_> {
                 self.replay(&header, &group, replay)?;
             } else if header.lsn <= self.survey.durable {
                 let lost = Lost { region: &group, first: header.lsn, header: Some(header) };
-                self.damaged(&lost, header.lsn, (self.turn, at), replay)?;
+                self.damaged(&lost, header.lsn, self.turn, at, replay)?;
             } else if planted::is("cut-at-later-group") {
                 self.found.groups += 1;
             } else {
@@ -358,7 +358,7 @@ impl Walk<'_> {
             return Ok(());
         };
         let lost = Lost { region: &region, first: self.expected, header: None };
-        self.damaged(&lost, last, (turn, range.start), replay)?;
+        self.damaged(&lost, last, turn, range.start, replay)?;
         let bytes = found.filter(|found| found.0 == turn).map(|(_, at)| at - range.start);
         if let Some(damage) = self.found.damage.last_mut() {
             damage.bytes = bytes;
@@ -396,7 +396,8 @@ impl Walk<'_> {
         &mut self,
         lost: &Lost<'_>,
         last: Lsn,
-        (turn, at): (u64, u64),
+        turn: u64,
+        at: u64,
         replay: &mut Replay<'_>,
     ) -> Result<(), WalOpenError> {
         let mut damage = Damage {

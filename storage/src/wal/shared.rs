@@ -76,7 +76,8 @@ impl Shared {
         dir: &Path,
         config: &WalConfig,
         shape: &Shape,
-        (waker, eraser): (Arc<dyn Waker>, Eraser),
+        waker: Arc<dyn Waker>,
+        eraser: Eraser,
     ) -> Self {
         let group_bytes_max =
             usize::try_from(shape.group_bytes_max()).expect("a file is at most 1 GiB");

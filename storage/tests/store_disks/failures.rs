@@ -95,8 +95,10 @@ fn live(disk: &Arc<dyn Disk>, dir: &Path, appended: &mut Appended) -> Option<()>
 
 /// Returns whether the run had fewer operations than `fails_at`.
 fn run(
-    (disk, dir): (Arc<dyn Disk>, &Path),
-    (fails_at, errno): (u64, i32),
+    disk: Arc<dyn Disk>,
+    dir: &Path,
+    fails_at: u64,
+    errno: i32,
     restarted: impl FnOnce() -> Arc<dyn Disk>,
 ) -> bool {
     let counter = Arc::new(Counter { operations: 0.into(), fails_at, errno, panics_in: None });
@@ -125,8 +127,13 @@ fn any_operation_may_fail_before_a_power_cut() {
     for errno in ERRORS {
         let operations = (1..).find(|fails_at| {
             let disk = SimDisk::new(*fails_at);
-            let at = (Arc::new(disk.clone()) as Arc<dyn Disk>, Path::new("/data"));
-            run(at, (*fails_at, errno), || Arc::new(disk.power_cut()))
+            run(
+                Arc::new(disk.clone()) as Arc<dyn Disk>,
+                Path::new("/data"),
+                *fails_at,
+                errno,
+                || Arc::new(disk.power_cut()),
+            )
         });
         assert!(operations > Some(100), "{operations:?}");
     }
@@ -137,7 +144,7 @@ fn any_operation_may_fail_on_a_real_disk() {
     let disk = || Arc::new(RealDisk::new(Backend::Blocking)) as Arc<dyn Disk>;
     for errno in ERRORS {
         let operations = (1..).find(|fails_at| {
-            run((disk(), tempfile::tempdir().unwrap().path()), (*fails_at, errno), disk)
+            run(disk(), tempfile::tempdir().unwrap().path(), *fails_at, errno, disk)
         });
         assert!(operations > Some(100), "{operations:?}");
     }

@@ -188,7 +188,7 @@ impl Dialog {
     #[must_use]
     pub fn key(self, key: &KeyEvent, now: UptimeMs) -> DialogResult {
         match self {
-            Self::Menu { wishes, at } => menu((wishes, at), key, now),
+            Self::Menu { wishes, at } => menu(wishes, at, key, now),
             Self::Stopping(stopping) => stopping.key(key, now),
             Self::Confirming(confirming) => confirming.key(key, now),
             // The request continues in the background if the user closes the dialog.
@@ -227,7 +227,7 @@ impl Dialog {
     }
 }
 
-fn menu((wishes, at): (Vec<MenuItem>, usize), key: &KeyEvent, now: UptimeMs) -> DialogResult {
+fn menu(wishes: Vec<MenuItem>, at: usize, key: &KeyEvent, now: UptimeMs) -> DialogResult {
     let last = wishes.len().saturating_sub(1);
     match key.code {
         KeyCode::Esc | KeyCode::Char('q') => DialogResult::Over,

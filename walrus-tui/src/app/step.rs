@@ -47,7 +47,7 @@ impl App {
     }
 
     /// Scrolls so that the selected row is visible in a terminal of this size.
-    pub fn fit(&mut self, (columns, rows): (u16, u16)) {
+    pub fn fit(&mut self, columns: u16, rows: u16) {
         let (columns, rows) = (usize::from(columns), usize::from(rows));
         if let Some(listing) = self.listing() {
             let listed = self.lists.of_mut(listing);

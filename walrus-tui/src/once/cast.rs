@@ -87,7 +87,7 @@ impl Cast {
         let theme = app.theme;
         let drawn = self.terminal.draw(|frame| {
             let area = frame.area();
-            app.fit((area.width, area.height));
+            app.fit(area.width, area.height);
             frame::draw(app, &mut Canvas::new(frame.buffer_mut(), area, theme));
         });
         drawn?;

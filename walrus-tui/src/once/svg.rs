@@ -69,7 +69,7 @@ fn line(buffer: &Buffer, row: u16, out: &mut String) {
         }
         frames.end(out);
         let (x, cells) = (MARGIN + usize::from(begin) * CELL.0, usize::from(column - begin));
-        run(out, (x, y, cells * CELL.0), &look, &text);
+        run(out, x, y, cells * CELL.0, &look, &text);
     }
 }
 
@@ -97,7 +97,7 @@ impl Frames<'_> {
         if up || down {
             let half = CELL.1 / 2;
             let (from, to) = (if up { 0 } else { half }, if down { CELL.1 } else { half });
-            bar(out, (middle, self.y + from, 1, to - from), self.ink);
+            bar(out, middle, self.y + from, 1, to - from, self.ink);
         }
         arms.is_some()
     }
@@ -105,19 +105,19 @@ impl Frames<'_> {
     /// Draws the open horizontal line.
     fn end(&mut self, out: &mut String) {
         if let Some((from, to)) = self.across.take() {
-            bar(out, (from, self.y + CELL.1 / 2, to - from, 1), self.ink);
+            bar(out, from, self.y + CELL.1 / 2, to - from, 1, self.ink);
         }
     }
 }
 
-fn bar(out: &mut String, (x, y, wide, high): (usize, usize, usize, usize), ink: &str) {
+fn bar(out: &mut String, x: usize, y: usize, wide: usize, high: usize, ink: &str) {
     writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{ink}\"/>")
         .expect("writing to a String cannot fail");
 }
 
-fn run(out: &mut String, (x, y, wide): (usize, usize, usize), look: &Look, text: &str) {
+fn run(out: &mut String, x: usize, y: usize, wide: usize, look: &Look, text: &str) {
     if let Some(ground) = &look.ground {
-        bar(out, (x, y, wide, CELL.1), ground);
+        bar(out, x, y, wide, CELL.1, ground);
     }
     if text.trim().is_empty() {
         return;

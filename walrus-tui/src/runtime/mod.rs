@@ -153,7 +153,7 @@ pub fn run(
 fn draw(app: &mut App, screen: &mut Screen) -> std::io::Result<()> {
     let theme = app.theme;
     screen.draw(|area, buffer| {
-        app.fit((area.width, area.height));
+        app.fit(area.width, area.height);
         let mut canvas = Canvas::new(buffer, area, theme);
         frame::draw(app, &mut canvas);
         app.hits = canvas.hits();

@@ -58,7 +58,7 @@ enum Style {
 fn menu(canvas: &mut Canvas<'_>, wishes: &[MenuItem], at: usize) {
     let names: Vec<String> = wishes.iter().map(MenuItem::name).collect();
     let wide = names.iter().map(|name| text::width(name)).max().unwrap_or(0).max(34) + 6;
-    boxed(canvas, "Actions", (wide, names.len() + 4), |inside| {
+    boxed(canvas, "Actions", wide, names.len() + 4, |inside| {
         let theme = inside.theme;
         for (row, name) in names.iter().enumerate() {
             let sign = if row == at { theme.glyph("▸", ">") } else { " " };
@@ -154,7 +154,7 @@ fn lines(canvas: &mut Canvas<'_>, title: &str, told: &[(Style, String)]) {
     // The question is at the end, so the first lines are cut if there is not enough room.
     let most = canvas.height().saturating_sub(2);
     let from = broken.len().saturating_sub(most);
-    boxed(canvas, title, (width, broken.len() - from + 2), |inside| {
+    boxed(canvas, title, width, broken.len() - from + 2, |inside| {
         let theme = inside.theme;
         for (row, (style, line)) in broken[from..].iter().enumerate() {
             let style = match style {

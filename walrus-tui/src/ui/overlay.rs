@@ -12,7 +12,8 @@ const SCREEN: usize = 18;
 pub(super) fn boxed(
     canvas: &mut Canvas<'_>,
     title: &str,
-    (width, height): (usize, usize),
+    width: usize,
+    height: usize,
     inside: impl FnOnce(&mut Canvas<'_>),
 ) {
     let (width, height) = (width.min(canvas.width()), height.min(canvas.height()));
@@ -33,7 +34,7 @@ pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
     let rows = rest.len().div_ceil(across);
     let beside = (width - 3) / SCREEN;
     let height = rows + screens.len().div_ceil(beside) + 3;
-    boxed(canvas, "Keys", (width, height), |inside| {
+    boxed(canvas, "Keys", width, height, |inside| {
         let theme = inside.theme;
         let keys = |bound: &super::keymap::Bound| {
             bound.keys.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")

@@ -87,7 +87,7 @@ impl<'a> Canvas<'a> {
         }
         let room = self.width() - x;
         if text::is_plain(text) {
-            return self.put_plain((x, y), text, room, style);
+            return self.put_plain(x, y, text, room, style);
         }
         let text = text::cut(&text::clean(text), room, self.theme.ascii);
         let (column, row) = (self.area.x + cells(x), self.area.y + cells(y));
@@ -96,13 +96,7 @@ impl<'a> Canvas<'a> {
     }
 
     /// The fast path for printable ASCII, where each byte is one cell.
-    fn put_plain(
-        &mut self,
-        (x, y): (usize, usize),
-        text: &str,
-        room: usize,
-        style: Style,
-    ) -> usize {
+    fn put_plain(&mut self, x: usize, y: usize, text: &str, room: usize, style: Style) -> usize {
         let (column, row) = (self.area.x + cells(x), self.area.y + cells(y));
         let is_cut = text.len() > room;
         let shown = if is_cut { &text[..room - 1] } else { text };

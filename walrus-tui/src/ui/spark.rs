@@ -8,7 +8,9 @@ use ratatui::style::Style;
 /// but at least `least_max`.
 pub fn draw(
     canvas: &mut Canvas<'_>,
-    (x, y, width): (usize, usize, usize),
+    x: usize,
+    y: usize,
+    width: usize,
     series: &Series,
     least_max: f32,
     style: Style,

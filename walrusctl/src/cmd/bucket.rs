@@ -98,14 +98,16 @@ pub(super) async fn restore(
             "The cluster serves these records and later uploads, and refuses producers.".into()
         }
     };
-    planned(client, console, (how, request), ("Restore this?", &done)).await
+    planned(client, console, how, request, "Restore this?", &done).await
 }
 
 /// Creates the topic `name` from `source`, which may be `deleted`.
 pub(super) async fn fork(
     client: &Client,
     console: &Console,
-    (source, name, deleted): (&str, &str, bool),
+    source: &str,
+    name: &str,
+    deleted: bool,
     how: FromBucket,
 ) -> Result<(), Failure> {
     let request = |only_plan| TaskRequest::Fork {
@@ -116,15 +118,17 @@ pub(super) async fn fork(
         only_plan,
     };
     let texts = (format!("Create {name} with these records?"), format!("Topic {name} is created."));
-    planned(client, console, (how, request), (&texts.0, &texts.1)).await
+    planned(client, console, how, request, &texts.0, &texts.1).await
 }
 
 /// Shows the plan and asks, unless `--yes` is given; then carries it out.
 async fn planned(
     client: &Client,
     console: &Console,
-    (how, request): (FromBucket, impl Fn(bool) -> TaskRequest),
-    (question, done): (&str, &str),
+    how: FromBucket,
+    request: impl Fn(bool) -> TaskRequest,
+    question: &str,
+    done: &str,
 ) -> Result<(), Failure> {
     if how.plan || !how.yes {
         let task = carry_out(client, console, &request(true)).await?;

@@ -23,12 +23,12 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
     match verb {
         Cluster::Bootstrap { consent, follow } => {
             let what = "start a new cluster";
-            form(client, console, (what, None), consent, follow).await
+            form(client, console, what, None, consent, follow).await
         }
         Cluster::Join { peer, consent, follow } => {
             let (what, peer) =
                 (format!("join the cluster of the node at {peer}"), peer.to_string());
-            form(client, console, (&what, Some(peer)), consent, follow).await
+            form(client, console, &what, Some(peer), consent, follow).await
         }
         Cluster::Status => {
             let status: ClusterStatus = client.get("/v1/cluster").await?;
@@ -47,7 +47,8 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
 async fn form(
     client: &Client,
     console: &Console,
-    (what, peer): (&str, Option<String>),
+    what: &str,
+    peer: Option<String>,
     consent: Consent,
     wait: Follow,
 ) -> Result<(), Failure> {

@@ -82,7 +82,7 @@ async fn drill(
     for (done, (topic, partition)) in (0..).zip(&sample) {
         progress.at(done, "");
         for offset in [partition.start.0, partition.end.0 - 1] {
-            read(&kafka, (topic, partition.partition.0), offset).await.map_err(|why| {
+            read(&kafka, topic, partition.partition.0, offset).await.map_err(|why| {
                 let what =
                     format!("cannot read offset {offset} of {topic}/{}", partition.partition);
                 Failure::new(Exit::Failed, what, format_args!("{why}; {}", node.last_log_lines()))
@@ -109,7 +109,7 @@ fn sample(plan: &RestorePlan) -> Vec<(&str, &RestoredPartition)> {
 }
 
 /// Reads the batch at `offset` and decodes its records.
-async fn read(kafka: &Kafka, (topic, index): (&str, i32), offset: i64) -> Result<(), Error> {
+async fn read(kafka: &Kafka, topic: &str, index: i32, offset: i64) -> Result<(), Error> {
     let (from, until) = (BTreeMap::from([(index, offset)]), BTreeMap::from([(index, offset + 1)]));
     let mut reader = Reader::new(kafka, topic, &from, Some(&until), None);
     while let Some(page) = reader.next().await? {

@@ -80,10 +80,10 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Group { verb: Group::List } => group::list(client, console).await,
         Command::Group { verb: Group::Get { group } } => group::get(client, console, &group).await,
         Command::Group { verb: Group::Reset { group, to, places, consent, bootstrap } } => {
-            group::reset(client, console, (&group, &bootstrap), (to, &places), consent).await
+            group::reset(client, console, &group, &bootstrap, to, &places, consent).await
         }
         Command::Group { verb: Group::Delete { group, consent, bootstrap } } => {
-            group::delete(client, console, (&group, &bootstrap), consent).await
+            group::delete(client, console, &group, &bootstrap, consent).await
         }
         Command::Bucket { verb } => bucket::run(verb, client, console).await,
         Command::Txn { verb } => txn::run(verb, client, console).await,
@@ -100,7 +100,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         }
         Command::Raft { verb: Raft::Status } => raft::status(client, console).await,
         Command::Raft { verb: Raft::Transfer { node, yes, order, follow } } => {
-            raft::transfer(client, console, node, (yes, order, follow)).await
+            raft::transfer(client, console, node, yes, order, follow).await
         }
         Command::Playbook { verb: Playbook::List } => playbook_runs::list(client, console).await,
         Command::Playbook { verb: Playbook::Stop { run, yes } } => {

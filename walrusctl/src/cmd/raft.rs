@@ -84,7 +84,9 @@ pub(super) async fn transfer(
     client: &Client,
     console: &Console,
     to: NodeId,
-    (yes, order, follow): (bool, Order, Follow),
+    yes: bool,
+    order: Order,
+    follow: Follow,
 ) -> Result<(), Failure> {
     let wanted = Wanted::TransferRaft { to };
     let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };

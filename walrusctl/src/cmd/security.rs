@@ -164,7 +164,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
     match verb {
         cli::Acl::Allow(who) => {
             let hint = needs_group(&who);
-            change(client, console, (rules(&who, "allow")?, vec![])).await?;
+            change(client, console, rules(&who, "allow")?, vec![]).await?;
             note_unknown(client, console, &who.user).await;
             if hint {
                 let user = &who.user;
@@ -176,13 +176,13 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             Ok(())
         }
         cli::Acl::Deny(who) => {
-            change(client, console, (rules(&who, "deny")?, vec![])).await?;
+            change(client, console, rules(&who, "deny")?, vec![]).await?;
             note_unknown(client, console, &who.user).await;
             Ok(())
         }
         cli::Acl::Remove { who, deny } => {
             let permission = if deny { "deny" } else { "allow" };
-            change(client, console, (vec![], rules(&who, permission)?)).await
+            change(client, console, vec![], rules(&who, permission)?).await
         }
         cli::Acl::List { user } => {
             let mut all: RuleList = client.get("/v1/rules").await?;
@@ -242,7 +242,8 @@ async fn note_unknown(client: &Client, console: &Console, user: &str) {
 async fn change(
     client: &Client,
     console: &Console,
-    (add, remove): (Vec<Rule>, Vec<Rule>),
+    add: Vec<Rule>,
+    remove: Vec<Rule>,
 ) -> Result<(), Failure> {
     let changed: RulesChanged = client.send("/v1/rules", &RuleRequest { add, remove }).await?;
     console.show(&changed, |changed| match (changed.added, changed.removed) {

@@ -57,12 +57,12 @@ pub(crate) fn run(verb: &Tls, dir: Option<&Path>, console: &Console) -> Result<(
         Tls::Init { dir, host, days } => init(dir, host, *days, console),
         Tls::Issue { whom: Issue::Node { name, host, out, days } } => {
             let out = out.clone().unwrap_or_else(|| PathBuf::from(name));
-            node(named()?, &out, (name, host), *days, console)
+            node(named()?, &out, name, host, *days, console)
         }
         Tls::Issue { whom: Issue::Client { name, role, out, renew, days } } => {
             let dir = named()?;
             let out = out.as_deref().unwrap_or(dir);
-            client((dir, out), (name, *role, *renew), *days, console)
+            client(dir, out, name, *role, *renew, *days, console)
         }
         Tls::Invite(invite) => {
             // No token is printed that could not be used.
@@ -98,7 +98,7 @@ fn init(dir: &Path, hosts: &[String], days: u64, console: &Console) -> Result<()
     let mut named = vec![name.clone()];
     named.extend(hosts.iter().cloned());
     let hosts = hosts_of(&named);
-    issue_node((&clients, &nodes), dir, (&name, &hosts), days)?;
+    issue_node(&clients, &nodes, dir, &name, &hosts, days)?;
     issue_admin(&clients, dir, days)?;
     let at = dir.display();
     console.note(format_args!(
@@ -115,9 +115,11 @@ fn init(dir: &Path, hosts: &[String], days: u64, console: &Console) -> Result<()
 }
 
 fn issue_node(
-    (clients, nodes): (&Authority, &Authority),
+    clients: &Authority,
+    nodes: &Authority,
     dir: &Path,
-    (name, hosts): (&str, &[String]),
+    name: &str,
+    hosts: &[String],
     days: u64,
 ) -> Result<(), Failure> {
     let wanted = |purpose| Wanted { purpose, name, organisation: None, hosts, days };
@@ -155,7 +157,8 @@ fn check_no_authority(out: &Path) -> Result<(), Failure> {
 fn node(
     dir: &Path,
     out: &Path,
-    (name, hosts): (&str, &[String]),
+    name: &str,
+    hosts: &[String],
     days: u64,
     console: &Console,
 ) -> Result<(), Failure> {
@@ -164,7 +167,7 @@ fn node(
     let mut named = vec![name.to_owned()];
     named.extend(hosts.iter().cloned());
     fs::create_dir_all(out).map_err(failed)?;
-    issue_node((&clients, &nodes), out, (name, &hosts_of(&named)), days)?;
+    issue_node(&clients, &nodes, out, name, &hosts_of(&named), days)?;
     for authority in [folder::CA, folder::NODE_CA] {
         fs::copy(dir.join(authority), out.join(authority)).map_err(failed)?;
     }
@@ -176,8 +179,11 @@ fn node(
 }
 
 fn client(
-    (dir, out): (&Path, &Path),
-    (name, role, renew): (&str, Option<Role>, bool),
+    dir: &Path,
+    out: &Path,
+    name: &str,
+    role: Option<Role>,
+    renew: bool,
     days: u64,
     console: &Console,
 ) -> Result<(), Failure> {
@@ -255,7 +261,7 @@ fn rotate(dir: &Path, days: u64, console: &Console) -> Result<(), Failure> {
     let (clients, nodes) = authorities(dir)?;
     let server = read(&folder::server(dir).certificate)?;
     let name = server.subject.strip_prefix("CN=").unwrap_or(&server.subject).to_owned();
-    issue_node((&clients, &nodes), dir, (&name, &server.names), days)?;
+    issue_node(&clients, &nodes, dir, &name, &server.names, days)?;
     issue_admin(&clients, dir, days)?;
     let files = [folder::server(dir), folder::peer(dir), folder::admin(dir)];
     show(&files.map(|files| files.certificate), console)

@@ -65,7 +65,7 @@ fn print_page(
         Printed { partition, next: page.next, records: 0, bytes: 0, deleted, uncommitted: None };
     let mut written = Ok(());
     let visited = page.visit(|record, outcome| {
-        shape.write((&page.topic, partition), (record, outcome), out);
+        shape.write(&page.topic, partition, record, outcome, out);
         printed.uncommitted = printed.uncommitted.or(outcome.map(|it| (record.offset.0, it)));
         printed.records += 1;
         *left -= 1;

@@ -32,8 +32,10 @@ impl Shape {
     /// Appends a record.
     pub(super) fn write(
         &self,
-        (topic, partition): (&str, i32),
-        (record, outcome): (&Record<'_>, Option<Uncommitted>),
+        topic: &str,
+        partition: i32,
+        record: &Record<'_>,
+        outcome: Option<Uncommitted>,
         out: &mut Vec<u8>,
     ) {
         if self.format == Format::Json {
@@ -129,12 +131,13 @@ mod tests {
     use super::*;
 
     fn shown(shape: &Shape, key: Option<&[u8]>, value: Option<&[u8]>) -> String {
-        marked(shape, (key, value), None)
+        marked(shape, key, value, None)
     }
 
     fn marked(
         shape: &Shape,
-        (key, value): (Option<&[u8]>, Option<&[u8]>),
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
         outcome: Option<Uncommitted>,
     ) -> String {
         let headers = [("a", Some(&b"1"[..])), ("a", None), ("b", Some(b"\xff"))];
@@ -142,7 +145,7 @@ mod tests {
         let batch = build_batch(&[record]);
         let records = Records::decode(&batch, 0).unwrap();
         let mut out = Vec::new();
-        shape.write(("t", 3), (&records.iter().next().unwrap().unwrap(), outcome), &mut out);
+        shape.write("t", 3, &records.iter().next().unwrap().unwrap(), outcome, &mut out);
         String::from_utf8_lossy(&out).into_owned()
     }
 
@@ -179,7 +182,7 @@ mod tests {
             (Format::Raw, true, "v"),
         ] {
             let shape = Shape { format, escapes, separator: None };
-            assert_eq!(marked(&shape, (None, Some(b"v")), Some(Uncommitted::Open)), expected);
+            assert_eq!(marked(&shape, None, Some(b"v"), Some(Uncommitted::Open)), expected);
         }
     }
 

@@ -256,7 +256,7 @@ fn at_a_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t --partitions 1")?.text()?;
     let address = world.cluster.node(1).client_address();
-    let mut producer = RawProducer::init(address, ("pay", "t"), (true, 600_000))?;
+    let mut producer = RawProducer::init(address, "pay", "t", true, 600_000)?;
     ensure!([producer.send("k", "X")?, producer.end(false)?] == [0; 2]);
     ensure!([producer.send("k", "a")?, producer.end(true)?, producer.send("k", "Y")?] == [0; 3]);
     world.seal_with("t", "b")?;
@@ -416,7 +416,7 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
         source.ctl(&format!("topic create {topic} --partitions 1"))?.text()?;
     }
     let mut producer =
-        RawProducer::init(source.cluster.node(1).client_address(), ("pay", "t"), (true, 600_000))?;
+        RawProducer::init(source.cluster.node(1).client_address(), "pay", "t", true, 600_000)?;
     source.feed("produce t", "a")?.text()?;
     ensure!(producer.send("k", "B")? == 0);
     source.seal_with("t", "c")?;

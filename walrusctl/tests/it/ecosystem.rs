@@ -23,7 +23,7 @@ const PRODUCER_FENCED: i16 = 90;
 
 fn producer(world: &World, has_v2: bool) -> Result<RawProducer> {
     world.ctl(&["topic", "create", "t", "--partitions", "1"])?.text()?;
-    RawProducer::init(world.node.client_address(), ("pay/1", "t"), (has_v2, 600_000))
+    RawProducer::init(world.node.client_address(), "pay/1", "t", has_v2, 600_000)
 }
 
 fn until_stable(world: &World, offset: i64) -> Result<Duration> {

@@ -289,21 +289,17 @@ impl Life {
         let Self { cluster, load, begun, .. } = self;
         let (history, topics) = load.stop()?;
         the_same_on_all(&cluster)?;
-        Self::check(&cluster, begun, (&history, &topics))
+        Self::check(&cluster, begun, &history, &topics)
     }
 
     /// Nothing was lost, and no send failed.
     fn verify(self) -> Result<()> {
         let Self { cluster, load, begun, .. } = self;
         let (history, topics) = load.stop()?;
-        Self::check(&cluster, begun, (&history, &topics))
+        Self::check(&cluster, begun, &history, &topics)
     }
 
-    fn check(
-        cluster: &Cluster,
-        begun: Instant,
-        (history, topics): (&History, &Topics),
-    ) -> Result<()> {
+    fn check(cluster: &Cluster, begun: Instant, history: &History, topics: &Topics) -> Result<()> {
         let verdict = read(&cluster.client(), topics, history)?;
         println!("{:6.2?} {verdict:?}", begun.elapsed());
         if verdict.refused > 0 || verdict.unknown > 0 {

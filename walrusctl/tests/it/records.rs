@@ -261,7 +261,7 @@ fn records_of_aborted_and_open_transactions_are_marked_or_left_out() -> Result<(
     for (topic, entries) in [("short", 2), ("long", 1_000)] {
         let entries = format!("walrus.segment.entries={entries}");
         world.ctl(&["topic", "create", topic, "--partitions", "1", "--set", &entries])?.text()?;
-        let producer = |id| RawProducer::init(address, (id, topic), (true, 600_000));
+        let producer = |id| RawProducer::init(address, id, topic, true, 600_000);
         let (mut slow, mut quick) = (producer("slow")?, producer("quick")?);
         let mut round = |aborted, committed| {
             ensure!([quick.send("k", aborted)?, quick.send("k", aborted)?] == [0; 2]);

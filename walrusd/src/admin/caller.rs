@@ -113,7 +113,8 @@ type Known = (Instant, Arc<Security>, Who);
 /// # Errors
 /// There is no valid login, and the port needs one.
 pub(super) async fn identify(
-    (sources, tls): (&Sources, Tls),
+    sources: &Sources,
+    tls: Tls,
     remembered: &Remembered,
     caller: &Caller,
     headers: &HeaderMap,

@@ -141,7 +141,7 @@ impl Guard {
         check_origin(request.headers())?;
         let tls = tls.unwrap_or(Tls::Off);
         let headers = request.headers();
-        let who = identify((&self.sources, tls), &self.remembered, caller, headers).await?;
+        let who = identify(&self.sources, tls, &self.remembered, caller, headers).await?;
         who.need(role)?;
         request.extensions_mut().insert(who);
         Ok(())
@@ -149,8 +149,10 @@ impl Guard {
 
     /// Returns when the login of a request has expired, was deleted, or has lost its role.
     async fn login_ended(self, caller: Caller, headers: HeaderMap) {
-        let port = (&self.sources, Tls::Required);
-        while identify(port, &self.remembered, &caller, &headers).await.is_ok() {
+        while identify(&self.sources, Tls::Required, &self.remembered, &caller, &headers)
+            .await
+            .is_ok()
+        {
             tokio::time::sleep(STREAM_CHECK).await;
         }
     }

@@ -50,7 +50,8 @@ impl AdminServer {
     /// # Errors
     /// The address is not available.
     pub fn start(
-        (config, policy): (&AdminConfig, Policy),
+        config: &AdminConfig,
+        policy: Policy,
         acceptor: Option<Arc<Acceptor>>,
         health: Health,
         metrics: Metrics,
@@ -132,8 +133,8 @@ mod tests {
 
     /// A port without TLS.
     fn start(config: &AdminConfig, health: Health) -> AdminServer {
-        let parts = (config, Policy::default());
-        AdminServer::start(parts, None, health, Metrics::default(), None).unwrap()
+        AdminServer::start(config, Policy::default(), None, health, Metrics::default(), None)
+            .unwrap()
     }
 
     /// Code and body of an answer.

@@ -63,7 +63,9 @@ enum Line {
 
 pub(super) fn run(
     folder: &Folder,
-    (what, from, records): (&str, u64, bool),
+    what: &str,
+    from: u64,
+    records: bool,
     out: &mut Out<'_>,
 ) -> Result<Verdict> {
     if what.eq_ignore_ascii_case("metadata") {
@@ -92,7 +94,7 @@ pub(super) fn run(
     let mut verdict = Verdict::Intact;
     for id in ids {
         let from = Offset(i64::try_from(from).unwrap_or(i64::MAX)).max(id.base);
-        if batches(&store.segment(id), (from, records), out)? == Verdict::Damaged {
+        if batches(&store.segment(id), from, records, out)? == Verdict::Damaged {
             verdict = Verdict::Damaged;
         }
     }
@@ -115,7 +117,8 @@ fn named(metadata: &Metadata, what: &str) -> Result<TopicPartition> {
 
 fn batches(
     segment: &Segment,
-    (mut from, records): (Offset, bool),
+    mut from: Offset,
+    records: bool,
     out: &mut Out<'_>,
 ) -> Result<Verdict> {
     let mut verdict = Verdict::Intact;

@@ -31,7 +31,8 @@ pub enum Verdict {
 pub fn run(
     command: &StorageCommand,
     config: &Config,
-    (output, out): (StorageOutput, &mut dyn io::Write),
+    output: StorageOutput,
+    out: &mut dyn io::Write,
 ) -> Result<Verdict> {
     let mut out = Out { output, out };
     let verdict = match command {
@@ -47,7 +48,7 @@ pub fn run(
             report.verdict()
         }
         StorageCommand::Dump { what, from, records } => {
-            dump::run(&Folder::lock(config)?, (what, *from, *records), &mut out)?
+            dump::run(&Folder::lock(config)?, what, *from, *records, &mut out)?
         }
     };
     out.out.flush()?;

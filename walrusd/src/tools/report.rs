@@ -169,7 +169,7 @@ impl Report {
                     size(read)
                 ));
             };
-            let (segment, mut problems) = self.examine(store, (*id, &name), sealed, &mut step);
+            let (segment, mut problems) = self.examine(store, *id, &name, sealed, &mut step);
             if !self.verified {
                 let recovered = opened.damage.iter().filter(|damage| damage.segment == *id);
                 problems.extend(recovered.map(|damage| damaged(damage.from..damage.to)));
@@ -196,7 +196,8 @@ impl Report {
     fn examine(
         &mut self,
         store: &Store,
-        (id, name): (SegmentId, &str),
+        id: SegmentId,
+        name: &str,
         sealed: Option<&Sealed>,
         step: &mut dyn FnMut(u64),
     ) -> (Option<Segment>, Vec<String>) {

@@ -30,7 +30,8 @@ pub struct Changes {
 /// What `own` must change to have what the bucket has of `source`. The topics of `own` for which
 /// `is_own` holds stay, and those of `source` are not taken. `is_purged` topics go.
 pub fn changes(
-    (own, source): (&Metadata, &Metadata),
+    own: &Metadata,
+    source: &Metadata,
     is_own: impl Fn(&Topic) -> bool,
     is_purged: impl Fn(TopicId) -> bool,
 ) -> Changes {

@@ -107,13 +107,15 @@ impl Object {
     /// `None` if the segment is not in the chain, or not in the bucket.
     pub fn of(metadata: &Metadata, id: SegmentId) -> Option<Self> {
         let (chain, key) = (metadata.partition(id.partition)?, id.into());
-        Self::in_chain(metadata, (id.partition, chain), (key, chain.sealed().get(&key)?))
+        Self::in_chain(metadata, id.partition, chain, key, chain.sealed().get(&key)?)
     }
 
     pub fn in_chain(
         metadata: &Metadata,
-        (id, chain): (TopicPartition, &Chain),
-        (key, sealed): (SegmentKey, &Sealed),
+        id: TopicPartition,
+        chain: &Chain,
+        key: SegmentKey,
+        sealed: &Sealed,
     ) -> Option<Self> {
         let folder = metadata.bucket()?.folder(sealed.folder)?;
         let topic = chain.earlier_owner(key).unwrap_or(id.topic);
@@ -126,7 +128,7 @@ impl Object {
     pub fn all(metadata: &Metadata) -> impl Iterator<Item = (SegmentId, Self)> {
         metadata.partitions().flat_map(move |(id, chain)| {
             chain.sealed().iter().filter_map(move |(key, sealed)| {
-                Some((key.of(id), Self::in_chain(metadata, (id, chain), (*key, sealed))?))
+                Some((key.of(id), Self::in_chain(metadata, id, chain, *key, sealed)?))
             })
         })
     }

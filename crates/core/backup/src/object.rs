@@ -137,7 +137,8 @@ pub fn checked(bytes: &[u8], offset: Offset, epoch: Epoch) -> Result<BatchHeader
 /// The first of them, or one before it, is damaged.
 pub fn select(
     bytes: &[u8],
-    (mut offset, epoch): (Offset, Epoch),
+    mut offset: Offset,
+    epoch: Epoch,
     offsets: Range<Offset>,
     bytes_max: usize,
 ) -> Result<(Range<usize>, Offset), Damage> {
@@ -295,8 +296,7 @@ mod tests {
                 chunks.contains(&chunk) && chunk.start <= range.start && range.end <= chunk.end
             );
             let (bytes, bytes_max) = (part(&log, range), bytes_max as usize);
-            let (taken, next) =
-                select(bytes, (offset, EPOCH), Offset(from)..end, bytes_max).unwrap();
+            let (taken, next) = select(bytes, offset, EPOCH, Offset(from)..end, bytes_max).unwrap();
             let first = BatchHeader::parse(&bytes[taken.clone()]).unwrap();
             assert_eq!(first.base_offset.0, from / 2 * 2);
             assert!(taken.len() <= bytes_max || next == first.end(), "from {from}");
@@ -312,7 +312,7 @@ mod tests {
             let mut flipped = log[..1 << 20].to_vec();
             flipped[first + at] ^= 1;
             let read =
-                |from| select(&flipped, (Offset(100), EPOCH), Offset(from)..Offset(999), 1 << 20);
+                |from| select(&flipped, Offset(100), EPOCH, Offset(from)..Offset(999), 1 << 20);
             assert_eq!((read(100), read(102).ok()), (Ok((0..first, Offset(102))), None), "{at}");
         }
     }

@@ -64,7 +64,7 @@ impl Holdings {
     }
 
     pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Plan {
-        let next = |at: Offset, after: Option<Epoch>| self.next(snapshot, (id, chain), at, after);
+        let next = |at: Offset, after: Option<Epoch>| self.next(snapshot, id, chain, at, after);
         // Without its oldest segments the log begins later.
         let mut bases = chain.chain().map(|link| link.key().base);
         let start = bases.find(|base| next(*base, None).is_some());
@@ -112,7 +112,8 @@ impl Holdings {
     fn next(
         &self,
         snapshot: &Metadata,
-        (id, chain): (TopicPartition, &Chain),
+        id: TopicPartition,
+        chain: &Chain,
         at: Offset,
         after: Option<Epoch>,
     ) -> Option<(ObjectName, Archived)> {

@@ -48,7 +48,8 @@ impl Sweep {
     /// `oldest_snapshot` is the time of the oldest one in the bucket.
     pub fn new(
         objects: impl Iterator<Item = (ObjectName, TimestampMs)>,
-        (window, oldest_snapshot): (Window, TimestampMs),
+        window: Window,
+        oldest_snapshot: TimestampMs,
         purged: &BTreeSet<TopicId>,
     ) -> Self {
         let may_go = |(name, at): (ObjectName, TimestampMs)| {

@@ -11,7 +11,8 @@ use walrus_types::{SegmentId, hash::hash_128};
 pub fn turn(
     metadata: &Metadata,
     chain: &Chain,
-    (id, sealed): (SegmentId, &Sealed),
+    id: SegmentId,
+    sealed: &Sealed,
     me: ReplicaId,
 ) -> Option<u32> {
     if sealed.folder > 0 || !sealed.replicas.contains(&me) {
@@ -38,7 +39,7 @@ mod tests {
         [1, 2, 3].map(|node| {
             let is_first = |(id, chain): &(_, &std::sync::Arc<Chain>)| {
                 let (key, sealed) = chain.sealed().first().unwrap();
-                turn(metadata, chain, (key.of(*id), sealed), member(node)) == Some(0)
+                turn(metadata, chain, key.of(*id), sealed, member(node)) == Some(0)
             };
             metadata.partitions().filter(is_first).count()
         })

@@ -110,7 +110,7 @@ impl World {
 
     fn follow(&mut self) {
         let (source, before) = (&self.snapshots.last().unwrap().1, self.reader.clone());
-        let changes = |own: &Metadata| follow::changes((own, source), |_| false, |_| false);
+        let changes = |own: &Metadata| follow::changes(own, source, |_| false, |_| false);
         let follow::Changes { created, followed, .. } = changes(&before);
         let created = created.into_iter().map(|(like, chains)| adopted(&like, chains));
         for one in created.map(BucketChange::Adopt).chain([BucketChange::Follow(followed)]) {
@@ -143,7 +143,7 @@ impl World {
         let Some((mut sweep, old)) = self.sweep.take() else {
             let written: Vec<_> = self.snapshots.iter().map(|(at, _)| *at).collect();
             let objects = self.objects.iter().map(|(name, (at, _))| (*name, *at));
-            let mut sweep = Sweep::new(objects, (window, written[0]), &BTreeSet::new());
+            let mut sweep = Sweep::new(objects, window, written[0], &BTreeSet::new());
             for (_, snapshot) in &self.snapshots {
                 if sweep.needs_snapshots() {
                     sweep.keep_of_snapshot(snapshot);

@@ -193,7 +193,7 @@ pub fn place_led_by(
         return Err(Refusal::NotAble(leader, obstacle));
     }
     why.push(Why::Leads { node: leader, because: Lead::Named });
-    Ok(placed(nodes, request.target, leader, &replicas, (w, why)))
+    Ok(placed(nodes, request.target, leader, &replicas, w, why))
 }
 
 /// As [`place`], with the load of the topic's partitions that were placed before.
@@ -206,7 +206,7 @@ fn place_beside(
     let (replicas, mut why) = replicas::choose(nodes, request, load);
     let w = write_quorum(replicas.len(), request.min_insync);
     let leader = lead::choose(nodes, request, &replicas, load, &mut why)?;
-    Ok(placed(nodes, request.target, leader, &replicas, (w, why)))
+    Ok(placed(nodes, request.target, leader, &replicas, w, why))
 }
 
 /// Builds the result and checks its invariants.
@@ -215,7 +215,8 @@ fn placed(
     target: usize,
     leader: NodeId,
     replicas: &[NodeId],
-    (w, why): (usize, Vec<Why>),
+    w: usize,
+    why: Vec<Why>,
 ) -> Placed {
     let replica = |id: &NodeId| ReplicaId { node: *id, storage: nodes.at(*id).storage };
     for (at, id) in replicas.iter().enumerate() {

@@ -45,7 +45,8 @@ pub struct Coordinator {
 impl Coordinator {
     pub(crate) fn restored(
         limits: GroupLimits,
-        (groups, in_transactions): (BTreeMap<String, Group>, GroupsInTransactions),
+        groups: BTreeMap<String, Group>,
+        in_transactions: GroupsInTransactions,
         at: At,
         out: &mut Vec<Effect>,
     ) -> Self {
@@ -176,7 +177,8 @@ impl Coordinator {
     /// ConsumerGroupHeartbeat. The response is an effect.
     pub fn consumer_heartbeat(
         &mut self,
-        (request, matching): (&Heartbeat, Matching<'_>),
+        request: &Heartbeat,
+        matching: Matching<'_>,
         waiter: Waiter,
         at: At,
         out: &mut Vec<Effect>,
@@ -198,7 +200,7 @@ impl Coordinator {
             return out.push(Effect::Answer { waiter, answer: Answer::Heartbeat(Err(error)) });
         }
         self.with_group(&request.group, at, out, |group, context| {
-            group.consumer_heartbeat((request, matching), waiter, context);
+            group.consumer_heartbeat(request, matching, waiter, context);
         });
     }
 
@@ -250,14 +252,15 @@ impl Coordinator {
 
     /// OffsetCommit. The response is an effect. The caller has checked that the topics exist.
     pub fn commit(&mut self, commit: Commit, waiter: Waiter, at: At, out: &mut Vec<Effect>) {
-        self.commit_in((commit, None), waiter, at, out);
+        self.commit_in(commit, None, waiter, at, out);
     }
 
     /// As [`Coordinator::commit`]. With a producer it is TxnOffsetCommit: the offsets take effect
     /// when its transaction is committed.
     pub fn commit_in(
         &mut self,
-        (commit, transaction): (Commit, Option<Producer>),
+        commit: Commit,
+        transaction: Option<Producer>,
         waiter: Waiter,
         at: At,
         out: &mut Vec<Effect>,
@@ -268,7 +271,7 @@ impl Coordinator {
         }
         let room = OFFSETS_MAX.saturating_sub(self.offsets);
         self.with_group(&id, at, out, |group, context| {
-            group.commit((commit, transaction), room, waiter, context);
+            group.commit(commit, transaction, room, waiter, context);
         });
     }
 
@@ -276,7 +279,8 @@ impl Coordinator {
     /// the transaction can be read.
     pub fn end_transaction(
         &mut self,
-        (producer, marker): (Producer, Marker),
+        producer: Producer,
+        marker: Marker,
         waiter: Waiter,
         at: At,
         out: &mut Vec<Effect>,

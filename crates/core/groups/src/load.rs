@@ -82,6 +82,6 @@ impl Loader {
             (id, group)
         });
         let groups = groups.filter(|(_, group)| !group.is_vacant()).collect();
-        Coordinator::restored(limits, (groups, self.in_transactions), at, out)
+        Coordinator::restored(limits, groups, self.in_transactions, at, out)
     }
 }

@@ -130,7 +130,8 @@ impl World {
         };
         member.waits_for = Some(Waiter(self.now));
         self.coordinator.consumer_heartbeat(
-            (&request, &|_| BTreeSet::new()),
+            &request,
+            &|_| BTreeSet::new(),
             Waiter(self.now),
             at(self.now),
             out,

@@ -108,7 +108,8 @@ impl Metadata {
     pub fn commit_max(
         &self,
         (log, at): (TopicPartition, Offset),
-        (topic, index): (&str, PartitionIndex),
+        topic: &str,
+        index: PartitionIndex,
     ) -> Option<Offset> {
         let restores = self.partition(log)?.inherited.iter().filter(|one| at < one.end);
         let target = self.topic_named(topic)?.partition(index)?;

@@ -163,7 +163,8 @@ impl Board {
     /// The response to a node in this broker epoch that has the edition `shown`.
     pub fn publish(
         &mut self,
-        (node, broker_epoch): (NodeId, BrokerEpoch),
+        node: NodeId,
+        broker_epoch: BrokerEpoch,
         shown: Edition,
         now: UptimeMs,
     ) -> Published {

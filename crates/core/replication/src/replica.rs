@@ -139,7 +139,9 @@ impl ReplicaSegment {
 
     /// A former leader: see `PartitionLeader::into_follower`.
     pub(crate) fn of_leader(
-        (me, writer, epoch): (ReplicaId, Writer, Epoch),
+        me: ReplicaId,
+        writer: Writer,
+        epoch: Epoch,
         (base, high_watermark, durable): (Offset, Offset, Offset),
         sum: Sum,
         producers: ProducerTable,

@@ -121,7 +121,7 @@ impl Senders {
                 out.push(Effect::Send { to: peer.replica, stream: peer.stream });
                 peer.sent(self.high_watermark, now);
             }
-            peer.due((end, self.high_watermark), &self.limits, now, out);
+            peer.due(end, self.high_watermark, &self.limits, now, out);
             peer.check(&self.limits);
         }
     }
@@ -157,7 +157,8 @@ impl Senders {
     pub fn read(
         &mut self,
         (replica, stream): (ReplicaId, u32),
-        (end, bytes): (Offset, u64),
+        end: Offset,
+        bytes: u64,
         now: UptimeMs,
         out: &mut Vec<Effect>,
     ) -> bool {
@@ -257,7 +258,7 @@ impl Senders {
     /// Sends what is due now.
     pub fn tick(&mut self, now: UptimeMs, out: &mut Vec<Effect>) {
         for peer in &mut self.peers {
-            peer.due((self.log_end, self.high_watermark), &self.limits, now, out);
+            peer.due(self.log_end, self.high_watermark, &self.limits, now, out);
         }
     }
 
@@ -313,7 +314,7 @@ impl Senders {
             return;
         }
         event(peer);
-        peer.due((self.log_end, self.high_watermark), &self.limits, now, out);
+        peer.due(self.log_end, self.high_watermark, &self.limits, now, out);
         peer.check(&self.limits);
     }
 }

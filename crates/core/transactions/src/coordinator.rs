@@ -106,7 +106,8 @@ impl Loader {
     #[must_use]
     pub fn finish(
         self,
-        (timeout_ms_max, process): (u32, Option<u64>),
+        timeout_ms_max: u32,
+        process: Option<u64>,
         at: At,
         out: &mut Vec<Effect>,
     ) -> Coordinator {
@@ -136,8 +137,10 @@ impl Coordinator {
     /// [`TransactionError`]. With `Concurrent`, an open transaction may just have been aborted.
     pub fn init(
         &mut self,
-        (id, given): (&str, Option<Producer>),
-        (timeout_ms, unused): (i32, Option<ProducerId>),
+        id: &str,
+        given: Option<Producer>,
+        timeout_ms: i32,
+        unused: Option<ProducerId>,
         at: At,
         out: &mut Vec<Effect>,
     ) -> Result<Producer, TransactionError> {
@@ -201,7 +204,9 @@ impl Coordinator {
     pub fn end(
         &mut self,
         sender: Sender<'_>,
-        (ending, protocol, unused): (Ending, Protocol, Option<ProducerId>),
+        ending: Ending,
+        protocol: Protocol,
+        unused: Option<ProducerId>,
         at: At,
         out: &mut Vec<Effect>,
     ) -> Result<Producer, TransactionError> {

@@ -148,7 +148,7 @@ impl Client {
             return Ok(Arc::clone(open));
         }
         let Limits { connect, answer, .. } = self.limits;
-        let opened = Connection::open((address, &self.security), connect, answer).await?;
+        let opened = Connection::open(address, &self.security, connect, answer).await?;
         Ok(Arc::clone(slot.insert(opened)))
     }
 

@@ -99,7 +99,8 @@ impl Drop for Connection {
 impl Connection {
     /// Connects, and requests the versions that the node supports.
     pub(crate) async fn open(
-        (address, security): (&Endpoint, &Security),
+        address: &Endpoint,
+        security: &Security,
         connect_max: Duration,
         answer_max: Duration,
     ) -> Result<Arc<Self>, Error> {

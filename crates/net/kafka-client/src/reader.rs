@@ -231,7 +231,7 @@ impl Fetcher {
         let (index, is_committed_only) = (data.partition_index, self.is_committed_only());
         let Some(from) = self.places.get(&index).map(|place| place.next) else { return Ok(false) };
         Error::check(data.error_code, None, || format!("{}/{index}", self.topic))?;
-        let outcomes = self.outcomes((node, from), &mut data).await?;
+        let outcomes = self.outcomes(node, from, &mut data).await?;
         let about = || format!("{}/{index}", self.topic);
         let Some(place) = self.places.get_mut(&index) else { return Ok(false) };
         let batches = data.records.unwrap_or_default();
@@ -262,7 +262,8 @@ impl Fetcher {
     /// replace `data` by another response from that offset.
     async fn outcomes(
         &mut self,
-        (node, from): (i32, i64),
+        node: i32,
+        from: i64,
         data: &mut PartitionData,
     ) -> Result<Outcomes, Error> {
         let (index, batches) = (data.partition_index, data.records.clone().unwrap_or_default());
@@ -271,7 +272,7 @@ impl Fetcher {
         }
         if !self.is_committed_only() {
             if from >= data.last_stable_offset {
-                return self.read_ahead((node, index), from..data.high_watermark, &batches).await;
+                return self.read_ahead(node, index, from..data.high_watermark, &batches).await;
             }
             *data = self.fetch_one(node, (index, from), true).await?;
         }
@@ -282,7 +283,8 @@ impl Fetcher {
     /// Searches `offsets`, at whose start `batches` are, for the markers of their transactions.
     async fn read_ahead(
         &mut self,
-        (node, index): (i32, i32),
+        node: i32,
+        index: i32,
         offsets: Range<i64>,
         batches: &[u8],
     ) -> Result<Outcomes, Error> {

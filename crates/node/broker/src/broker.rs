@@ -365,7 +365,8 @@ impl Broker {
     /// when that segment is not open here, or a roll is in progress.
     pub async fn order_roll(
         self: &Arc<Self>,
-        (id, epoch): (TopicPartition, Epoch),
+        id: TopicPartition,
+        epoch: Epoch,
         reason: RollReason,
         to: Placement,
     ) -> bool {
@@ -375,9 +376,9 @@ impl Broker {
             // The partition keeps GET cursors: they are committed before another broker takes
             // them over.
             let _held = self.hold_cursors().await;
-            return partition.begin_roll_to(epoch, (reason, to), self.clock.uptime());
+            return partition.begin_roll_to(epoch, reason, to, self.clock.uptime());
         }
-        partition.begin_roll_to(epoch, (reason, to), self.clock.uptime())
+        partition.begin_roll_to(epoch, reason, to, self.clock.uptime())
     }
 
     /// The limits of a partition leader, from the topic's settings.

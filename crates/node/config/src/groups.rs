@@ -92,9 +92,12 @@ impl Section for GroupsConfig {
         let mut settings = members([session_ms_min, session_ms_max, initial_delay_ms], members_max);
         settings.extend(consumers(consumer_session_ms, consumer_heartbeat_ms));
         settings.extend(offsets(
-            (offsets_partitions, metadata_max),
-            (retention_minutes, retention_check_ms),
-            (commit_timeout_ms, spent_records_max),
+            offsets_partitions,
+            metadata_max,
+            retention_minutes,
+            retention_check_ms,
+            commit_timeout_ms,
+            spent_records_max,
         ));
         settings
     }
@@ -188,9 +191,12 @@ fn consumers<'a>(session_ms: &'a mut u32, heartbeat_ms: &'a mut u32) -> [Setting
 
 /// The settings of `__consumer_offsets` and of committed offsets.
 fn offsets<'a>(
-    (offsets_partitions, metadata_max): (&'a mut i32, &'a mut u32),
-    (retention_minutes, retention_check_ms): (&'a mut u32, &'a mut u32),
-    (commit_timeout_ms, spent_records_max): (&'a mut u32, &'a mut u32),
+    offsets_partitions: &'a mut i32,
+    metadata_max: &'a mut u32,
+    retention_minutes: &'a mut u32,
+    retention_check_ms: &'a mut u32,
+    commit_timeout_ms: &'a mut u32,
+    spent_records_max: &'a mut u32,
 ) -> Vec<Setting<'a>> {
     vec![
         Setting::new(

@@ -209,8 +209,11 @@ impl Section for ClientConfig {
             .flag("--client-advertise"),
         ];
         settings.extend(connection_limits(
-            (connections_max, connections_per_ip_max, idle_ms),
-            (request_bytes_max, text_frame_bytes_max),
+            connections_max,
+            connections_per_ip_max,
+            idle_ms,
+            request_bytes_max,
+            text_frame_bytes_max,
         ));
         settings
     }
@@ -231,8 +234,11 @@ impl Section for ClientConfig {
 
 /// The settings of section `client` that limit connections and requests.
 fn connection_limits<'a>(
-    (connections_max, connections_per_ip_max, idle_ms): (&'a mut u32, &'a mut u32, &'a mut u64),
-    (request_bytes_max, text_frame_bytes_max): (&'a mut u32, &'a mut u32),
+    connections_max: &'a mut u32,
+    connections_per_ip_max: &'a mut u32,
+    idle_ms: &'a mut u64,
+    request_bytes_max: &'a mut u32,
+    text_frame_bytes_max: &'a mut u32,
 ) -> Vec<Setting<'a>> {
     let frame_max = u32::try_from(FRAME_BYTES_MAX).expect("100 MiB fits 32 bits");
     let text_max = u32::try_from(BATCH_BYTES_MAX).expect("a batch limit fits 32 bits");

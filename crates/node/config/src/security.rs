@@ -246,7 +246,7 @@ impl Section for SecurityConfig {
             )
             .kafka("ssl.principal.mapping.rules", KafkaKind::String),
         );
-        settings.extend(rights((rules, super_users, allow_unprotected), login_max_ms, insecure));
+        settings.extend(rights(rules, super_users, allow_unprotected, login_max_ms, insecure));
         settings
     }
 
@@ -271,7 +271,9 @@ impl Section for SecurityConfig {
 
 /// The settings about what users may do.
 fn rights<'a>(
-    (rules, super_users, allow_unprotected): (&'a mut Rules, &'a mut Vec<String>, &'a mut bool),
+    rules: &'a mut Rules,
+    super_users: &'a mut Vec<String>,
+    allow_unprotected: &'a mut bool,
     login_max_ms: &'a mut u64,
     insecure: &'a mut bool,
 ) -> Vec<Setting<'a>> {

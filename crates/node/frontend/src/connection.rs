@@ -54,7 +54,8 @@ const LAST_REPLY_MAX: Duration = Duration::from_secs(1);
 pub fn accept<'a>(
     (id, port): &'a (ListenerId, TcpListener),
     admission: &'a Arc<Admission>,
-    (frontend, tasks): (&'a Arc<Frontend>, &'a Tasks),
+    frontend: &'a Arc<Frontend>,
+    tasks: &'a Tasks,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         loop {
@@ -63,7 +64,7 @@ pub fn accept<'a>(
             let (frontend, id) = (Arc::clone(frontend), *id);
             tasks.spawn("connection", async move {
                 let connected = frontend.metrics.connected();
-                serve(frontend, id, (stream, peer)).await;
+                serve(frontend, id, stream, peer).await;
                 drop((connected, admitted));
             });
         }
@@ -71,11 +72,7 @@ pub fn accept<'a>(
 }
 
 /// Serves `stream` until the client disconnects, sends something invalid, or the node shuts down.
-async fn serve(
-    frontend: Arc<Frontend>,
-    listener: ListenerId,
-    (stream, peer): (TcpStream, SocketAddr),
-) {
+async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream, peer: SocketAddr) {
     let Ok(at) = stream.local_addr() else { return };
     let local = LocalEndpoint { listener, at };
     let admitted = frontend.usage.admit(frontend.metadata().quotas(), peer.ip());
@@ -87,7 +84,7 @@ async fn serve(
         }
     }
     let begun = tokio::select! {
-        begun = encryption::begin(&frontend, listener, (stream, peer)) => begun,
+        begun = encryption::begin(&frontend, listener, stream, peer) => begun,
         () = frontend.draining() => None,
     };
     let Some((stream, session)) = begun else { return };

@@ -215,8 +215,13 @@ impl Frontend {
         if identity.is_administrator() || !self.authorizer.is_on() {
             return Some(Access::default());
         }
-        let who = (&identity.principal, client.peer.ip());
-        Some(self.authorizer.access(metadata.security(), who, api, self.clock))
+        Some(self.authorizer.access(
+            metadata.security(),
+            &identity.principal,
+            client.peer.ip(),
+            api,
+            self.clock,
+        ))
     }
 
     /// The quotas of a request with this client id.

@@ -120,7 +120,7 @@ impl Throttle {
         let Some((Limited { usage, connection, client_id, .. }, applied)) = self.find(kind) else {
             return;
         };
-        connection.pause((applied, client_id), usage.charge(applied, amount), usage.clock.uptime());
+        connection.pause(applied, client_id, usage.charge(applied, amount), usage.clock.uptime());
     }
 
     /// The `throttle_time_ms` of the response: how much longer the connection is paused.

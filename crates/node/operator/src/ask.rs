@@ -14,7 +14,8 @@ pub const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// Sends `question` to the part of `node` that handles `subject`.
 pub async fn node<T: DeserializeOwned>(
     operator: &Operator,
-    (node, subject): (NodeId, NodeRequest),
+    node: NodeId,
+    subject: NodeRequest,
     question: impl Serialize,
     patience: Duration,
 ) -> Result<T, Unavailable> {

@@ -74,7 +74,7 @@ pub fn run(cluster: &Cluster, settings: &FollowSettings) -> Result<FollowReport>
     let (start, done) = (Instant::now(), AtomicBool::new(false));
     thread::scope(|scope| {
         let writing = scope.spawn(|| write(&producer, settings, start, &done));
-        let read = read(&consumer, start, (warmup, measured));
+        let read = read(&consumer, start, warmup, measured);
         done.store(true, Ordering::Release);
         writing.join().expect("the writer does not panic")?;
         producer.flush(PATIENCE).context("some records were neither acknowledged nor failed")?;
@@ -126,7 +126,8 @@ struct Read {
 fn read(
     consumer: &BaseConsumer,
     start: Instant,
-    (warmup, measured): (Duration, Duration),
+    warmup: Duration,
+    measured: Duration,
 ) -> Result<Read> {
     let (mut read, mut last) = (Read::default(), start);
     loop {

@@ -48,7 +48,8 @@ const CRASHES_MAX: u32 = 20;
 pub async fn follow(
     run: &Arc<Run>,
     begun: &Begun,
-    (report, load): (&Path, PathBuf),
+    report: &Path,
+    load: PathBuf,
     view: View,
 ) -> Result<How, Error> {
     let playbook = &begun.playbook;

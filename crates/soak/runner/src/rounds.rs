@@ -43,7 +43,7 @@ pub(crate) async fn run(
         }
         options.view.note(&format!("\nround {}: {}", round.number, round.words()));
         let text = round.text(&options.playbook);
-        let done = match one(options, (&round, &text), &report, stop).await {
+        let done = match one(options, &round, &text, &report, stop).await {
             Ok(done) => done,
             Err(why) if round.number == 1 => return Err(why),
             Err(why) => {
@@ -54,7 +54,7 @@ pub(crate) async fn run(
         };
         let log: Vec<RunEntry> = judge::entries(&done.report)?.collect();
         options.view.note(&result(round.number, &done, &text));
-        proof.add(&round, (&done.verdict, &log), (done.report.display().to_string(), text));
+        proof.add(&round, &done.verdict, &log, (done.report.display().to_string(), text));
         whole.add(round.number, log);
         // For the report of a run that is killed.
         write_json(&report.join(walrus_report::VERDICT), &proof.verdict(None))?;
@@ -73,7 +73,8 @@ pub(crate) async fn run(
 /// Runs a round from its file, as a user who repeats it does.
 async fn one(
     whole: &Options,
-    (round, text): (&Round<'_>, &str),
+    round: &Round<'_>,
+    text: &str,
     folder: &Path,
     stop: &watch::Sender<bool>,
 ) -> Result<Done, Error> {

@@ -137,7 +137,7 @@ pub(crate) async fn single(options: Options, stop: watch::Sender<bool>) -> Resul
         let shown = report.display().to_string();
         Reporter::new(Arc::clone(&run.log), admin, &begun, shown).start(run.stop.clone())
     });
-    let how = Box::pin(course::follow(&run, &begun, (&report, load), view)).await?;
+    let how = Box::pin(course::follow(&run, &begun, &report, load, view)).await?;
     let (verdict, page) = judged(report.clone()).await?;
     if let Some(reporter) = reporter
         && let Some(reporter) = reporter.stop().await

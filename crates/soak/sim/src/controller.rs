@@ -170,7 +170,8 @@ impl World {
     pub(crate) fn seal_answered(
         &mut self,
         at: usize,
-        (term, fenced): (u64, Writer),
+        term: u64,
+        fenced: Writer,
         segment: SegmentId,
         reply: Option<&Reply>,
     ) {
@@ -211,7 +212,8 @@ impl World {
     pub(crate) fn fence_answered(
         &mut self,
         at: usize,
-        (term, fenced): (u64, Writer),
+        term: u64,
+        fenced: Writer,
         from: NodeId,
         reports: &[(SegmentId, Report)],
     ) {
@@ -289,7 +291,8 @@ impl World {
         at: usize,
         term: u64,
         sent: walrus_replication::UptimeMs,
-        (writer, answer): (Writer, Answer),
+        writer: Writer,
+        answer: Answer,
     ) {
         if self.nodes[at].memory.writer != writer {
             return;

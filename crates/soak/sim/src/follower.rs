@@ -171,7 +171,8 @@ impl World {
         &mut self,
         at: usize,
         seg: Seg,
-        (from, upto): (Offset, Offset),
+        from: Offset,
+        upto: Offset,
         to: ReplicaId,
         order: Option<CopyOrder>,
     ) {
@@ -185,7 +186,8 @@ impl World {
     pub(crate) fn take_copy(
         &mut self,
         at: usize,
-        (seg, storage): (Seg, StorageId),
+        seg: Seg,
+        storage: StorageId,
         batches: Vec<BatchHeader>,
         upto: Offset,
         order: Option<CopyOrder>,

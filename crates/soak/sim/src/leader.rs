@@ -211,7 +211,7 @@ impl World {
                     self.send_append(at, part, (to, stream), last);
                 }
                 Effect::ReadFromDisk { to, stream, from, bytes_max } => {
-                    self.feed(at, part, (to, stream), (from, bytes_max), &mut effects);
+                    self.feed(at, part, (to, stream), from, bytes_max, &mut effects);
                 }
                 Effect::Ask { to, stream } | Effect::SendHighWatermark { to, stream } => {
                     self.send_append(at, part, (to, stream), None);
@@ -228,7 +228,8 @@ impl World {
         at: usize,
         part: usize,
         to: (ReplicaId, u32),
-        (from, bytes_max): (Offset, u64),
+        from: Offset,
+        bytes_max: u64,
         effects: &mut Vec<Effect>,
     ) {
         let fails = !self.quiet && self.rng.one_in(20);
@@ -250,7 +251,7 @@ impl World {
             read.push(*batch);
         }
         let end = read.last().expect("a member is fed what is there").end();
-        if lead.senders.read(to, (end, bytes), now, effects) {
+        if lead.senders.read(to, end, bytes, now, effects) {
             for batch in read {
                 self.send_append(at, part, to, Some(batch));
             }

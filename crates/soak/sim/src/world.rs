@@ -272,19 +272,19 @@ impl World {
                 self.fence(at, controller, writer, segments);
             }
             Body::FenceAnswer { term, fenced, from, reports } => {
-                self.fence_answered(at, (term, fenced), from, &reports);
+                self.fence_answered(at, term, fenced, from, &reports);
             }
             Body::Order { order, from } => self.ordered(at, order, from),
             Body::Read { seg, from, upto, to, order } => {
-                self.read(at, seg, (from, upto), to, order);
+                self.read(at, seg, from, upto, to, order);
             }
             Body::Copy { seg, storage, batches, upto, order } => {
-                self.take_copy(at, (seg, storage), batches, upto, order);
+                self.take_copy(at, seg, storage, batches, upto, order);
             }
             Body::Copied { order, from, held } => self.copied(at, &order, from, held),
             Body::Heartbeat { beat, sent } => self.receive_heartbeat(at, from, beat, sent),
             Body::BeatAnswer { term, sent, writer, answer } => {
-                self.beat_answered(at, term, sent, (writer, answer));
+                self.beat_answered(at, term, sent, writer, answer);
             }
         }
     }
@@ -404,7 +404,7 @@ impl World {
             return;
         }
         if let By::Controller { term, fenced, segment, .. } = proposed.by {
-            self.seal_answered(proposed.slot, (term, fenced), segment, reply);
+            self.seal_answered(proposed.slot, term, fenced, segment, reply);
         }
     }
 

@@ -69,7 +69,7 @@ impl Segment {
             return Err(AppendError::Full);
         }
         let mut state = self.state.lock();
-        let appended = self.append_locked(&mut state, &header, (batch, over_bytes), done);
+        let appended = self.append_locked(&mut state, &header, batch, over_bytes, done);
         drop(state);
         if appended.is_err() {
             self.shared.reserve.give_back(bytes);
@@ -115,7 +115,8 @@ impl Segment {
         self: &Arc<Self>,
         state: &mut parking_lot::MutexGuard<'_, State>,
         header: &BatchHeader,
-        (batch, over_bytes): (Bytes, usize),
+        batch: Bytes,
+        over_bytes: usize,
         done: Done,
     ) -> Result<Offset, AppendError> {
         let segment = self.id;

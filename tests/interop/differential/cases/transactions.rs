@@ -78,7 +78,7 @@ fn end(scene: &Scene, epoch: i16, commits: bool) -> EndTxnRequest {
         .with_committed(commits)
 }
 
-fn produce(scene: &Scene, (epoch, sequence): (i16, i32), attributes: u8) -> ProduceRequest {
+fn produce(scene: &Scene, epoch: i16, sequence: i32, attributes: u8) -> ProduceRequest {
     let batch = stamped(&idempotent(scene, epoch, sequence, 2), |bytes| bytes[22] |= attributes);
     let data = PartitionProduceData::default().with_records(Some(batch));
     let topic = TopicProduceData::default().with_name(scene.topic.clone());
@@ -144,7 +144,7 @@ fn ongoing(scene: &mut Scene) -> Result<()> {
         Ok(topics[0].results_by_partition[0].partition_error_code)
     })?;
     done(scene, |scene| {
-        let answer = scene.client.ask(9, &produce(scene, (0, 0), 0x10))?;
+        let answer = scene.client.ask(9, &produce(scene, 0, 0, 0x10))?;
         Ok(answer.responses[0].partition_responses[0].error_code)
     })?;
     done(scene, |scene| Ok(scene.client.ask(3, &add_offsets(scene, 0))?.error_code))?;
@@ -211,16 +211,12 @@ pub(super) fn cases() -> Vec<Case> {
         case("abort a commit with the new epoch", &[5], committed_2, |s| end(s, 1, false)),
         case("abort again with the old epoch", &[5], aborted_2, |s| end(s, 0, false)),
         case("commit an abort with the old epoch", &[5], aborted_2, |s| end(s, 0, true)),
-        case("write without adding the partition", &[9, 11, 12], empty, |s| {
-            produce(s, (0, 0), 0x10)
-        }),
-        case("write with a fenced epoch", &[9, 11, 12], fenced, |s| produce(s, (0, 0), 0x10)),
-        case("write a plain batch within a transaction", &[9], ongoing, |s| produce(s, (0, 2), 0)),
-        case("write after the end of a transaction", &[9, 11], aborted, |s| {
-            produce(s, (0, 2), 0x10)
-        }),
+        case("write without adding the partition", &[9, 11, 12], empty, |s| produce(s, 0, 0, 0x10)),
+        case("write with a fenced epoch", &[9, 11, 12], fenced, |s| produce(s, 0, 0, 0x10)),
+        case("write a plain batch within a transaction", &[9], ongoing, |s| produce(s, 0, 2, 0)),
+        case("write after the end of a transaction", &[9, 11], aborted, |s| produce(s, 0, 2, 0x10)),
         case("write with the epoch of the last transaction", &[12], aborted_2, |s| {
-            produce(s, (0, 2), 0x10)
+            produce(s, 0, 2, 0x10)
         }),
         case("read an open transaction as committed", &[4, 12], ongoing, |s| fetch(s, 1)),
         case("read an open transaction as uncommitted", &[12], ongoing, |s| fetch(s, 0)),

@@ -50,8 +50,7 @@ const CLIENTS: &[Column] = &[
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Connections per node", NODES);
-    let rows = nodes_above(app, snapshot, canvas, table, |row| {
+    let rows = nodes_above(app, snapshot, canvas, "Connections per node", NODES, |row| {
         let transactions = row.entry.vitals.as_ref().and_then(|vitals| vitals.transactions);
         vec![
             row.name(),

@@ -64,8 +64,7 @@ const GOING: &[Column] = &[
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Disks and deleted segments", NODES);
-    let rows = nodes_above(app, snapshot, canvas, table, node);
+    let rows = nodes_above(app, snapshot, canvas, "Disks and deleted segments", NODES, node);
     let (width, left) = (canvas.width(), canvas.height() - rows);
     let wanted = app.lists.of(Listing::Deletions).rows.len().max(1) + 3;
     let middle = wanted.min(left / 2);
@@ -105,7 +104,7 @@ fn deletions(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     table::draw(&mut inside, GOING, (listed.rows.len(), Some(window)), |row| {
         let entry = listed.rows.get(row).and_then(|row| {
             let (node, entry) = deletions::entry_at(snapshot, *row)?;
-            Some(cells(app, snapshot, (row.0, node), entry))
+            Some(cells(app, snapshot, row.0, node, entry))
         });
         entry.unwrap_or_default()
     });
@@ -120,7 +119,8 @@ fn deletions(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
 fn cells(
     app: &App,
     snapshot: &Snapshot,
-    (at, node): (usize, &NodeEntry),
+    at: usize,
+    node: &NodeEntry,
     entry: Entry<'_>,
 ) -> Vec<Cell> {
     let theme = app.theme;

@@ -18,7 +18,8 @@ pub(super) fn nodes_above(
     app: &App,
     snapshot: &Snapshot,
     canvas: &mut Canvas<'_>,
-    (title, columns): (&str, &[Column]),
+    title: &str,
+    columns: &[Column],
     cells: impl Fn(&NodeRow<'_>) -> Vec<Cell>,
 ) -> usize {
     let (width, height) = (canvas.width(), canvas.height());

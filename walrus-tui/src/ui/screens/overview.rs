@@ -53,7 +53,7 @@ fn traffic(app: &App, canvas: &mut Canvas<'_>) {
         inside.put(1, row, name, theme.dim());
         inside.put_right(17, row, &rate, theme.strong());
         let bars = room.saturating_sub(20);
-        spark::draw(&mut inside, (19, row, bars), series, 1.0, theme.node(row));
+        spark::draw(&mut inside, 19, row, bars, series, 1.0, theme.node(row));
     }
     inside.put(1, 2, "records", theme.dim());
     let records = per_second(|total| total.records_in, text::count);

@@ -62,7 +62,7 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
         (None, None) => return said(canvas, &name.to_string(), "Reading the latest records."),
     };
     match (records.open, records.chosen()) {
-        (Some(top), Some(item)) => opened(app, name, (item, top), canvas),
+        (Some(top), Some(item)) => opened(app, name, item, top, canvas),
         (_, chosen) => {
             let (width, height) = (canvas.width(), canvas.height());
             let high = table_height(records.rows.len(), height);
@@ -181,7 +181,7 @@ fn beginning(app: &App, item: &Item, canvas: &mut Canvas<'_>) {
 }
 
 /// Draws one record on the whole screen.
-fn opened(app: &App, name: &PartitionName, (item, top): (&Item, usize), canvas: &mut Canvas<'_>) {
+fn opened(app: &App, name: &PartitionName, item: &Item, top: usize, canvas: &mut Canvas<'_>) {
     let (width, height) = (canvas.width().saturating_sub(4), canvas.height().saturating_sub(2));
     let all = detail(item, app.format, width, LINES_MAX);
     let top = top.min(all.len().saturating_sub(height));

@@ -31,22 +31,22 @@ const USERS: &[Column] = &[rest("USER", 12, 0), words("PASSWORD", 28, 1), words(
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Refused since the start of each node", NODES);
-    let rows = nodes_above(app, snapshot, canvas, table, |row| {
-        let count = |of: fn(&SecurityView) -> u64| {
-            row.cell(security(row).map(|security| of(&security).to_string()))
-        };
-        vec![
-            row.name(),
-            row.address(),
-            certificate(row),
-            row.own(|vitals| vitals.traffic.connections.to_string()),
-            count(|security| security.handshakes_failed),
-            count(|security| security.logins_failed),
-            count(|security| security.requests_denied),
-            row.age(),
-        ]
-    });
+    let rows =
+        nodes_above(app, snapshot, canvas, "Refused since the start of each node", NODES, |row| {
+            let count = |of: fn(&SecurityView) -> u64| {
+                row.cell(security(row).map(|security| of(&security).to_string()))
+            };
+            vec![
+                row.name(),
+                row.address(),
+                certificate(row),
+                row.own(|vitals| vitals.traffic.connections.to_string()),
+                count(|security| security.handshakes_failed),
+                count(|security| security.logins_failed),
+                count(|security| security.requests_denied),
+                row.age(),
+            ]
+        });
     let (width, height) = (canvas.width(), canvas.height());
     users(app, &mut canvas.part(0, rows, width, height - rows));
 }

@@ -40,8 +40,7 @@ const COLUMNS: &[Column] = &[
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
-    let table = ("Write-ahead logs and disks", COLUMNS);
-    let rows = nodes_above(app, snapshot, canvas, table, node);
+    let rows = nodes_above(app, snapshot, canvas, "Write-ahead logs and disks", COLUMNS, node);
     let (width, height) = (canvas.width(), canvas.height());
     let mut below = canvas.part(0, rows, width, height - rows);
     flushes(snapshot, &mut below.framed("Flush times since the start of each node"));

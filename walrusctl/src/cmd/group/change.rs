@@ -27,11 +27,13 @@ use crate::{
 pub(in crate::cmd) async fn reset(
     client: &Client,
     console: &Console,
-    (group, bootstrap): (&str, &Bootstrap),
-    (to, places): (Position, &[Place]),
+    group: &str,
+    bootstrap: &Bootstrap,
+    to: Position,
+    places: &[Place],
     consent: Consent,
 ) -> Result<(), Failure> {
-    check_members(client, (group, bootstrap)).await?;
+    check_members(client, group, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
     let committed = kafka.group_offsets(group).await?;
     let mut plan = Reset { group: group.to_owned(), done: false, items: Vec::new() };
@@ -162,10 +164,11 @@ impl Deletion {
 pub(in crate::cmd) async fn delete(
     client: &Client,
     console: &Console,
-    (group, bootstrap): (&str, &Bootstrap),
+    group: &str,
+    bootstrap: &Bootstrap,
     consent: Consent,
 ) -> Result<(), Failure> {
-    if !check_members(client, (group, bootstrap)).await? {
+    if !check_members(client, group, bootstrap).await? {
         return Err(Failure::new(
             Exit::NotFound,
             "nothing to delete",
@@ -198,7 +201,8 @@ pub(in crate::cmd) async fn delete(
 /// The group has members.
 async fn check_members(
     client: &Client,
-    (group, bootstrap): (&str, &Bootstrap),
+    group: &str,
+    bootstrap: &Bootstrap,
 ) -> Result<bool, Failure> {
     let asked = client.get::<GroupStatus>(&format!("/v1/groups/{}", escape(group))).await;
     match asked {

@@ -65,7 +65,8 @@ impl<'a> Connection<'a> {
     /// Does not connect yet.
     pub(super) fn new(
         console: &'a Console,
-        (addresses, credentials): (Vec<Endpoint>, &'a Credentials),
+        addresses: Vec<Endpoint>,
+        credentials: &'a Credentials,
         answer_max: Duration,
     ) -> Self {
         Self { console, addresses, credentials, at: None, idle: None, answer_max }

@@ -59,7 +59,7 @@ pub(crate) fn run(
         false => Form::Lines,
     };
     let connection =
-        Connection::new(console, (addresses.clone(), client.credentials()), client.answer_max());
+        Connection::new(console, addresses.clone(), client.credentials(), client.answer_max());
     let mut session = Session { connection, console, runtime, form };
     if is_terminal && io::stdin().is_terminal() {
         session.prompted(|typed| runtime.block_on(topics(client, &addresses, typed)))

@@ -49,7 +49,7 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             let kafka = connect(client, &bootstrap).await?;
             let configs = set.into_iter().collect();
             let new = NewTopic { name: topic, partitions, replication_factor, configs };
-            create(&kafka, console, &new, (if_not_exists, dry_run)).await
+            create(&kafka, console, &new, if_not_exists, dry_run).await
         }
         Topic::Alter { topic, configs, consent, bootstrap } => {
             let kafka = connect(client, &bootstrap).await?;
@@ -75,11 +75,10 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             Ok(())
         }
         Topic::Undelete { topic, name, how } => {
-            bucket::fork(client, console, (&topic, name.as_ref().unwrap_or(&topic), true), how)
-                .await
+            bucket::fork(client, console, &topic, name.as_ref().unwrap_or(&topic), true, how).await
         }
         Topic::Fork { source, name, how } => {
-            bucket::fork(client, console, (&source, &name, false), how).await
+            bucket::fork(client, console, &source, &name, false, how).await
         }
     }
 }
@@ -99,7 +98,8 @@ async fn create(
     kafka: &Kafka,
     console: &Console,
     new: &NewTopic,
-    (if_not_exists, dry_run): (bool, bool),
+    if_not_exists: bool,
+    dry_run: bool,
 ) -> Result<(), Failure> {
     let what = match kafka.create_topic(new, dry_run).await {
         Ok(()) if dry_run => "can be created",

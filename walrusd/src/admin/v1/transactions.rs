@@ -57,5 +57,5 @@ pub(super) async fn abort_hanging(
     let (partition, topic) = (index_of(&index)?, topic_of(&metadata, &name)?);
     let leader = partition_of(topic, partition)?.open().leader.node;
     let id = TopicPartition { topic: topic.id, partition };
-    Ok(Reply(transactions::abort_hanging(&operator, leader, (id, first_offset)).await?))
+    Ok(Reply(transactions::abort_hanging(&operator, leader, id, first_offset).await?))
 }

@@ -383,7 +383,7 @@ impl Plan<'_> {
     fn as_placed(&self, step: &Step, leader: NodeId, why: Vec<Why>) -> Placed {
         let LedSegment { target, min_insync, .. } = self.segments[step.at];
         let w = write_quorum(step.replicas.len(), min_insync);
-        placed(&self.nodes, target, leader, &step.replicas, (w, why))
+        placed(&self.nodes, target, leader, &step.replicas, w, why)
     }
 }
 

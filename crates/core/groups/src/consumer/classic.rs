@@ -54,7 +54,8 @@ fn value_of(
 impl Consumers {
     /// A group of these classic members, which keep what they read.
     pub(crate) fn of_classic(
-        (generation, since): (i32, TimestampMs),
+        generation: i32,
+        since: TimestampMs,
         members: &BTreeMap<String, Member>,
         context: &Context<'_>,
     ) -> Result<Self, GroupError> {
@@ -151,7 +152,7 @@ impl Consumers {
         }
         self.known(id, join.instance.as_deref())?;
         self.update(id, value);
-        self.step(id, (Some(&has), None), context);
+        self.step(id, Some(&has), None, context);
         Ok(Joined {
             member: id.to_owned(),
             generation: self.members[id].epoch,

@@ -46,7 +46,7 @@ impl Consumers {
             return Err(GroupError::FencedEpoch);
         }
         self.update(id, request.applied_to(&member.value));
-        let is_changed = self.step(id, (request.has.as_ref(), Some(matching)), context);
+        let is_changed = self.step(id, request.has.as_ref(), Some(matching), context);
         let member = &self.members[id];
         let is_waiting = member.progress() == Progress::Waiting || self.target_epoch != self.epoch;
         let usual_ms = context.limits.consumer_heartbeat_ms;
@@ -149,7 +149,8 @@ impl Consumers {
     pub(super) fn step(
         &mut self,
         id: &str,
-        (has, matching): (Option<&BTreeSet<TopicPartition>>, Option<Matching<'_>>),
+        has: Option<&BTreeSet<TopicPartition>>,
+        matching: Option<Matching<'_>>,
         context: &Context<'_>,
     ) -> bool {
         let (session_ms, now) = (context.limits.consumer_session_ms, context.at.now);

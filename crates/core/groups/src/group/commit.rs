@@ -26,7 +26,8 @@ impl Group {
     /// Handles a commit. `room` is how many new offsets the coordinator can store.
     pub(crate) fn commit(
         &mut self,
-        (commit, transaction): (Commit, Option<Producer>),
+        commit: Commit,
+        transaction: Option<Producer>,
         room: usize,
         waiter: Waiter,
         context: &mut Context<'_>,
@@ -37,7 +38,7 @@ impl Group {
             generation: commit.generation,
         };
         let checked = self
-            .check_commit((identity, &commit.offsets), transaction.is_some())
+            .check_commit(identity, &commit.offsets, transaction.is_some())
             .and_then(|()| self.check_bytes(&commit));
         if let Err(error) = checked {
             return context.answer(waiter, Answer::Commit(Err(error)));
@@ -89,7 +90,8 @@ impl Group {
     /// A transaction need not name a member: before KIP-447 its producer could not.
     fn check_commit(
         &self,
-        (identity, offsets): (Identity<'_>, &[NewOffset]),
+        identity: Identity<'_>,
+        offsets: &[NewOffset],
         in_transaction: bool,
     ) -> Result<(), GroupError> {
         if self.phase == Phase::Dead {

@@ -27,7 +27,8 @@ impl Group {
     /// ConsumerGroupHeartbeat.
     pub(crate) fn consumer_heartbeat(
         &mut self,
-        (request, matching): (&Heartbeat, Matching<'_>),
+        request: &Heartbeat,
+        matching: Matching<'_>,
         waiter: Waiter,
         context: &mut Context<'_>,
     ) {
@@ -56,7 +57,7 @@ impl Group {
                 return Err(GroupError::Busy);
             }
             let consumers =
-                Consumers::of_classic((self.generation, self.since), &self.members, context);
+                Consumers::of_classic(self.generation, self.since, &self.members, context);
             self.consumers =
                 Some(Box::new(consumers.map_err(|_unreadable| GroupError::NotConsumers)?));
             for member in self.members.values_mut() {

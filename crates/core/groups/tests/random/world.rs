@@ -295,7 +295,7 @@ impl World {
         let (now, name) = (self.at(), self.clients[sent.client].instance.clone());
         let mut out = Vec::new();
         let pending = Pending { sent, is_stale };
-        let direct = self.request(is_old, (&pending.sent, waiter, name), now, &mut out);
+        let direct = self.request(is_old, &pending.sent, waiter, name, now, &mut out);
         match direct {
             Some(answer) => self.answers.push((pending.sent, answer)),
             None => drop(self.pending.insert(waiter, pending)),
@@ -308,7 +308,9 @@ impl World {
     fn request(
         &mut self,
         is_old: bool,
-        (sent, waiter, name): (&Sent, Waiter, Option<String>),
+        sent: &Sent,
+        waiter: Waiter,
+        name: Option<String>,
         at: At,
         out: &mut Vec<Effect>,
     ) -> Option<Answer> {

@@ -346,14 +346,14 @@ impl Play {
         };
         let waiter = self.waiter(letter);
         let transaction = option(words, "in").map(|_| Producer::new(number(words, "in", 0), 0));
-        self.coordinator.commit_in((commit, transaction), waiter, self.at(), out);
+        self.coordinator.commit_in(commit, transaction, waiter, self.at(), out);
     }
 
     fn end(&mut self, words: &[&str], out: &mut Vec<Effect>) {
         let producer = Producer::new(words[0].parse().expect("a producer id"), 0);
         let marker = Marker { ending: Ending::of(words[1] == "commit"), coordinator_epoch: 1 };
         let waiter = self.waiter("-");
-        self.coordinator.end_transaction((producer, marker), waiter, self.at(), out);
+        self.coordinator.end_transaction(producer, marker, waiter, self.at(), out);
     }
 
     fn fetch(&mut self) {

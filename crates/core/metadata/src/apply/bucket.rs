@@ -41,7 +41,7 @@ impl Metadata {
             BucketChange::Restore(restore) => changed.restore(restore)?,
             BucketChange::Follow(all) => all.iter().try_for_each(|one| changed.follow(one))?,
             BucketChange::Part { change, position, bytes, is_last } => {
-                return self.stage((*change, *position), bytes, *is_last);
+                return self.stage(*change, *position, bytes, *is_last);
             }
         }
         *self = changed;
@@ -156,7 +156,8 @@ impl Metadata {
 
     fn stage(
         &mut self,
-        (change, position): (u64, u64),
+        change: u64,
+        position: u64,
         bytes: &[u8],
         is_last: bool,
     ) -> Result<(), BucketRefusal> {

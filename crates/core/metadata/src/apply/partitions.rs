@@ -37,9 +37,14 @@ impl Metadata {
             return Err(RollRefusal::EpochsSpent);
         }
         let key = SegmentKey::original(roll.sealed.end, open.key.epoch.next());
-        let why = (roll.reason, roll.at);
-        let next =
-            self.open_segment(key, &roll.next, topic.replicas_target, Some(&open.replicas), why)?;
+        let next = self.open_segment(
+            key,
+            &roll.next,
+            topic.replicas_target,
+            Some(&open.replicas),
+            roll.reason,
+            roll.at,
+        )?;
         let leads = next.leader;
         let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
         let partition = self.partition_mut(of).expect("it was looked up above");

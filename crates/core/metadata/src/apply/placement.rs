@@ -24,7 +24,8 @@ impl Metadata {
         placement: &Placement,
         replicas_target: u8,
         before: Option<&Arc<[ReplicaId]>>,
-        (reason, opened_at): (Reason, TimestampMs),
+        reason: Reason,
+        opened_at: TimestampMs,
     ) -> Result<Open, PlacementRefusal> {
         self.judge_placement(placement, replicas_target)?;
         let replicas = match before {

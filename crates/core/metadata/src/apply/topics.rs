@@ -118,7 +118,7 @@ impl Metadata {
             let number = u32::try_from(topic.partitions.len()).expect("few partitions");
             let target = topic.replicas_target;
             let open = self
-                .open_segment(key, placement, target, replicas.as_ref(), (Reason::Created, at))
+                .open_segment(key, placement, target, replicas.as_ref(), Reason::Created, at)
                 .map_err(|why| (number, why))?;
             replicas = Some(Arc::clone(&open.replicas));
             let index = PartitionIndex(number.try_into().expect("few partitions"));

@@ -128,7 +128,7 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
         Step::Roll { pick, exact, past, reason, mask, next } => {
             let (place, found) = nth(*pick)?;
             let next = present(next.clone(), state);
-            Command::Roll(vec![a_roll(place, found, *exact, *past, (*reason, *mask), next)])
+            Command::Roll(vec![a_roll(place, found, *exact, *past, *reason, *mask, next)])
         }
         Step::Prune { pick, exact, past } => {
             let (partition, found) = nth(*pick)?;
@@ -203,7 +203,8 @@ fn a_roll(
     found: &Partition,
     exact: bool,
     past: i64,
-    (reason, mask): (Reason, u8),
+    reason: Reason,
+    mask: u8,
     next: Placement,
 ) -> Roll {
     let open = found.open();

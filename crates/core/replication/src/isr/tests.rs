@@ -43,8 +43,8 @@ impl World {
         let now = UptimeMs(self.now);
         let telling = self.own.report(&Shown::default());
         self.board.receive(LEADER, LIFE, &telling);
-        self.own.acknowledged(self.board.publish((LEADER, LIFE), telling.edition, now).version);
-        let published = self.board.publish((READER, LIFE), self.shown.edition, now);
+        self.own.acknowledged(self.board.publish(LEADER, LIFE, telling.edition, now).version);
+        let published = self.board.publish(READER, LIFE, self.shown.edition, now);
         self.shown.apply(&published);
         (telling.list.is_some(), published.list.is_some())
     }
@@ -136,10 +136,8 @@ fn what_comes_late_changes_nothing_and_a_new_life_begins_anew() {
     }
     // The controller does not acknowledge a report of an earlier broker epoch.
     let now = UptimeMs(world.now);
-    let mut had = |life| {
-        let of = (LEADER, BrokerEpoch(life));
-        world.board.publish(of, Edition::default(), now).version
-    };
+    let mut had =
+        |life| world.board.publish(LEADER, BrokerEpoch(life), Edition::default(), now).version;
     assert_eq!((had(2), had(3)), (1, 0));
 }
 
@@ -152,7 +150,7 @@ fn of_a_life_that_is_over_nothing_is_shown() {
     world.now += LOOK_EACH_MS;
     assert_eq!((world.beat(), world.shown()), ((false, false), vec![1]));
     world.board.retain(|_, life| life > LIFE);
-    let published = world.board.publish((READER, LIFE), world.shown.edition, UptimeMs(world.now));
+    let published = world.board.publish(READER, LIFE, world.shown.edition, UptimeMs(world.now));
     world.shown.apply(&published);
     assert_eq!(world.shown(), [] as [i32; 0]);
 }
@@ -172,7 +170,7 @@ fn a_list_is_no_longer_than_its_bound() {
     for node in [1, 2] {
         world.board.receive(NodeId(node), LIFE, &telling);
     }
-    let published = world.board.publish((READER, LIFE), Edition::default(), UptimeMs(world.now));
+    let published = world.board.publish(READER, LIFE, Edition::default(), UptimeMs(world.now));
     assert_eq!(published.list.map(|list| list.len()), Some(OUT_OF_SYNC_MAX));
 }
 

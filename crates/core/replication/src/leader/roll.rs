@@ -139,7 +139,7 @@ impl PartitionLeader {
         let (cursors, sum) = (self.cursors, self.tally.all());
         let durable = cursors.durable_end(self.me).expect("the leader is one of the replicas");
         let marks = (cursors.base(), cursors.high_watermark(), durable);
-        ReplicaSegment::of_leader((self.me, writer, self.epoch), marks, sum, self.producers)
+        ReplicaSegment::of_leader(self.me, writer, self.epoch, marks, sum, self.producers)
     }
 
     /// The metadata says that the segment is sealed at `end`, whoever proposed it. `successor` is

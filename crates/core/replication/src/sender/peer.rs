@@ -238,7 +238,8 @@ impl Peer {
     /// Adds what is due now to `out`.
     pub(super) fn due(
         &mut self,
-        (log_end, high_watermark): (Offset, Offset),
+        log_end: Offset,
+        high_watermark: Offset,
         limits: &SenderLimits,
         now: UptimeMs,
         out: &mut Vec<Effect>,

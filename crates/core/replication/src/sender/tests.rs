@@ -56,8 +56,7 @@ impl Script {
             ["up", node] => senders.connected(member(node.parse().unwrap()), *now, &mut out),
             ["down", node] => senders.disconnected(member(node.parse().unwrap())),
             ["read", at, end, bytes] => {
-                let read = (Offset(number(end)), unsigned(bytes));
-                if !senders.read(stream(at), read, *now, &mut out) {
+                if !senders.read(stream(at), Offset(number(end)), unsigned(bytes), *now, &mut out) {
                     return "unwanted".into();
                 }
             }

@@ -89,7 +89,8 @@ impl Client {
     pub(crate) fn receive(
         &mut self,
         chance: &mut Chance,
-        (to, result): (From, Result<Option<Producer>, TransactionError>),
+        to: From,
+        result: Result<Option<Producer>, TransactionError>,
         attempts: &mut Vec<Attempt>,
     ) {
         if to.connection != self.from.connection || !std::mem::take(&mut self.is_waiting) {

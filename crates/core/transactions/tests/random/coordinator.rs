@@ -32,7 +32,7 @@ fn named(partition: usize) -> [(String, i32); 1] {
 
 impl Shard {
     pub(crate) fn new(log: Vec<Record>, at: At) -> Self {
-        let decider = Loader::default().finish((u32::MAX, None), at, &mut Vec::new());
+        let decider = Loader::default().finish(u32::MAX, None, at, &mut Vec::new());
         let (uncommitted, held, marking) = Default::default();
         let mut shard =
             Self { decider, epoch: 0, log, uncommitted, held, marking, next_producer: 100 };
@@ -49,7 +49,7 @@ impl Shard {
         }
         // A process has the coordinator twice in a row. Some are not allowed to record connections.
         let process = Some(u64::from(self.epoch.unsigned_abs() / 2)).filter(|one| one % 4 != 3);
-        self.decider = loader.finish((u32::MAX, process), at, &mut out);
+        self.decider = loader.finish(u32::MAX, process, at, &mut out);
         (self.epoch, self.held, self.marking) = (self.epoch + 1, Vec::new(), BTreeMap::new());
         self.log = self.decider.snapshot().collect();
         self.carry_out(out);
@@ -98,14 +98,14 @@ impl Shard {
         let decider = &mut self.decider;
         let result = match request {
             Request::Init(given) => {
-                decider.init((from.id, given), (TIMEOUT_MS, unused), at, &mut out).map(Some)
+                decider.init(from.id, given, TIMEOUT_MS, unused, at, &mut out).map(Some)
             }
             Request::Add(producer, partition) => {
                 decider.add(sender(producer), &named(partition), at, &mut out).map(|_| None)
             }
-            Request::End(producer, ending) => decider
-                .end(sender(producer), (ending, from.protocol, unused), at, &mut out)
-                .map(Some),
+            Request::End(producer, ending) => {
+                decider.end(sender(producer), ending, from.protocol, unused, at, &mut out).map(Some)
+            }
         };
         if result == Err(TransactionError::OldConnection) {
             return Vec::new();

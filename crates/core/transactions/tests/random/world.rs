@@ -161,7 +161,7 @@ impl World {
             }
             Message::Response(to, result) => {
                 self.note(result);
-                self.clients[to.client].receive(&mut self.chance, (to, result), &mut self.attempts);
+                self.clients[to.client].receive(&mut self.chance, to, result, &mut self.attempts);
                 Vec::new()
             }
         }

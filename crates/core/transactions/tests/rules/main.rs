@@ -33,7 +33,7 @@ struct Play {
 impl Play {
     fn new() -> Self {
         let at = At { now: UptimeMs(0), wall: TimestampMs(0) };
-        let coordinator = Loader::default().finish((1_000, Some(0)), at, &mut Vec::new());
+        let coordinator = Loader::default().finish(1_000, Some(0), at, &mut Vec::new());
         let (log, connections) = Default::default();
         Self { coordinator, log, now: 0, process: 0, connections, connection: None }
     }
@@ -54,7 +54,7 @@ impl Play {
         let unused = Some(ProducerId(1 + i64::from(self.coordinator.describe("x").is_some())));
         let (at, mut out, coordinator) = (self.at(), Vec::new(), &mut self.coordinator);
         let answer = match verb {
-            "init" => Some(coordinator.init(("x", given), (1_000, unused), at, &mut out)),
+            "init" => Some(coordinator.init("x", given, 1_000, unused, at, &mut out)),
             "add" => Some(
                 coordinator.add(sender(), &[("t".into(), 0)], at, &mut out).map(|_| given.unwrap()),
             ),
@@ -62,7 +62,9 @@ impl Play {
                 let protocol = if verb.ends_with('2') { Protocol::V2 } else { Protocol::V1 };
                 Some(coordinator.end(
                     sender(),
-                    (Ending::of(verb.starts_with('c')), protocol, unused),
+                    Ending::of(verb.starts_with('c')),
+                    protocol,
+                    unused,
                     at,
                     &mut out,
                 ))
@@ -114,7 +116,7 @@ impl Play {
                 for (key, value) in &self.log {
                     loader.replay(Record::decode(key, value.as_deref()).unwrap());
                 }
-                let next = loader.finish((1_000, Some(self.process)), self.at(), out);
+                let next = loader.finish(1_000, Some(self.process), self.at(), out);
                 assert!(next.list().eq(self.coordinator.list()), "the log lacks something");
                 self.coordinator = next;
             }
@@ -274,7 +276,7 @@ fn after_checkpoints(count: usize) -> Play {
         play.now += 1;
         let (at, mut out, unused) = (play.at(), Vec::new(), Some(ProducerId(play.now + 1)));
         let given =
-            play.coordinator.init((&format!("{number:06}"), None), (1_000, unused), at, &mut out);
+            play.coordinator.init(&format!("{number:06}"), None, 1_000, unused, at, &mut out);
         assert_eq!(given.unwrap().epoch.0, 0);
         play.commit(out);
     }

@@ -146,7 +146,9 @@ pub fn topic(
 /// Events for changed settings of the cluster, a node or a topic.
 pub fn settings(
     seen: Seen,
-    (subject, node, topic): (&str, Option<NodeId>, Option<&str>),
+    subject: &str,
+    node: Option<NodeId>,
+    topic: Option<&str>,
     before: &BTreeMap<String, String>,
     now: &BTreeMap<String, String>,
     out: &mut Vec<Event>,

@@ -36,7 +36,7 @@ impl Client {
             status.members().map(|node| (node.node, node.addresses.admin.clone())).collect();
         let asking = members.into_iter().map(|(node, admin)| {
             let at = self.address(node, &admin);
-            check(self.credentials.clone(), node, (admin, at))
+            check(self.credentials.clone(), node, admin, at)
         });
         let mut checks = join_all(asking).await;
         relay(&self.credentials, &status, &mut checks).await;
@@ -47,7 +47,8 @@ impl Client {
 async fn check(
     credentials: Credentials,
     node: NodeId,
-    (registered, at): (String, Option<Endpoint>),
+    registered: String,
+    at: Option<Endpoint>,
 ) -> NodeCheck {
     let admin = at.as_ref().map_or(registered, ToString::to_string);
     let answered = match &at {

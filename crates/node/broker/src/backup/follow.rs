@@ -52,7 +52,7 @@ async fn follow(broker: &Broker, id: ClusterId, newest: &mut Newest) -> Result<(
     let (purged, own) = (contents::purged(&bucket, folders).await?, broker.metadata());
     let changes = blocking(move || {
         let is_own = |topic: &walrus_metadata::Topic| INTERNAL_TOPICS.contains(&&*topic.name);
-        Ok::<_, BucketFailure>(follow::changes((&own, &source), is_own, |id| purged.contains(&id)))
+        Ok::<_, BucketFailure>(follow::changes(&own, &source, is_own, |id| purged.contains(&id)))
     });
     carry_out(broker, changes.await?).await
 }
@@ -69,7 +69,7 @@ async fn carry_out(broker: &Broker, changes: Changes) -> Result<(), BucketFailur
     let place = (broker, &broker.nodes());
     for (topic, count) in grown {
         let has = topic.partitions().len();
-        let partitions = placed::partitions(place, &topic, (has, count))?;
+        let partitions = placed::partitions(place, &topic, has, count)?;
         let expected = u32::try_from(has).map_err(BucketFailure::local)?;
         let add = AddPartitions { topic: topic.id, expected, partitions, at: broker.clock.now() };
         broker.raft.propose(&Command::AddPartitions(add)).await?;

@@ -77,12 +77,7 @@ fn look(
         for (index, chain) in topic.topic.partitions().iter().filter(|(_, chain)| is_led(chain)) {
             let id = TopicPartition { topic: topic.id(), partition: *index };
             let loaded = broker.partitions().loaded(id);
-            look.drops.extend(beyond_local_retention(
-                broker,
-                &topic,
-                (id, chain),
-                loaded.as_deref(),
-            ));
+            look.drops.extend(beyond_local_retention(broker, &topic, id, chain, loaded.as_deref()));
             look.prunes.extend(rewritten(broker, id, chain));
             if !broker.is_uploaded(&topic) {
                 continue;
@@ -132,7 +127,8 @@ fn roll_if_old(broker: &Broker, partition: &Arc<Partition>, roll_ms: u64) {
 fn beyond_local_retention(
     broker: &Broker,
     topic: &TopicView,
-    (id, chain): (TopicPartition, &Chain),
+    id: TopicPartition,
+    chain: &Chain,
     loaded: Option<&Partition>,
 ) -> Vec<SegmentId> {
     let config = &topic.config;

@@ -10,7 +10,8 @@ use crate::{Broker, bucket::BucketFailure, nodes};
 pub(super) fn partitions(
     (broker, nodes): (&Broker, &Nodes),
     like: &Topic,
-    (first, count): (usize, usize),
+    first: usize,
+    count: usize,
 ) -> Result<Vec<Placement>, BucketFailure> {
     let config = broker.topic_defaults().with(like.configs());
     let new = NewPartitions {
@@ -39,7 +40,7 @@ pub fn topic(
         id,
         name,
         replicas_target: like.replicas_target,
-        partitions: partitions((broker, nodes), like, (0, like.partitions().len()))?,
+        partitions: partitions((broker, nodes), like, 0, like.partitions().len())?,
         configs: like.configs().clone().into_iter().collect(),
         at: broker.clock.now(),
     })

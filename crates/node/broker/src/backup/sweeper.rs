@@ -115,7 +115,7 @@ impl Sweeper<'_> {
         let objects = contents::objects(bucket, folder).await?;
         let objects =
             objects.map(|(name, one)| (name, if is_kept { self.window.now } else { one.at }));
-        let mut sweep = Sweep::new(objects, (self.window, oldest.at), &self.purged);
+        let mut sweep = Sweep::new(objects, self.window, oldest.at, &self.purged);
         // Most objects are those of the current metadata.
         sweep.keep_of_snapshot(&self.broker.metadata());
         for one in &self.snapshots {

@@ -60,7 +60,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
             stored = (now, bytes);
         }
         let is_idle = pass.is_empty();
-        let result = upload_all(backup, pass, (&pace, &mut waiting)).await;
+        let result = upload_all(backup, pass, &pace, &mut waiting).await;
         broker.bucket.report("uploads to the bucket", &result);
         pause = if result.is_ok() { tick } else { (pause * 2).min(PAUSE_MAX) };
         if is_idle || result.is_err() {
@@ -97,7 +97,7 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
             let missing = chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
             for (place, (key, sealed)) in missing.enumerate().take(DUE_MAX) {
                 let id = key.of(partition);
-                let turn = upload::turn(&metadata, chain, (id, sealed), me);
+                let turn = upload::turn(&metadata, chain, id, sealed, me);
                 due.extend(turn.map(|turn| (turn, !topic.name.starts_with("__"), place, id)));
             }
         }
@@ -110,7 +110,8 @@ fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
 async fn upload_all(
     backup: &Backup<'_>,
     pass: Vec<SegmentId>,
-    (pace, waiting): (&Mutex<Pace>, &mut BTreeMap<SegmentId, Waiting>),
+    pace: &Mutex<Pace>,
+    waiting: &mut BTreeMap<SegmentId, Waiting>,
 ) -> Result<(), BucketFailure> {
     // Also without work: an idle node must notice a takeover.
     backup.owned().await?;
@@ -172,7 +173,7 @@ async fn upload_one(
     }
     let key = id.into();
     let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder: 0 };
-    writer.complete(archived, (topic, state)).await?;
+    writer.complete(archived, topic, state).await?;
     broker.bucket.count(|view| view.uploaded.add(bytes));
     propose(broker, BucketChange::Uploaded { segment: id, digest }).await
 }

@@ -38,7 +38,8 @@ impl ObjectWriter {
     pub async fn complete(
         mut self,
         segment: Archived,
-        (topic, state): (String, Vec<u8>),
+        topic: String,
+        state: Vec<u8>,
     ) -> Result<(), BucketFailure> {
         let index = self.summary.index_of(&segment).map_err(BucketFailure::of(&self.name))?;
         let segment = Archived { folder: 0, ..segment };

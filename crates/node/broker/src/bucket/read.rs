@@ -119,7 +119,8 @@ impl Reader {
     /// The store has failed, or the batch is damaged there.
     pub async fn read(
         &self,
-        (bucket, object): (&Bucket, Object),
+        bucket: &Bucket,
+        object: Object,
         offsets: Range<Offset>,
         bytes_max: usize,
         until: Option<Instant>,
@@ -133,14 +134,14 @@ impl Reader {
         let Located { chunk, part, offset } = index.locate(offsets.start, bytes_max as u64);
         let is_disk_full = self.is_disk_full.load(Ordering::Relaxed);
         let cache = if is_disk_full { &self.in_memory } else { &self.on_disk };
-        let wanted = self.want(bucket, (name, chunk.clone()), is_disk_full);
+        let wanted = self.want(bucket, name, chunk.clone(), is_disk_full);
         let count = if wanted.is_loaded { &self.hits } else { &self.misses };
         count.fetch_add(1, Ordering::Relaxed);
         let mut ahead = chunk.clone();
         for _ in 0..AHEAD_MAX.min(self.downloads.available_permits()) {
             ahead = index.chunk_at(ahead.end);
             if !ahead.is_empty() && !is_disk_full {
-                drop(self.want(bucket, (name, ahead.clone()), false));
+                drop(self.want(bucket, name, ahead.clone(), false));
             }
         }
         let key = (name, chunk.start);
@@ -149,7 +150,7 @@ impl Reader {
         let part = within(part.start)..within(part.end);
         let read = spawn_blocking(move || {
             let bytes = kept.read(part).map_err(|why| cache_error(&why))?;
-            let selected = object::select(&bytes, (offset, name.segment.epoch), offsets, bytes_max);
+            let selected = object::select(&bytes, offset, name.segment.epoch, offsets, bytes_max);
             let (taken, next) = selected.map_err(BucketFailure::of(&name))?;
             Ok(Chunk { total: taken.len(), bytes: vec![bytes.slice(taken)], next })
         });
@@ -163,7 +164,8 @@ impl Reader {
     /// The index cannot be read.
     pub async fn before_time(
         &self,
-        (bucket, object): (&Bucket, Object),
+        bucket: &Bucket,
+        object: Object,
         at: TimestampMs,
     ) -> Result<Offset, BucketFailure> {
         let index = self.index(bucket, object, None).await?;
@@ -190,7 +192,8 @@ impl Reader {
     fn want(
         &self,
         bucket: &Bucket,
-        (name, chunk): (ObjectName, Range<u64>),
+        name: ObjectName,
+        chunk: Range<u64>,
         in_memory: bool,
     ) -> Wanted<Arc<Kept>> {
         let cache = if in_memory { &self.in_memory } else { &self.on_disk };

@@ -151,7 +151,7 @@ async fn compact(
         let is_held = Plan::due(chain, policy(&topic.config), limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
-    run::Run::begin(broker, (&topic, Served::Leader(partition)), chain, plan)
+    run::Run::begin(broker, &topic, Served::Leader(partition), chain, plan)
         .await?
         .carry_out()
         .await

@@ -71,7 +71,8 @@ impl Output {
         self,
         broker: &Arc<Broker>,
         table: &ProducerTable,
-        (inputs, max_timestamp): (Vec<SegmentKey>, TimestampMs),
+        inputs: Vec<SegmentKey>,
+        max_timestamp: TimestampMs,
     ) -> Result<Replace, PeerError> {
         let digest = Digest::from(self.hash.finish());
         self.send(broker, Some((self.bytes, digest)), table.encode().into()).await?;

@@ -87,7 +87,8 @@ impl<'a> Run<'a> {
     /// Ends all earlier runs. `plan` was made from `chain`.
     pub(super) async fn begin(
         broker: &'a Arc<Broker>,
-        (topic, partition): (&'a TopicView, Served),
+        topic: &'a TopicView,
+        partition: Served,
         chain: &'a Chain,
         plan: Plan,
     ) -> Result<Self, RunError> {
@@ -205,7 +206,7 @@ impl<'a> Run<'a> {
             .map(|(_, sealed)| sealed.max_timestamp)
             .fold(TimestampMs::NONE, TimestampMs::max);
         let keys = inputs.iter().map(|(key, _)| *key).collect();
-        let replace = output.seal(self.broker, &table, (keys, newest)).await?;
+        let replace = output.seal(self.broker, &table, keys, newest).await?;
         let bytes = replace.bytes;
         self.propose(CompactStep::Replace(replace)).await.map(|()| bytes)
     }

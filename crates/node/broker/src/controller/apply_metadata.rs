@@ -78,7 +78,7 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
             let Some(chain) = new.partition(id) else { return };
             broker.replicas.follow(id, old.partition(id).map(|old| &**old), Some(chain));
             let old = old.partition(id);
-            let gone = old.map(|old| gone_since(broker, new, id, (old, chain))).unwrap_or_default();
+            let gone = old.map(|old| gone_since(broker, new, id, old, chain)).unwrap_or_default();
             let led = broker.partitions().loaded(id);
             if let Some(partition) = &led {
                 partition.move_log_start(chain.log_start());
@@ -113,7 +113,8 @@ fn gone_since(
     broker: &Broker,
     metadata: &Metadata,
     id: TopicPartition,
-    (old, new): (&Chain, &Chain),
+    old: &Chain,
+    new: &Chain,
 ) -> Vec<(SegmentId, Gone)> {
     let of = |keys: Vec<SegmentKey>| keys.into_iter().map(move |key| key.of(id));
     // Internal topics are compacted by writing a new segment: their old segments are never needed

@@ -55,7 +55,8 @@ impl Balance {
     pub fn look(
         &mut self,
         metadata: &Metadata,
-        (nodes, unsequenced): (&Nodes, &BTreeSet<TopicPartition>),
+        nodes: &Nodes,
+        unsequenced: &BTreeSet<TopicPartition>,
         terms: impl Fn(&Arc<Topic>) -> TopicTerms,
         now: UptimeMs,
     ) -> BTreeMap<NodeId, Orders> {
@@ -81,16 +82,24 @@ impl Balance {
             of_topic = topic;
             let Some((topic, terms)) = topic else { continue };
             let Some(chain) = topic.partition(id.partition) else { continue };
-            let id = (*id, unsequenced.contains(id));
-            segments.push(self.led(id, (members, assigned), (topic, terms), chain));
+            segments.push(self.led(
+                *id,
+                unsequenced.contains(id),
+                members,
+                assigned,
+                (topic, terms),
+                chain,
+            ));
         }
         self.order(rebalance(nodes, &segments, MOVES_MAX), metadata, now)
     }
 
     fn led<'a>(
         &self,
-        (partition, is_unsequenced): (TopicPartition, bool),
-        (members, assigned): (&'a [ReplicaId], &'a [NodeId]),
+        partition: TopicPartition,
+        is_unsequenced: bool,
+        members: &'a [ReplicaId],
+        assigned: &'a [NodeId],
         (topic, terms): (&Topic, TopicTerms),
         chain: &Partition,
     ) -> LedSegment<'a> {
@@ -189,12 +198,7 @@ mod tests {
             policy: LeaderPolicy::LeastLoaded,
             lax: false,
         };
-        balance.look(
-            metadata,
-            (&nodes, &BTreeSet::from([fake::partition(0)])),
-            terms,
-            UptimeMs(now),
-        )
+        balance.look(metadata, &nodes, &BTreeSet::from([fake::partition(0)]), terms, UptimeMs(now))
     }
 
     /// Rolls as a leader does on request.

@@ -316,8 +316,7 @@ impl node::RollRequests for RollHandler {
 async fn carry_out(broker: &Arc<Broker>, orders: Orders) {
     for order in orders.0 {
         let reason = roll_reason(order.reason);
-        let of = (order.partition, order.epoch);
-        let begun = broker.order_roll(of, reason, order.placement).await;
+        let begun = broker.order_roll(order.partition, order.epoch, reason, order.placement).await;
         debug!(partition = %order.partition, %reason, begun, "roll requested by the controller");
     }
 }

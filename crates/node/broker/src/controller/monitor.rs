@@ -57,7 +57,7 @@ async fn look(broker: &Arc<Broker>) {
         let view = broker.view(topic);
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };
-            prunes.extend(judge(broker, &view, (id, chain, now), &mut look).await);
+            prunes.extend(judge(broker, &view, id, chain, now, &mut look).await);
         }
     }
     for some in prunes.chunks(limits::CHANGES_PER_COMMAND_MAX) {
@@ -132,7 +132,9 @@ fn not_taken(due: &[DueSegment], why: &str) -> Vec<DueSegment> {
 async fn judge(
     broker: &Arc<Broker>,
     topic: &TopicView,
-    (id, chain, now): (TopicPartition, &Chain, Option<TimestampMs>),
+    id: TopicPartition,
+    chain: &Chain,
+    now: Option<TimestampMs>,
     look: &mut RetentionPass,
 ) -> Option<(Prune, Vec<DueSegment>)> {
     // Only coordinators know which records of the internal topics are still needed.

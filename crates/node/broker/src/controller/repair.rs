@@ -180,7 +180,7 @@ fn key(segment: SegmentId) -> SegmentKey {
 
 /// The brokers as input for copies: a fenced broker that was draining still drains.
 pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Nodes {
-    let seen = state.nodes(metadata, &held(metadata), (cluster.uptime(), cluster.now()));
+    let seen = state.nodes(metadata, &held(metadata), cluster.uptime(), cluster.now());
     let drains: BTreeSet<_> = metadata
         .nodes()
         .iter()
@@ -206,7 +206,7 @@ fn leave(metadata: &Metadata, nodes: &Nodes) -> Vec<SetReplicas> {
         let wish = (usize::from(topic.replicas_target), &assigned[..]);
         for (key, sealed) in chain.sealed() {
             let of = key.of(partition);
-            let set = set_members((of, sealed), nodes, None, wish, None);
+            let set = set_members(of, sealed, nodes, None, wish, None);
             sets.extend(set);
             if sets.len() >= SETS_MAX {
                 return sets;
@@ -218,7 +218,8 @@ fn leave(metadata: &Metadata, nodes: &Nodes) -> Vec<SetReplicas> {
 
 /// The change of a segment's replicas, if there is one.
 fn set_members(
-    (of, sealed): (SegmentId, &Sealed),
+    of: SegmentId,
+    sealed: &Sealed,
     nodes: &Nodes,
     with: Option<ReplicaId>,
     wish: (usize, &[ReplicaId]),
@@ -349,7 +350,7 @@ async fn add<C: Cluster>(
     let nodes = view(cluster, state, &metadata);
     let assigned = metadata.assigned(chain);
     let (with, wish) = (Some(wanted.to), (usize::from(topic.replicas_target), &assigned[..]));
-    let Some(set) = set_members((of, sealed), &nodes, with, wish, Some(digest)) else {
+    let Some(set) = set_members(of, sealed, &nodes, with, wish, Some(digest)) else {
         return Ok(());
     };
     let why = match cluster.propose(Command::SetReplicas(vec![set])).await {

@@ -63,7 +63,8 @@ pub struct ByHand {
 pub fn forced(
     metadata: &Metadata,
     nodes: &mut Nodes,
-    (decision, by_hand): (&SealDecision, Option<ByHand>),
+    decision: &SealDecision,
+    by_hand: Option<ByHand>,
     terms: impl Fn(&Arc<Topic>) -> TopicTerms,
     at: TimestampMs,
 ) -> Result<Roll, NoRoll> {
@@ -90,11 +91,12 @@ pub fn forced(
     };
     let placed = place(nodes, &request).map_err(NoRoll::NoPlace)?;
     nodes.count(&placed, &before);
-    Ok(roll((decision, by_hand), placement(&placed), at))
+    Ok(roll(decision, by_hand, placement(&placed), at))
 }
 
 fn roll(
-    (decision, by_hand): (&SealDecision, Option<ByHand>),
+    decision: &SealDecision,
+    by_hand: Option<ByHand>,
     next: Placement,
     at: TimestampMs,
 ) -> Roll {
@@ -181,7 +183,7 @@ mod tests {
             let mut metadata = fenced(3, 1);
             let mut nodes = nodes::nodes(&metadata, &nodes::NodeReports::default(), fake::NOW);
             let decision = decision(&metadata, 0, 7, holders);
-            let roll = forced(&metadata, &mut nodes, (&decision, None), terms, fake::NOW).unwrap();
+            let roll = forced(&metadata, &mut nodes, &decision, None, terms, fake::NOW).unwrap();
             assert!(format!("{:?}", roll.coverage).starts_with(coverage), "{roll:?}");
             assert_eq!(propose(&mut metadata, vec![roll.clone()]), [true]);
             let now = outcome(&metadata, decision.segment, Some(&roll));
@@ -197,7 +199,7 @@ mod tests {
         let mut nodes = nodes::nodes(&metadata, &nodes::NodeReports::default(), fake::NOW);
         let decision =
             SealDecision { may_lack_from: Some(Offset(7)), ..decision(&metadata, 0, 7, &[2]) };
-        let roll = forced(&metadata, &mut nodes, (&decision, None), terms, fake::NOW).unwrap();
+        let roll = forced(&metadata, &mut nodes, &decision, None, terms, fake::NOW).unwrap();
         assert_eq!(propose(&mut metadata, vec![roll]), [true]);
         let partition = metadata.partition(decision.segment.partition).unwrap();
         assert_eq!(partition.losses().len(), 1);
@@ -210,7 +212,7 @@ mod tests {
         let mut led: BTreeMap<NodeId, u32> = BTreeMap::new();
         for partition in 0..40 {
             let decision = decision(&metadata, partition, 7, &[2, 3]);
-            let roll = forced(&metadata, &mut nodes, (&decision, None), terms, fake::NOW).unwrap();
+            let roll = forced(&metadata, &mut nodes, &decision, None, terms, fake::NOW).unwrap();
             *led.entry(roll.next.leader.node).or_default() += 1;
         }
         assert_eq!(led, BTreeMap::from([(NodeId(2), 20), (NodeId(3), 20)]));
@@ -223,12 +225,12 @@ mod tests {
         assert_eq!(outcome(&metadata, id, None), None);
         let mut nodes = nodes::nodes(&metadata, &nodes::NodeReports::default(), fake::NOW);
         let ours = decision(&metadata, 0, 7, &[2, 3]);
-        let ours = forced(&metadata, &mut nodes, (&ours, None), terms, fake::NOW).unwrap();
+        let ours = forced(&metadata, &mut nodes, &ours, None, terms, fake::NOW).unwrap();
         let mut other = ours.clone();
         other.sealed.end = Offset(9);
         assert_eq!(propose(&mut metadata, vec![other]), [true]);
         assert_eq!(outcome(&metadata, id, Some(&ours)), Some(Outcome::OtherEpoch));
-        let late = forced(&metadata, &mut nodes, (&decision_of(id), None), terms, fake::NOW);
+        let late = forced(&metadata, &mut nodes, &decision_of(id), None, terms, fake::NOW);
         assert_eq!(late, Err(NoRoll::Over));
         let gone = SegmentId { partition: fake::partition(99), ..id };
         assert_eq!(outcome(&metadata, gone, None), Some(Outcome::OtherEpoch));
@@ -251,7 +253,7 @@ mod tests {
         let mut metadata = fenced(3, 1);
         let mut nodes = nodes::nodes(&metadata, &nodes::NodeReports::default(), fake::NOW);
         let decision = decision(&metadata, 0, 0, &[2, 3]);
-        let roll = forced(&metadata, &mut nodes, (&decision, None), terms, fake::NOW).unwrap();
+        let roll = forced(&metadata, &mut nodes, &decision, None, terms, fake::NOW).unwrap();
         assert_eq!(propose(&mut metadata, vec![roll.clone()]), [true]);
         assert_eq!(outcome(&metadata, decision.segment, Some(&roll)), Some(Outcome::Sealed));
         assert_eq!(fake::segment(&metadata, 0).epoch, Epoch(decision.segment.epoch.0 + 1));

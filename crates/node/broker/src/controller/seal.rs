@@ -331,8 +331,14 @@ impl<C: Cluster> Seal<C> {
         for decision in decisions {
             let id = decision.segment;
             let terms = |topic: &_| self.cluster.terms_of(topic);
-            let decided = (decision, self.by_hand.get(&id).copied());
-            match rolls::forced(&metadata, &mut nodes.1, decided, terms, at) {
+            match rolls::forced(
+                &metadata,
+                &mut nodes.1,
+                decision,
+                self.by_hand.get(&id).copied(),
+                terms,
+                at,
+            ) {
                 Ok(roll) => proposals.push((id, roll)),
                 Err(NoRoll::Over) => at_once.push((id, Outcome::OtherEpoch)),
                 Err(NoRoll::NoPlace(why)) => {
@@ -363,7 +369,7 @@ impl<C: Cluster> Seal<C> {
         let fresh = |(since, _): &(UptimeMs, Nodes)| now.since(*since) < COUNT_AGAIN_MS;
         self.placing.take().filter(fresh).unwrap_or_else(|| {
             let held = nodes::held(metadata);
-            (now, self.state.nodes(metadata, &held, (now, self.cluster.now())))
+            (now, self.state.nodes(metadata, &held, now, self.cluster.now()))
         })
     }
 

@@ -161,7 +161,7 @@ impl ControllerState {
             controller: Some(self.me),
             silent: silent.into_iter().collect(),
             unreachable: unreachable.into_iter().collect(),
-            lag: board.publish((node, broker_epoch), lag.edition, now),
+            lag: board.publish(node, broker_epoch, lag.edition, now),
             // For placement both mean the same: other brokers should lead.
             full_disks: full_disks.iter().chain(&slow_disks).copied().collect(),
             clock: Some(self.clock.known()),
@@ -368,7 +368,8 @@ impl ControllerState {
         &self,
         metadata: &Metadata,
         held: &BTreeMap<NodeId, u32>,
-        (uptime, now): (UptimeMs, TimestampMs),
+        uptime: UptimeMs,
+        now: TimestampMs,
     ) -> Nodes {
         let active = self.active.lock();
         let heard = active.as_ref().map(|active| heard(&active.watch, uptime)).unwrap_or_default();

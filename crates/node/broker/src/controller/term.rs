@@ -84,9 +84,9 @@ type Seen = (NodeId, BrokerEpoch, NodeState, StorageId);
 pub async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>) {
     let mut leadership = cluster.leadership();
     let mut before = None;
-    while let Some(term) = elected(&*cluster, &state, (&mut leadership, &mut before)).await {
+    while let Some(term) = elected(&*cluster, &state, &mut leadership, &mut before).await {
         tokio::select! {
-            ended = serve_term(&cluster, &state, (term, before)) => return ended,
+            ended = serve_term(&cluster, &state, term, before) => return ended,
             () = deposed(&mut leadership, term) => {}
         }
         info!(term, "this node is no longer the controller");
@@ -98,7 +98,8 @@ pub async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>) {
 async fn serve_term<C: Cluster>(
     cluster: &Arc<C>,
     state: &Arc<ControllerState>,
-    (term, before): (u64, Option<RaftId>),
+    term: u64,
+    before: Option<RaftId>,
 ) {
     if !cluster.caught_up(term).await {
         return;
@@ -129,7 +130,8 @@ impl Drop for EndTerm<'_> {
 async fn elected<C: Cluster>(
     cluster: &C,
     state: &ControllerState,
-    (leadership, before): (&mut watch::Receiver<LeaderAndTerm>, &mut Option<RaftId>),
+    leadership: &mut watch::Receiver<LeaderAndTerm>,
+    before: &mut Option<RaftId>,
 ) -> Option<u64> {
     let mut leads_here = |leads: &LeaderAndTerm| {
         if !leads.is_self {
@@ -433,10 +435,10 @@ impl<C: Cluster> ControllerTerm<C> {
             return;
         }
         let held = nodes::held(&metadata);
-        let nodes = self.state.nodes(&metadata, &held, (now, self.cluster.now()));
+        let nodes = self.state.nodes(&metadata, &held, now, self.cluster.now());
         let terms = |topic: &_| self.cluster.terms_of(topic);
         let unsequenced = self.state.unsequenced();
-        for (node, orders) in self.balance.look(&metadata, (&nodes, &unsequenced), terms, now) {
+        for (node, orders) in self.balance.look(&metadata, &nodes, &unsequenced, terms, now) {
             info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
             let cluster = Arc::clone(&self.cluster);
             self.under_way.spawn(async move {

@@ -143,9 +143,12 @@ impl Marks {
 impl Partition {
     /// Leads the empty segment `record`, whose bytes go to `open`.
     pub fn new(
-        (id, me, is_read_only): (TopicPartition, ReplicaId, bool),
+        id: TopicPartition,
+        me: ReplicaId,
+        is_read_only: bool,
         leader: PartitionLeader,
-        (record, open): (&OpenSegment, Arc<Segment>),
+        record: &OpenSegment,
+        open: Arc<Segment>,
         context: Arc<LeaderContext>,
     ) -> Arc<Self> {
         let high_watermark_seen = AtomicI64::new(leader.cursors().high_watermark().0);
@@ -202,7 +205,7 @@ impl Partition {
         acks: Acks,
         now: UptimeMs,
     ) -> Receipt {
-        self.append_locked(&mut self.core.lock(), (batch, origin), acks, now)
+        self.append_locked(&mut self.core.lock(), batch, origin, acks, now)
     }
 
     /// When a producer without idempotence last sent a batch.
@@ -213,7 +216,8 @@ impl Partition {
     pub(super) fn append_locked(
         self: &Arc<Self>,
         core: &mut Core,
-        (batch, origin): (Prepared, Option<Origin>),
+        batch: Prepared,
+        origin: Option<Origin>,
         acks: Acks,
         now: UptimeMs,
     ) -> Receipt {

@@ -71,7 +71,8 @@ impl Partition {
     pub fn begin_roll_to(
         self: &Arc<Self>,
         epoch: Epoch,
-        (reason, to): (RollReason, Placement),
+        reason: RollReason,
+        to: Placement,
         now: UptimeMs,
     ) -> bool {
         let mut core = self.core.lock();

@@ -211,7 +211,7 @@ impl Partition {
                 let (partition, epoch) = (Arc::clone(self), core.leader.epoch());
                 self.context.runtime.spawn(async move {
                     let read = read_for(segment, from, end, bytes_max).await;
-                    partition.was_read((to, stream), epoch, read);
+                    partition.was_read(to, stream, epoch, read);
                 });
             }
             Effect::ReplicaGone(member) => {
@@ -236,7 +236,7 @@ impl Partition {
         batch: Option<Bytes>,
         now: UptimeMs,
     ) -> bool {
-        let append = self.append_to(&core.leader, (to, stream), prev_end, now);
+        let append = self.append_to(&core.leader, to, stream, prev_end, now);
         let base = core.leader.cursors().base();
         let message = AppendMessage { partition: self.id(), base, append, batch };
         let pushed = self.context.streams().push(to, &message);
@@ -249,7 +249,8 @@ impl Partition {
     fn append_to(
         &self,
         leader: &PartitionLeader,
-        (to, stream): (ReplicaId, u32),
+        to: ReplicaId,
+        stream: u32,
         prev_end: Offset,
         now: UptimeMs,
     ) -> Append {
@@ -267,7 +268,8 @@ impl Partition {
     /// Sends a lagging follower the batches that were read for it.
     fn was_read(
         self: &Arc<Self>,
-        (to, stream): (ReplicaId, u32),
+        to: ReplicaId,
+        stream: u32,
         epoch: Epoch,
         read: Result<Chunk, ReadError>,
     ) {
@@ -286,8 +288,8 @@ impl Partition {
             }
         };
         let bytes = u64::try_from(chunk.total).unwrap_or(u64::MAX);
-        let what = (chunk.next, bytes);
-        let wanted = followers.senders.read((to, stream), what, now, &mut followers.effects);
+        let wanted =
+            followers.senders.read((to, stream), chunk.next, bytes, now, &mut followers.effects);
         if wanted {
             self.push_all(&mut core, (to, stream), chunk, now);
         }

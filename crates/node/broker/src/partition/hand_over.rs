@@ -53,8 +53,7 @@ fn roll_away(broker: &Arc<Broker>, turn: &mut usize) -> (usize, usize) {
         let Some(open) = open.filter(|_| !partition.is_closed()) else { continue };
         let Some(to) = to_another(&metadata, open, *turn) else { continue };
         left += 1;
-        let why = (RollReason::Drain, to);
-        if partition.begin_roll_to(open.key.epoch, why, broker.clock.uptime()) {
+        if partition.begin_roll_to(open.key.epoch, RollReason::Drain, to, broker.clock.uptime()) {
             *turn += 1;
             begun += 1;
         }

@@ -90,8 +90,10 @@ impl LeaderContext {
     /// Must be called in a runtime.
     pub fn new(
         writer: Writer,
-        (rolls, streams): (RollQueue, Arc<ReplicationStreams>),
-        (lease, clock): (Arc<Lease>, Clock),
+        rolls: RollQueue,
+        streams: Arc<ReplicationStreams>,
+        lease: Arc<Lease>,
+        clock: Clock,
     ) -> (Arc<Self>, ScheduledTicks) {
         // A partition has at most one pending timer, and one earlier one.
         let (ticks, ordered) = mpsc::channel(2 * limits::PARTITIONS_MAX);

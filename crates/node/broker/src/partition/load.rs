@@ -91,7 +91,7 @@ pub async fn load(
     }
     let context = Arc::clone(broker.leader_context());
     let is_read_only = metadata.is_read_only() && !INTERNAL_TOPICS.contains(&&*topic.topic.name);
-    Ok(Partition::new((id, me, is_read_only), leader, (&record, segment), context))
+    Ok(Partition::new(id, me, is_read_only, leader, &record, segment, context))
 }
 
 /// Continues after a restart, when this broker has the only replica of the open segment.
@@ -175,7 +175,7 @@ fn recover(
     now: TimestampMs,
 ) -> Result<Recovered, ReadError> {
     let Extent { end, bytes, max_timestamp, sealed: _, digest: _ } = segment.load()?;
-    feed(&mut producers, &segment, (end, end))?;
+    feed(&mut producers, &segment, end, end)?;
     Ok(Recovered { sealed: SealedAt::new(end, bytes, max_timestamp, now), producers, segment })
 }
 

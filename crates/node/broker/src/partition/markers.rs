@@ -33,14 +33,15 @@ impl Partition {
     /// [`AppendFailure::NotLeader`] if it was sent to an earlier leader.
     pub fn append_marker(
         self: &Arc<Self>,
-        (producer, marker): (Producer, Marker),
+        producer: Producer,
+        marker: Marker,
         origin: Option<MarkerOrigin>,
     ) -> Result<Option<Receipt>, AppendFailure> {
         let clock = self.context.clock;
         let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
         let mut core = self.core.lock();
         let is_due = self.is_due(&core, producer.id, origin)?;
-        Ok(is_due.then(|| self.append_locked(&mut core, (batch, None), Acks::All, clock.uptime())))
+        Ok(is_due.then(|| self.append_locked(&mut core, batch, None, Acks::All, clock.uptime())))
     }
 
     /// Whether [`Partition::append_marker`] would append, for a caller that is the only writer of

@@ -67,8 +67,10 @@ pub struct ReadSource {
 pub fn locate(
     store: &Store,
     chain: &Chain,
-    (partition, marks): (TopicPartition, Marks),
-    (from, whose): (Offset, &HeldFor),
+    partition: TopicPartition,
+    marks: Marks,
+    from: Offset,
+    whose: &HeldFor,
 ) -> Result<Option<ReadSource>, FetchFailure> {
     let log_start = chain.log_start().max(marks.log_start);
     if from < log_start || from > marks.log_end {

@@ -65,9 +65,11 @@ pub struct Origin {
 impl Origin {
     /// `None` as for [`Sent::of`].
     pub fn of(
-        (pipeline, request): (&SharedPipeline, u64),
+        pipeline: &SharedPipeline,
+        request: u64,
         partition: (u64, i32),
-        (batch, acks): (&[u8], Acks),
+        batch: &[u8],
+        acks: Acks,
     ) -> Option<Self> {
         let batch = Sent::of(batch, acks, request)?;
         Some(Self { pipeline: Arc::clone(pipeline), partition, batch })

@@ -30,7 +30,8 @@ use crate::{
 pub async fn read_committed(
     broker: &Arc<Broker>,
     partition: &Arc<Partition>,
-    (from, bytes_max): (Offset, usize),
+    from: Offset,
+    bytes_max: usize,
     whose: &HeldFor,
 ) -> Result<Option<(Offset, Chunk)>, FetchFailure> {
     loop {
@@ -39,7 +40,7 @@ pub async fn read_committed(
         let Some(chain) = metadata.partition(partition.id()) else { return Ok(None) };
         let log_start = marks.log_start.max(chain.log_start());
         let at = from.max(log_start).min(marks.high_watermark.max(log_start));
-        let Some(place) = read::locate(&broker.store, chain, (partition.id(), marks), (at, whose))?
+        let Some(place) = read::locate(&broker.store, chain, partition.id(), marks, at, whose)?
         else {
             return Ok(None);
         };
@@ -76,7 +77,7 @@ pub async fn read_anywhere(
     from: Offset,
     bytes_max: usize,
 ) -> Result<Chunk, FetchFailure> {
-    let chunk = read_until(broker, place, (from, bytes_max), None).await?;
+    let chunk = read_until(broker, place, from, bytes_max, None).await?;
     Ok(chunk.expect("only a time limit ends a read without a result"))
 }
 
@@ -88,7 +89,8 @@ pub async fn read_anywhere(
 pub async fn read_until(
     broker: &Arc<Broker>,
     place: &ReadSource,
-    (from, bytes_max): (Offset, usize),
+    from: Offset,
+    bytes_max: usize,
     until: Option<Instant>,
 ) -> Result<Option<Chunk>, FetchFailure> {
     let failure = match place.read_async(from, bytes_max).await {
@@ -102,7 +104,7 @@ pub async fn read_until(
     let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
     let (bucket, offsets) = (&broker.bucket, from..place.end);
     let store = bucket.store().map_err(from_bucket)?;
-    let read = bucket.reader.read((&store, object), offsets, bytes_max, until);
+    let read = bucket.reader.read(&store, object, offsets, bytes_max, until);
     read.await.map_err(from_bucket)
 }
 
@@ -119,7 +121,7 @@ pub async fn search_start(
     let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
     let Some(object) = object else { return Ok(id.base) };
     let store = bucket.store().map_err(from_bucket)?;
-    bucket.reader.before_time((&store, object), at).await.map_err(from_bucket)
+    bucket.reader.before_time(&store, object, at).await.map_err(from_bucket)
 }
 
 /// Never an error after which a client would skip records.

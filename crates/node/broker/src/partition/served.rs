@@ -101,7 +101,8 @@ impl Served {
         &self,
         metadata: &Metadata,
         chain: &Chain,
-        (rack, from): (&str, Offset),
+        rack: &str,
+        from: Offset,
     ) -> Option<NodeId> {
         let Self::Leader(partition) = self else { return None };
         if rack.is_empty()

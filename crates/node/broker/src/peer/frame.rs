@@ -164,7 +164,7 @@ pub struct Outgoing {
 impl Outgoing {
     /// For all kinds except pushes.
     pub fn new(kind: Kind, number: u64, subject: Option<Subject>, body: Bytes) -> Self {
-        Self::with_head((kind, number, subject), &[], body)
+        Self::with_head(kind, number, subject, &[], body)
     }
 
     /// A push whose body begins with `head`.
@@ -172,11 +172,13 @@ impl Outgoing {
     /// # Panics
     /// When `head` is longer than [`PUSH_HEAD_BYTES_MAX`].
     pub fn push(subject: Subject, head: &[u8], body: Bytes) -> Self {
-        Self::with_head((Kind::Push, 0, Some(subject)), head, body)
+        Self::with_head(Kind::Push, 0, Some(subject), head, body)
     }
 
     fn with_head(
-        (kind, number, subject): (Kind, u64, Option<Subject>),
+        kind: Kind,
+        number: u64,
+        subject: Option<Subject>,
         head: &[u8],
         body: Bytes,
     ) -> Self {

@@ -190,7 +190,7 @@ impl Links {
         let until = Instant::now() + limit;
         let link = self.link(LinkKey { host: host.to_owned(), port, lane })?;
         let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
-        let live = timeout_at(until, self.live(&link, (host, port), lane));
+        let live = timeout_at(until, self.live(&link, host, port, lane));
         let live = live.await.map_err(|_elapsed| late())??;
         if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
             let there = live.peer;
@@ -210,8 +210,8 @@ impl Links {
     }
 
     /// Returns the identity of the broker at `host:port`, over a connection of its own.
-    pub async fn greet(&self, (host, port): (&str, u16)) -> Result<PeerIdentity, GreetError> {
-        match self.open(self.me(), (host, port), Lane::Control).await {
+    pub async fn greet(&self, host: &str, port: u16) -> Result<PeerIdentity, GreetError> {
+        match self.open(self.me(), host, port, Lane::Control).await {
             Ok(opened) => Ok(opened.peer),
             Err(ConnectError::Refused(why)) => Err(GreetError::SentAway(why)),
             Err(why) => Err(GreetError::NoAnswer(why.to_string())),
@@ -231,7 +231,8 @@ impl Links {
     fn live<'a>(
         &'a self,
         link: &'a Link,
-        (host, port): (&'a str, u16),
+        host: &'a str,
+        port: u16,
         lane: Lane,
     ) -> BoxFuture<'a, Result<Arc<Live>, CallError>> {
         Box::pin(async move {
@@ -251,7 +252,7 @@ impl Links {
             // A heartbeat waits only 75 ms. A slower connection attempt continues in the background,
             // for the next request.
             let connecting = tokio::spawn(async move {
-                let opened = links.open(me, (&at, port), lane).await?;
+                let opened = links.open(me, &at, port, lane).await?;
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
                 Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
             });
@@ -264,12 +265,13 @@ impl Links {
     pub(super) fn open<'a>(
         &'a self,
         me: PeerIdentity,
-        (host, port): (&'a str, u16),
+        host: &'a str,
+        port: u16,
         lane: Lane,
     ) -> BoxFuture<'a, Result<Opened, ConnectError>> {
         Box::pin(async move {
             let budget = Arc::clone(&self.budget);
-            let connecting = connect((me, budget, self.tls.as_deref()), (host, port), lane);
+            let connecting = connect(me, budget, self.tls.as_deref(), host, port, lane);
             let opened =
                 timeout(CONNECT_MAX, connecting).await.unwrap_or(Err(ConnectError::Late))?;
             let needs = FeatureLevel(self.needs.load(Ordering::Relaxed));
@@ -333,8 +335,11 @@ pub(super) struct Opened {
 }
 
 async fn connect(
-    (me, budget, tls): (PeerIdentity, Arc<Semaphore>, Option<&PeerTls>),
-    (host, port): (&str, u16),
+    me: PeerIdentity,
+    budget: Arc<Semaphore>,
+    tls: Option<&PeerTls>,
+    host: &str,
+    port: u16,
     lane: Lane,
 ) -> Result<Opened, ConnectError> {
     let dial = || async move {

@@ -308,7 +308,7 @@ impl ReplicationStreams {
     ) -> Lost {
         let mut named = self.links.watch_me();
         let me = *named.borrow_and_update();
-        let opened = self.links.open(me, (&peer.host, peer.port), Lane::Append).await;
+        let opened = self.links.open(me, &peer.host, peer.port, Lane::Append).await;
         let Opened { peer: there, mut reader, mut half, socket } = match opened {
             Ok(opened) => opened,
             Err(why) => return why.into(),

@@ -240,7 +240,7 @@ async fn serve(
         reader.greeted(lane);
         let _said = ReportEnded { handler: Arc::clone(&handler), from, lane };
         tokio::select! {
-            () = answer_all(&mut reader, (&queue, &back), from, &handler) => {}
+            () = answer_all(&mut reader, &queue, &back, from, &handler) => {}
             // Without a writer nothing can be answered, so nothing more is accepted.
             ended = writer.join_next() => written = ended,
         }
@@ -310,7 +310,8 @@ async fn greet(
 
 async fn answer_all(
     reader: &mut PeerReader,
-    (queue, back): (&mpsc::Sender<Outgoing>, &ReplySender),
+    queue: &mpsc::Sender<Outgoing>,
+    back: &ReplySender,
     from: PeerIdentity,
     handler: &Arc<dyn PeerHandler>,
 ) {

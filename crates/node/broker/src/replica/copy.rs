@@ -132,7 +132,7 @@ impl CopyTarget for OpenReplica<'_> {
         flushed: oneshot::Sender<()>,
     ) -> Result<(), NotStored> {
         let Replicas { me, fences, .. } = self.replicas;
-        let stored = self.replica.copy(me.storage, (header, batch), self.to, fences, flushed);
+        let stored = self.replica.copy(me.storage, header, batch, self.to, fences, flushed);
         let why = match stored {
             Ok(_end) => return Ok(()),
             Err(NotTaken::Refused(Refusal::Busy)) => return Err(NotStored::Busy),

@@ -26,7 +26,7 @@ impl Replicas {
         let (segment, end) = self.readable_by_replicas(id).await?;
         let segment = segment.held_for(Purpose::Copy, None);
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX).min(CHUNK_BYTES_MAX);
-        let chunk = read_chunk(segment, (from, to.min(end)), bytes_max).await?;
+        let chunk = read_chunk(segment, from, to.min(end), bytes_max).await?;
         Ok(match <[Bytes; 1]>::try_from(chunk.bytes) {
             Ok([whole]) => whole,
             Err(pieces) => pieces.concat().into(),
@@ -115,7 +115,8 @@ impl Replicas {
 /// Reads from memory if possible, otherwise on a blocking thread.
 async fn read_chunk(
     segment: Held,
-    (from, to): (Offset, Offset),
+    from: Offset,
+    to: Offset,
     bytes_max: usize,
 ) -> Result<Chunk, PeerError> {
     match segment.try_read(from, to, bytes_max) {

@@ -294,7 +294,7 @@ impl Replicas {
             }
             let metadata = self.state();
             for source in &order.sources {
-                let asked = self.ask_member_for_table(&metadata, order.segment, (*source, end));
+                let asked = self.ask_member_for_table(&metadata, order.segment, *source, end);
                 match asked.await {
                     Ok(table) => return Some(table),
                     Err(why) => failed = format!("{}: {why}", source.node),

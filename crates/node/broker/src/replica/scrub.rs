@@ -106,7 +106,7 @@ impl Replicas {
             return Ok(Scrubbed::NotYet);
         }
         let digest = sealed.digest.or(extent.digest.map(Digest::from));
-        let Some(parts) = check(&segment, (extent, digest), pace, read).await? else {
+        let Some(parts) = check(&segment, extent, digest, pace, read).await? else {
             return Ok(Scrubbed::NotYet);
         };
         let (Some(first), Some(last)) = (parts.first(), parts.last()) else {
@@ -121,7 +121,7 @@ impl Replicas {
         for source in &sources {
             // Batches with valid checksums are replaced only by those that have the digest.
             if let Some(digest) = digest.filter(|_| left == [whole(id, extent)])
-                && let Err(why) = self.has_digest((id, extent.end), *source, digest).await
+                && let Err(why) = self.has_digest(id, extent.end, *source, digest).await
             {
                 refusals.push(format!("{source}: {why}"));
                 continue;
@@ -131,7 +131,7 @@ impl Replicas {
                 // Each part may be intact on another replica.
                 copied = copied.and(self.heal(&segment, *part, *source).await);
             }
-            left = check(&segment, (extent, digest), pace, read).await?.unwrap_or(left);
+            left = check(&segment, extent, digest, pace, read).await?.unwrap_or(left);
             if left.is_empty() {
                 return Ok(Scrubbed::Healed { offsets, source: *source });
             }
@@ -149,7 +149,8 @@ impl Replicas {
     /// Reads the whole segment from `source`, and compares its digest.
     async fn has_digest(
         &self,
-        (id, end): (SegmentId, Offset),
+        id: SegmentId,
+        end: Offset,
         source: Source,
         digest: Digest,
     ) -> Result<(), PeerError> {
@@ -190,7 +191,7 @@ impl Replicas {
             (Source::Bucket(_), None) => return Err(lacks(from)),
             (Source::Bucket(object), Some(bucket)) => {
                 let store = bucket.store().map_err(PeerError::failed)?;
-                let read = bucket.reader.read((&store, object), from..to, CHUNK_BYTES_MAX, None);
+                let read = bucket.reader.read(&store, object, from..to, CHUNK_BYTES_MAX, None);
                 let chunk = read.await.map_err(PeerError::failed)?;
                 return chunk.map(|chunk| chunk.bytes.concat().into()).ok_or_else(|| lacks(from));
             }
@@ -217,7 +218,8 @@ const fn whole(id: SegmentId, extent: Extent) -> DamagedPart {
 /// wrong, the position of the damage is unknown, so the whole segment is one part.
 async fn check(
     segment: &Arc<Segment>,
-    (extent, digest): (Extent, Option<Digest>),
+    extent: Extent,
+    digest: Option<Digest>,
     pace: &mut Pace,
     read: Read<'_>,
 ) -> Result<Option<Vec<DamagedPart>>, PeerError> {

@@ -220,7 +220,8 @@ impl Replica {
     pub(super) fn copy(
         self: &Arc<Self>,
         storage: StorageId,
-        (header, bytes): (&BatchHeader, Bytes),
+        header: &BatchHeader,
+        bytes: Bytes,
         upto: Offset,
         fences: &RwLock<Fences>,
         flushed: oneshot::Sender<()>,

@@ -41,7 +41,7 @@ impl Replicas {
         let aborted_from = before(&chain, base).map_or(base, |(key, _)| key.base);
         match in_memory {
             Some(table) if table.has_aborted_from(aborted_from) => Some(table),
-            passed_on => self.table_on_disk((id, &chain), base, None).or(passed_on),
+            passed_on => self.table_on_disk(id, &chain, base, None).or(passed_on),
         }
     }
 
@@ -100,7 +100,7 @@ impl Replicas {
             table.forget_sequences();
         }
         let (replicas, chain) = (Arc::clone(self), Arc::clone(chain));
-        blocking(move || replicas.table_on_disk((id, &chain), base, Some(table))).await
+        blocking(move || replicas.table_on_disk(id, &chain, base, Some(table))).await
     }
 
     /// The producer state for a new segment, if it is available without the disk.
@@ -123,7 +123,8 @@ impl Replicas {
     /// it, if all of them are on this disk.
     pub(super) fn table_on_disk(
         &self,
-        (id, chain): (TopicPartition, &Chain),
+        id: TopicPartition,
+        chain: &Chain,
         base: Offset,
         mut known: Option<ProducerTable>,
     ) -> Option<ProducerTable> {
@@ -150,7 +151,7 @@ impl Replicas {
             unread.push((segment, sealed.end));
         };
         for (segment, end) in unread.iter().rev() {
-            if let Err(why) = feed(&mut table, segment, (*end, *end)) {
+            if let Err(why) = feed(&mut table, segment, *end, *end) {
                 warn!(segment = %segment.id(), %why, "cannot rebuild producer state from a segment");
                 return None;
             }
@@ -169,7 +170,7 @@ impl Replicas {
         let turn = self.jobs.turn().await;
         let built = blocking(move || {
             let mut table = replicas.producers_at(id, base)?;
-            feed(&mut table, fed.segment(), (end, end)).ok()?;
+            feed(&mut table, fed.segment(), end, end).ok()?;
             (table.end() == end).then_some(table)
         });
         let built = built.await.ok().flatten();
@@ -263,7 +264,7 @@ impl Replicas {
         let mut failed = "no other broker has a replica".to_owned();
         for holder in sealed.replicas.iter().filter(|holder| holder.node != self.me.node) {
             let member = ReplicaId { node: holder.node, storage: holder.storage };
-            match self.ask_member_for_table(&metadata, segment, (member, end)).await {
+            match self.ask_member_for_table(&metadata, segment, member, end).await {
                 Ok(table) => return Ok(table),
                 Err(why) => failed = format!("{}: {why}", holder.node),
             }
@@ -276,7 +277,8 @@ impl Replicas {
         &self,
         metadata: &Metadata,
         segment: SegmentId,
-        (holder, end): (ReplicaId, Offset),
+        holder: ReplicaId,
+        end: Offset,
     ) -> Result<ProducerTable, PeerError> {
         let absent = || PeerError::failed("not in the cluster");
         let at = peer_address(metadata, holder).ok_or_else(absent)?;
@@ -325,7 +327,8 @@ fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
 pub fn feed(
     table: &mut ProducerTable,
     segment: &Segment,
-    (end, commit): (Offset, Offset),
+    end: Offset,
+    commit: Offset,
 ) -> Result<(), ReadError> {
     let from = table.end();
     if end <= from {
@@ -349,7 +352,7 @@ pub fn feed(
 fn catch_up(replica: &Replica, mut table: ProducerTable) -> Result<bool, ReadError> {
     for _ in 0..FEED_ROUNDS {
         let marks = replica.marks();
-        feed(&mut table, replica.segment(), (marks.end, marks.readable))?;
+        feed(&mut table, replica.segment(), marks.end, marks.readable)?;
         match replica.set_producers(table) {
             Ok(()) => return Ok(true),
             Err(back) => table = *back,
@@ -358,7 +361,7 @@ fn catch_up(replica: &Replica, mut table: ProducerTable) -> Result<bool, ReadErr
     // The log grows faster than it is read. The rest is small and in memory.
     let mut failed = None;
     let is_taught = replica.set_producers_with(table, |table, end| {
-        failed = feed(table, replica.segment(), (end, table.end())).err();
+        failed = feed(table, replica.segment(), end, table.end()).err();
     });
     failed.map_or(Ok(is_taught), Err)
 }

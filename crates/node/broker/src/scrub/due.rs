@@ -7,7 +7,8 @@ use walrus_types::{NodeId, SegmentId, TimestampMs, hash::Hasher};
 
 /// Whether the segment's moment lies after `since` and not after `now`.
 pub(super) fn is_due(
-    (node, id): (NodeId, SegmentId),
+    node: NodeId,
+    id: SegmentId,
     period_ms: u64,
     (since, now): (TimestampMs, TimestampMs),
 ) -> bool {
@@ -34,7 +35,7 @@ mod tests {
     fn due(period_ms: u64, since: i64, now: i64) -> Vec<i32> {
         let id = |epoch| SegmentId::original(TopicPartition::default(), Offset(0), Epoch(epoch));
         let window = (TimestampMs(since), TimestampMs(now));
-        (0..1000).filter(|epoch| is_due((NodeId(1), id(*epoch)), period_ms, window)).collect()
+        (0..1000).filter(|epoch| is_due(NodeId(1), id(*epoch), period_ms, window)).collect()
     }
 
     #[test]

@@ -79,7 +79,7 @@ impl Scrubber<'_> {
             if period_ms > 0 && self.searched.1.elapsed() >= search_every {
                 let window = (self.searched.0, clock.now());
                 self.searched = (window.1, Instant::now());
-                self.search(|id| due::is_due((identity.node, id), period_ms, window));
+                self.search(|id| due::is_due(identity.node, id, period_ms, window));
             }
         }
     }

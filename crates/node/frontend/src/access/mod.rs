@@ -86,7 +86,8 @@ impl Authorizer {
     pub fn access(
         &self,
         security: &Arc<Security>,
-        (principal, host): (&Arc<str>, IpAddr),
+        principal: &Arc<str>,
+        host: IpAddr,
         api: Api,
         clock: Clock,
     ) -> Access {
@@ -178,7 +179,7 @@ impl Access {
         if checked.allows(Operation::Create, (ResourceType::Cluster, CLUSTER)) {
             return Ok(());
         }
-        checked.judge(Operation::Create, (ResourceType::Topic, name))
+        checked.judge(Operation::Create, ResourceType::Topic, name)
     }
 
     /// Whether an idempotent producer may have an id (KIP-679).
@@ -228,7 +229,7 @@ impl Access {
         if needs.either && resource != ResourceType::Cluster && checked.allows_all(needs) {
             return Ok(());
         }
-        checked.judge(operation, (resource, name))
+        checked.judge(operation, resource, name)
     }
 
     fn sees(
@@ -264,7 +265,8 @@ impl Checked {
     fn judge(
         &self,
         operation: Operation,
-        (resource, name): (ResourceType, &str),
+        resource: ResourceType,
+        name: &str,
     ) -> Result<(), Refusal> {
         if self.allows(operation, (resource, name)) {
             return Ok(());

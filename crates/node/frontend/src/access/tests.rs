@@ -27,7 +27,7 @@ fn access(rules: Rules, changes: &[Change], api: Api) -> Access {
     config.security.rules = rules;
     let alice: Arc<str> = user("alice").into();
     let authorizer = Authorizer::new(&config, Arc::default());
-    authorizer.access(&Arc::new(security), (&alice, HERE), api, Clock::start())
+    authorizer.access(&Arc::new(security), &alice, HERE, api, Clock::start())
 }
 
 #[test]

@@ -69,10 +69,10 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
                 throttle.charge(Kind::Produce, bytes);
             }
             if !throttle.is_timed() {
-                return dispatch(frontend, client, (request, throttle)).await;
+                return dispatch(frontend, client, request, throttle).await;
             }
             match throttle
-                .timed(dispatch(frontend, client, (request, throttle.clone())).boxed())
+                .timed(dispatch(frontend, client, request, throttle.clone()).boxed())
                 .await
             {
                 Reply::Later(rest) => Reply::later(async move { throttle.timed(rest).await }),
@@ -105,7 +105,8 @@ fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply 
 async fn dispatch(
     frontend: &Arc<Frontend>,
     client: &mut Client,
-    (request, throttle): (Request, Throttle),
+    request: Request,
+    throttle: Throttle,
 ) -> Reply {
     let Request { api, version, correlation_id, client_id, body } = request;
     let Some(access) = frontend.access(client, api) else {
@@ -126,18 +127,18 @@ async fn dispatch(
         Body::OffsetCommit(body) => groups::commit(frontend, head, body).await,
         Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).await,
         Body::JoinGroup(body) => {
-            groups::join(frontend, (client, client_id.as_deref()), head, body).await
+            groups::join(frontend, client, client_id.as_deref(), head, body).await
         }
         Body::Heartbeat(body) => groups::heartbeat(frontend, head, body).await,
         Body::ConsumerGroupHeartbeat(body) => {
-            groups::consumer_heartbeat(frontend, (client, client_id.as_deref()), head, body).await
+            groups::consumer_heartbeat(frontend, client, client_id.as_deref(), head, body).await
         }
         Body::LeaveGroup(body) => groups::leave(frontend, head, body).await,
         Body::SyncGroup(body) => groups::sync(frontend, head, body).await,
         Body::SaslHandshake(body) => sasl::handshake(client, &head, &body),
         Body::SaslAuthenticate(body) => sasl::authenticate(frontend, client, &head, &body).await,
         Body::ApiVersions(body) => {
-            versions::begin(frontend, (client, client_id.as_deref()), head, &body)
+            versions::begin(frontend, client, client_id.as_deref(), head, &body)
         }
         Body::InitProducerId(body) => transactions::init(frontend, client, head, body).await,
         Body::AddPartitionsToTxn(body) => {

@@ -37,7 +37,8 @@ pub const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
 /// Returns the supported versions and stores the client's software name.
 pub fn begin(
     frontend: &Frontend,
-    (client, client_id): (&Client, Option<&str>),
+    client: &Client,
+    client_id: Option<&str>,
     head: Head,
     request: &ApiVersionsRequest,
 ) -> Reply {

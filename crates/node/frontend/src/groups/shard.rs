@@ -491,7 +491,7 @@ impl Shard {
                 return Err(RewriteError::NotCommitted);
             }
         }
-        log::delete_before(broker, &self.partition, (from, state.len())).await
+        log::delete_before(broker, &self.partition, from, state.len()).await
     }
 }
 

@@ -147,7 +147,7 @@ impl Connection {
     }
 
     /// The client has exceeded a quota: no request is read for this long.
-    pub fn pause(&self, (quota, client_id): (&Applied, &Arc<str>), wait: Duration, now: UptimeMs) {
+    pub fn pause(&self, quota: &Applied, client_id: &Arc<str>, wait: Duration, now: UptimeMs) {
         let until = now.0.saturating_add(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
         let before = self.paused_until.fetch_max(until, Relaxed).max(now.0);
         if until > before {

@@ -20,7 +20,8 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 pub async fn begin(
     frontend: &Arc<Frontend>,
     listener: ListenerId,
-    (stream, peer): (TcpStream, SocketAddr),
+    stream: TcpStream,
+    peer: SocketAddr,
 ) -> Option<(Stream, Session)> {
     let (tls, logins) = frontend.security_of(listener);
     let Some(acceptor) = frontend.tls.as_ref().filter(|_| tls != Tls::Off) else {
@@ -31,7 +32,7 @@ pub async fn begin(
         return None;
     }
     if first == [FIRST_BYTE] {
-        let (stream, shown) = encrypted(frontend, acceptor, (stream, peer)).await?;
+        let (stream, shown) = encrypted(frontend, acceptor, stream, peer).await?;
         let shown = shown.and_then(|shown| identify(frontend, &shown, peer));
         return Some((stream, Session::new(logins, true, shown)));
     }
@@ -66,7 +67,8 @@ fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Optio
 async fn encrypted(
     frontend: &Frontend,
     acceptor: &Arc<Acceptor>,
-    (stream, peer): (TcpStream, SocketAddr),
+    stream: TcpStream,
+    peer: SocketAddr,
 ) -> Option<(Stream, Option<Certificate>)> {
     let why = match timeout(HANDSHAKE_MAX, handshakes::accept(acceptor, stream)).await {
         Ok(Ok(accepted)) => return Some(accepted),

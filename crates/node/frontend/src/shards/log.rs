@@ -77,7 +77,7 @@ pub(crate) async fn read(
     let whose: HeldFor = Arc::new("a coordinator, which loads its state");
     while from < end {
         wait_for_commit(partition, from).await?;
-        let read = remote_read::read_committed(broker, partition, (from, READ_BYTES), &whose).await;
+        let read = remote_read::read_committed(broker, partition, from, READ_BYTES, &whose).await;
         let Some((at, chunk)) = read? else {
             // This node has not applied the metadata of the segment yet.
             tokio::time::sleep(LOOK_AGAIN).await;
@@ -187,7 +187,8 @@ pub(crate) enum RewriteError {
 pub(crate) async fn delete_before(
     broker: &Broker,
     partition: &Arc<Partition>,
-    (from, records): (Offset, usize),
+    from: Offset,
+    records: usize,
 ) -> Result<(), RewriteError> {
     let marks = partition.marks();
     if marks.high_watermark < from.plus(i64::try_from(records).unwrap_or(i64::MAX)) {

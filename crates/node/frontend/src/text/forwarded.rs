@@ -80,11 +80,11 @@ async fn carry_out(
             Err(why) => Err(RequestError::from(why)),
         },
         NodeRequest::Settle { partition, offset, .. } => {
-            frontend.queues.settle(topic, (partition, offset)).await;
+            frontend.queues.settle(topic, partition, offset).await;
             Ok((Answer::Done, Bytes::new()))
         }
         NodeRequest::Read { partition, from, bytes_max, .. } => {
-            leader_read::read(frontend, topic, partition, (from, bytes_max)).await
+            leader_read::read(frontend, topic, partition, from, bytes_max).await
         }
         NodeRequest::Lag
         | NodeRequest::Vitals

@@ -24,7 +24,8 @@ pub(super) async fn read(
     broker: &Arc<Broker>,
     topic: TopicId,
     partition: i32,
-    (from, bytes_max): (Offset, u32),
+    from: Offset,
+    bytes_max: u32,
 ) -> Result<(Answer, Bytes), RequestError> {
     let Some(view) = broker.topic_by_id(topic) else {
         return Err(RequestError::NotHere("the node does not know the topic".into()));
@@ -37,7 +38,7 @@ pub(super) async fn read(
     if from == stable {
         return Ok((Answer::Nothing, Bytes::new()));
     }
-    let read = remote_read::read_committed(broker, &led, (from, bytes_max), &whose).await;
+    let read = remote_read::read_committed(broker, &led, from, bytes_max, &whose).await;
     let Some((from, chunk)) = read.map_err(|why| failed(&why))? else {
         return Ok((Answer::Nothing, Bytes::new()));
     };
@@ -98,7 +99,7 @@ pub(super) async fn read_anywhere(
     let leader = chain.open().leader.node;
     let PartitionIndex(partition) = id.partition;
     let (answer, bytes) = if leader == broker.identity.node {
-        read(broker, id.topic, partition, (from, bytes_max)).await?
+        read(broker, id.topic, partition, from, bytes_max).await?
     } else {
         let request = NodeRequest::Read { topic: id.topic, partition, from, bytes_max };
         ask(broker, leader, &request, &[], ASK_MAX).await?

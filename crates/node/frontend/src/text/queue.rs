@@ -154,7 +154,7 @@ impl Queues {
     }
 
     /// Confirms the delivery of an entry by another node.
-    pub(super) async fn settle(&self, topic: TopicId, (partition, offset): (i32, Offset)) {
+    pub(super) async fn settle(&self, topic: TopicId, partition: i32, offset: Offset) {
         let queue = self.topics.lock().get(&topic).cloned();
         let Some(queue) = queue else { return };
         queue.lock().await.settle((partition, offset));

@@ -64,7 +64,8 @@ impl MarkerFailure {
 /// the next coordinator must be the only sender.
 pub(super) async fn write_all(
     (broker, groups): (&Arc<Broker>, &Groups),
-    (markers, coordinator_epoch): (&Markers, i32),
+    markers: &Markers,
+    coordinator_epoch: i32,
     may_send: impl Fn() -> bool,
 ) -> bool {
     let Markers { transactional_id, producer, serial, ending, partitions } = markers;
@@ -139,8 +140,7 @@ pub(super) async fn carry_out(
     order: &MarkerOrder,
 ) -> Unwritten {
     let each = order.partitions.iter().map(|(id, origin)| async move {
-        let written =
-            write_here((broker, groups), *id, (order.producer, order.marker), Some(*origin));
+        let written = write_here(broker, groups, *id, order.producer, order.marker, Some(*origin));
         let failure = written.await.err().filter(|failure| !failure.is_superseded())?;
         Some((*id, failure.to_string()))
     });
@@ -152,16 +152,18 @@ pub(super) async fn carry_out(
 /// # Errors
 /// [`MarkerFailure`].
 pub async fn write_here(
-    (broker, groups): (&Arc<Broker>, &Groups),
+    broker: &Arc<Broker>,
+    groups: &Groups,
     id: TopicPartition,
-    (producer, marker): (Producer, Marker),
+    producer: Producer,
+    marker: Marker,
     origin: Option<MarkerOrigin>,
 ) -> Result<(), MarkerFailure> {
     let topic = broker.topic_by_id(id.topic).ok_or(Unavailable::Unknown)?;
     let partition = broker.partition(&topic, id.partition.0).await?;
     let deadline = Instant::now() + COMMIT_MAX;
     if *topic.topic.name != *groups::TOPIC {
-        if let Some(receipt) = partition.append_marker((producer, marker), origin)? {
+        if let Some(receipt) = partition.append_marker(producer, marker, origin)? {
             receipt.wait(deadline).await?;
         }
         return Ok(());
@@ -170,7 +172,7 @@ pub async fn write_here(
     let shard = groups.shard_of(Arc::clone(&partition), LOAD_PATIENCE).await?;
     let asked = shard.ask(|coordinator, waiter, at, out| {
         let answer = match partition.is_marker_due(producer.id, origin) {
-            Ok(true) => return coordinator.end_transaction((producer, marker), waiter, at, out),
+            Ok(true) => return coordinator.end_transaction(producer, marker, waiter, at, out),
             Ok(false) => Ok(()),
             Err(_) => Err(GroupError::NotCoordinator),
         };

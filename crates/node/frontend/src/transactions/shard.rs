@@ -120,8 +120,12 @@ impl Shard {
         let Identity { storage, broker_epoch, .. } = broker.identity;
         let process = storage.0.as_u64_pair().1.wrapping_add(broker_epoch.0);
         let may = broker.metadata().features().allows(Feature::ProducerConnections);
-        let settings = (broker.config.transactions.timeout_ms_max, may.then_some(process));
-        let coordinator = loader.finish(settings, at(clock), &mut out);
+        let coordinator = loader.finish(
+            broker.config.transactions.timeout_ms_max,
+            may.then_some(process),
+            at(clock),
+            &mut out,
+        );
         let shard = Arc::new(Self {
             partition: Arc::clone(partition),
             clock,
@@ -303,7 +307,7 @@ impl Shard {
     }
 
     async fn complete(&self, with: (&Arc<Broker>, &Groups), markers: Markers) {
-        if markers::write_all(with, (&markers, self.epoch), || !self.has_resigned()).await {
+        if markers::write_all(with, &markers, self.epoch, || !self.has_resigned()).await {
             self.now(|coordinator, at, out| {
                 coordinator.markers_written(&markers.transactional_id, at, out);
             });
@@ -323,7 +327,7 @@ impl Shard {
             for receipt in receipts {
                 receipt.outcome().await.map_err(|_failure| RewriteError::NotCommitted)?;
             }
-            log::delete_before(broker, &self.partition, (from, records)).await
+            log::delete_before(broker, &self.partition, from, records).await
         };
         let partition = self.partition.id();
         Box::pin(written.map(move |written| match written {

@@ -37,7 +37,8 @@ const DOWNLOADS_MAX: usize = 4;
 /// Plans, stores the tails, and returns the topics, each under the id and the name that `rename`
 /// gives it. `folder` is the number of this cluster's folder. A partition ends before a damaged piece.
 pub(super) async fn adopt(
-    (broker, task): (&Broker, &Task),
+    broker: &Broker,
+    task: &Task,
     survey: &mut Survey,
     (how, folder): (Adoption, u8),
     rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
@@ -45,10 +46,10 @@ pub(super) async fn adopt(
     loop {
         let planned = survey.plan();
         task.set_plan(survey.shown(&planned));
-        let adopter = Adopter::download((broker, task), survey, &planned).await?;
+        let adopter = Adopter::download(broker, task, survey, &planned).await?;
         let damaged = adopter.damaged(task, &planned).await?;
         if damaged.is_empty() {
-            return adopter.topics((task, &planned), (how, folder), rename).await;
+            return adopter.topics(task, &planned, how, folder, rename).await;
         }
         for pieces in survey.holdings.pieces.values_mut() {
             pieces.retain(|piece| !damaged.contains(piece));
@@ -67,7 +68,8 @@ struct Adopter<'a> {
 
 impl<'a> Adopter<'a> {
     async fn download(
-        (broker, task): (&'a Broker, &Task),
+        broker: &'a Broker,
+        task: &Task,
         survey: &'a Survey,
         planned: &[Planned],
     ) -> Result<Self, BucketFailure> {
@@ -105,8 +107,10 @@ impl<'a> Adopter<'a> {
 
     async fn topics(
         &self,
-        (task, planned): (&Task, &[Planned]),
-        (how, folder): (Adoption, u8),
+        task: &Task,
+        planned: &[Planned],
+        how: Adoption,
+        folder: u8,
         rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
     ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
         let mut chains = Vec::new();
@@ -161,7 +165,7 @@ impl<'a> Adopter<'a> {
         let (end, reason) = (plan.end, Reason::Created);
         let max_timestamp = believed(summary.max_timestamp(), self.broker.clock.now());
         let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
-        writer.complete(archived, (topic_name, table.encode())).await?;
+        writer.complete(archived, topic_name, table.encode()).await?;
         Ok(Some(archived))
     }
 
@@ -176,10 +180,11 @@ impl<'a> Adopter<'a> {
         let mut bytes = vec![0; usize::try_from(piece.bytes).map_err(BucketFailure::local)?];
         let bytes =
             blocking(move || file.read_exact_at(&mut bytes, position).map(|()| bytes)).await?;
-        let start = (piece.from, piece.segment.epoch);
-        let whole = object::select(&bytes, start, from..piece.to, usize::MAX).and_then(|found| {
-            (found.1 == piece.to).then_some(found.0).ok_or(Damage("a batch is damaged"))
-        });
+        let whole =
+            object::select(&bytes, piece.from, piece.segment.epoch, from..piece.to, usize::MAX)
+                .and_then(|found| {
+                    (found.1 == piece.to).then_some(found.0).ok_or(Damage("a batch is damaged"))
+                });
         Ok(Bytes::from(bytes)
             .slice(whole.map_err(BucketFailure::of(&self.survey.tails[number].name))?))
     }

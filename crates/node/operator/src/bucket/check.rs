@@ -147,7 +147,7 @@ pub(super) async fn try_nodes(
         let tried = if *node == operator.identity.node {
             try_here(operator, &probe).await
         } else {
-            let asked = ask::node(operator, (*node, NodeRequest::Bucket), &probe, ANSWER_MAX).await;
+            let asked = ask::node(operator, *node, NodeRequest::Bucket, &probe, ANSWER_MAX).await;
             asked.unwrap_or_else(|why| Err(why.into()))
         };
         bucket.delete(vec![probe.name]).await?;

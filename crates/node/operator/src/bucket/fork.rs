@@ -51,7 +51,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
         id.is_some_and(|id| !(purged.contains(&id) || deleted && current.topic(id).is_some()))
     };
     let snapshot = if deleted || at.is_some() {
-        newest_snapshot(task, (&bucket, me), at, has).await?
+        newest_snapshot(task, &bucket, me, at, has).await?
     } else {
         has(&current).then(|| (Arc::clone(&current), broker.clock.now()))
     };
@@ -65,7 +65,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
         )
     })?;
     let is_source = |topic: &Topic| *topic.name == *source;
-    let mut survey = Survey::take((task, &bucket), snapshot, at, is_source).await?;
+    let mut survey = Survey::take(task, &bucket, snapshot, at, is_source).await?;
     if only_plan {
         task.set_plan(survey.shown(&survey.plan()));
         return Ok(());
@@ -73,7 +73,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
     // A new id also for an undelete: nodes may still be removing the files of the old one.
     let new = (TopicId(uuid::Uuid::new_v4()), name);
     let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
-    for topic in adopt((broker, task), &mut survey, how, |_| new.clone()).await? {
+    for topic in adopt(broker, task, &mut survey, how, |_| new.clone()).await? {
         propose(broker, BucketChange::Adopt(topic)).await?;
     }
     tracing::info!(source, topic = new.1, "an operator created a topic from the bucket");
@@ -86,7 +86,7 @@ pub(super) async fn purge(broker: &Arc<Broker>, task: &Task, name: &str) -> Resu
         ids.extend(snapshot.topic_named(name).map(|topic| topic.id));
         false
     };
-    newest_snapshot(task, (&bucket, broker.identity.cluster), None, collect).await?;
+    newest_snapshot(task, &bucket, broker.identity.cluster, None, collect).await?;
     // The deletion may have been made through another node a moment ago.
     let barrier = BucketChange::DropReplicas(Vec::new());
     propose(broker, barrier).await?;

@@ -66,7 +66,7 @@ async fn abort(
     (partition, producer, coordinator_epoch): (TopicPartition, Producer, i32),
 ) {
     let marker = Marker { ending: Ending::Abort, coordinator_epoch };
-    match write_here((operator, &operator.groups), partition, (producer, marker), None).await {
+    match write_here(operator, &operator.groups, partition, producer, marker, None).await {
         Ok(_) => info!(%partition, producer = %producer.id, "aborted an inherited transaction"),
         Err(why) => debug!(%partition, %why, "cannot abort a transaction now; will retry"),
     }

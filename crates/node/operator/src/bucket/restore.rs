@@ -70,7 +70,7 @@ pub(super) async fn run(
         }
         task.note(format!("The restore needs --take-over: {why}."));
     }
-    let snapshot = newest_snapshot(task, (&bucket, source), wanted.at, |_| true).await?;
+    let snapshot = newest_snapshot(task, &bucket, source, wanted.at, |_| true).await?;
     let snapshot = snapshot.ok_or_else(|| {
         Failed::new(
             Code::NotFound,
@@ -80,7 +80,7 @@ pub(super) async fn run(
     })?;
     let left_out: &[&str] = if wanted.read_only { &INTERNAL_TOPICS } else { &[TRANSACTIONS_TOPIC] };
     let is_wanted = |topic: &Topic| !left_out.contains(&&*topic.name);
-    let mut survey = Survey::take((task, &bucket), snapshot, wanted.at, is_wanted).await?;
+    let mut survey = Survey::take(task, &bucket, snapshot, wanted.at, is_wanted).await?;
     if wanted.read_only {
         survey.holdings.pieces.clear();
     }
@@ -194,7 +194,7 @@ async fn carry_out(
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
     let how = Adoption { restore: bucket.own_number(), jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
-    let topics = adopt((operator, task), &mut survey, (how, how.restore), same).await?;
+    let topics = adopt(operator, task, &mut survey, (how, how.restore), same).await?;
     task.step("changing the metadata", 0);
     let next_producer =
         snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
@@ -222,7 +222,7 @@ async fn serve(
     let (url, read_only) = (survey.bucket.url().to_string(), Some(read_only));
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
     let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
-    let mut topics = adopt((operator, task), &mut survey, how, same).await?;
+    let mut topics = adopt(operator, task, &mut survey, how, same).await?;
     for adopted in &mut topics {
         placed::for_reading(&mut adopted.topic);
     }

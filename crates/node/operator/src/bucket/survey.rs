@@ -59,7 +59,8 @@ pub(super) fn usable<T>(
 /// The newest intact snapshot up to the time `at` for which `fits` holds, with its time.
 pub(super) async fn newest_snapshot(
     task: &Task,
-    (bucket, folder): (&Bucket, ClusterId),
+    bucket: &Bucket,
+    folder: ClusterId,
     at: Option<TimestampMs>,
     mut fits: impl FnMut(&Metadata) -> bool,
 ) -> Result<Option<(Arc<Metadata>, TimestampMs)>, Failed> {
@@ -98,7 +99,8 @@ pub(super) type Planned = (Arc<Topic>, Vec<Plan>);
 impl Survey {
     /// Uses the objects that were written up to the time `at`. Leaves out purged topics.
     pub(super) async fn take(
-        (task, bucket): (&Task, &Bucket),
+        task: &Task,
+        bucket: &Bucket,
         (snapshot, snapshot_ms): (Arc<Metadata>, TimestampMs),
         at: Option<TimestampMs>,
         is_wanted: impl Fn(&Topic) -> bool,

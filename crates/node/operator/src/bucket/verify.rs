@@ -28,12 +28,11 @@ const SAMPLE_MAX: usize = 16;
 pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<(), Failed> {
     // Before the list: every object that it records is in the bucket by then.
     let (bucket, metadata, began) = (broker.bucket.store()?, broker.metadata(), Instant::now());
-    let snapshot =
-        newest_snapshot(task, (&bucket, broker.identity.cluster), None, |_| true).await?;
+    let snapshot = newest_snapshot(task, &bucket, broker.identity.cluster, None, |_| true).await?;
     let snapshot = snapshot.ok_or_else(|| {
         Failed::new(Code::Refused, "the bucket has no intact snapshot", "walrusctl bucket status")
     })?;
-    let survey = Survey::take((task, &bucket), snapshot, None, |_| true).await?;
+    let survey = Survey::take(task, &bucket, snapshot, None, |_| true).await?;
     task.set_plan(survey.shown(&survey.plan()));
     let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     task.note(format!("Planning a restore took {}.", Span(ms)));

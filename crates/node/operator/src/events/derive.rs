@@ -25,7 +25,8 @@ const PAST_MAX: usize = 1_000;
 /// The events for `differences` between `old` and `new`. `keeps` returns the retention limits of a
 /// topic.
 pub(super) fn between(
-    (old, new): (&Metadata, &Metadata),
+    old: &Metadata,
+    new: &Metadata,
     differences: Vec<Difference>,
     seen: Seen,
     keeps: &dyn Fn(&Arc<Topic>) -> Keep,
@@ -33,10 +34,10 @@ pub(super) fn between(
     let mut out = Vec::new();
     for difference in differences {
         match difference {
-            Difference::Node(id) => of_node((old, new), id, seen, &mut out),
+            Difference::Node(id) => of_node(old, new, id, seen, &mut out),
             Difference::ClusterConfigs => {
                 let (old, new) = (old.cluster_configs(), new.cluster_configs());
-                settings(seen, ("cluster", None, None), old, new, &mut out);
+                settings(seen, "cluster", None, None, old, new, &mut out);
             }
             // The audit log has these changes, with who made them.
             Difference::Security => {}
@@ -57,11 +58,18 @@ pub(super) fn between(
             }
             Difference::TopicConfigs(id) => {
                 let (Some(was), Some(is)) = (old.topic(id), new.topic(id)) else { continue };
-                let of = (&*is.name, None, Some(&*is.name));
-                settings(seen, of, was.configs(), is.configs(), &mut out);
+                settings(
+                    seen,
+                    &*is.name,
+                    None,
+                    Some(&*is.name),
+                    was.configs(),
+                    is.configs(),
+                    &mut out,
+                );
             }
             Difference::Partition(place) => {
-                of_partition((old, new), place, seen, keeps, &mut out);
+                of_partition(old, new, place, seen, keeps, &mut out);
             }
         }
     }
@@ -123,17 +131,18 @@ pub(crate) const fn state(state: walrus_metadata::NodeState) -> NodeState {
     }
 }
 
-fn of_node((old, new): (&Metadata, &Metadata), id: NodeId, seen: Seen, out: &mut Vec<Event>) {
+fn of_node(old: &Metadata, new: &Metadata, id: NodeId, seen: Seen, out: &mut Vec<Event>) {
     let was = old.node(id).map(|was| facts(old, id, was));
     let is = new.node(id).map(|is| facts(new, id, is));
     node(seen, id, was.as_ref(), is.as_ref(), out);
     if let (Some(was), Some(is)) = (old.node(id), new.node(id)) {
-        settings(seen, (&id.to_string(), Some(id), None), &was.configs, &is.configs, out);
+        settings(seen, &id.to_string(), Some(id), None, &was.configs, &is.configs, out);
     }
 }
 
 fn of_partition(
-    (old, new): (&Metadata, &Metadata),
+    old: &Metadata,
+    new: &Metadata,
     place: TopicPartition,
     seen: Seen,
     keeps: &dyn Fn(&Arc<Topic>) -> Keep,

@@ -56,7 +56,7 @@ pub async fn run(operator: Arc<Operator>) {
         }
         let view = Arc::clone(&views.borrow_and_update());
         let seen = Seen { version: view.applied(), at_ms: operator.clock.now() };
-        let Some(mut events) = differences(&operator, (&known, &view), seen).await else { return };
+        let Some(mut events) = differences(&operator, &known, &view, seen).await else { return };
         if let Some(leader) = elects.and_then(|term| leads(&operator, term, &view)) {
             elected(seen, leader, term, &mut events);
             elects = None;
@@ -75,7 +75,8 @@ pub async fn run(operator: Arc<Operator>) {
 /// The events between two metadata versions; `None` if the node is stopping.
 async fn differences(
     operator: &Arc<Operator>,
-    (old, new): (&Arc<Metadata>, &Arc<Metadata>),
+    old: &Arc<Metadata>,
+    new: &Arc<Metadata>,
     seen: Seen,
 ) -> Option<Vec<Event>> {
     let differences = new.diff(old);
@@ -83,12 +84,12 @@ async fn differences(
         |operator: &Operator, topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
     if differences.len() < MANY {
         let keeps = |topic: &Arc<Topic>| keeps(operator, topic);
-        return Some(derive::between((old, new), differences, seen, &keeps));
+        return Some(derive::between(old, new, differences, seen, &keeps));
     }
     let (operator, old, new) = (Arc::clone(operator), Arc::clone(old), Arc::clone(new));
     let look = move || {
         let keeps = |topic: &Arc<Topic>| keeps(&operator, topic);
-        derive::between((&old, &new), differences, seen, &keeps)
+        derive::between(&old, &new, differences, seen, &keeps)
     };
     spawn_blocking(look).await.ok()
 }

@@ -298,7 +298,7 @@ async fn spots(
         if next >= outlook.high_watermark() {
             continue;
         }
-        if let Some((node, at)) = whom(operator, &metadata, id, (next, outlook.high_watermark())) {
+        if let Some((node, at)) = whom(operator, &metadata, id, next, outlook.high_watermark()) {
             places_of.entry(node).or_default().insert((id, next), at);
         }
     }
@@ -317,7 +317,8 @@ fn whom(
     operator: &Operator,
     metadata: &Metadata,
     id: TopicPartition,
-    (next, high_watermark): (Offset, Offset),
+    next: Offset,
+    high_watermark: Offset,
 ) -> Option<(NodeId, RecordAt)> {
     let chain = metadata.partition(id)?;
     let link = chain.segment_at(next)?;

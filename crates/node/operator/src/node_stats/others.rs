@@ -138,7 +138,7 @@ async fn ask<T: DeserializeOwned>(
     question: Question,
     patience: Duration,
 ) -> Result<T, Unavailable> {
-    ask::node(operator, (node, NodeRequest::Vitals), question, patience).await
+    ask::node(operator, node, NodeRequest::Vitals, question, patience).await
 }
 
 /// Handles a request of another node. The response is empty if this version does not know it.

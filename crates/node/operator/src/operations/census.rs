@@ -133,7 +133,7 @@ pub fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> C
             }
             // Segments that only the bucket has need no replica.
             for segment in chain.chain().filter(|segment| segment.is_local()) {
-                let needs = count(&mut census, &states, segment, (target, least));
+                let needs = count(&mut census, &states, segment, target, least);
                 for (is_needed, places) in [
                     (needs.insync, &mut found.below_min_insync),
                     (needs.any, &mut found.unreachable),
@@ -219,7 +219,8 @@ fn count(
     census: &mut Census,
     states: &NodeStatuses,
     segment: Segment<'_>,
-    (target, min_insync): (usize, usize),
+    target: usize,
+    min_insync: usize,
 ) -> Needs {
     let (serves, active) = (|member: &ReplicaId| states.serves(*member), states.active);
     let members = segment.replicas();

@@ -33,7 +33,7 @@ pub fn document(id: OperationId, known: &Known, facts: Facts<'_>, now: Timestamp
     };
     let Some(end) = &known.end else {
         let Progress { done, total, now: waits, blockers, .. } = progress(known, facts, now);
-        let left_ms = left_ms(known.began_at, now, (done, total)).filter(|_| blockers.is_empty());
+        let left_ms = left_ms(known.began_at, now, done, total).filter(|_| blockers.is_empty());
         return Operation { done, total, left_ms, now: waits, blockers, ..document };
     };
     let (state, came_of_it) = match &end.outcome {
@@ -80,7 +80,7 @@ fn place(metadata: &Metadata, of: TopicPartition) -> String {
 }
 
 /// The remaining time at the present rate.
-fn left_ms(began: TimestampMs, now: TimestampMs, (done, total): (u64, u64)) -> Option<u64> {
+fn left_ms(began: TimestampMs, now: TimestampMs, done: u64, total: u64) -> Option<u64> {
     let since = u64::try_from(now.0.saturating_sub(began.0)).ok()?;
     let left = total.saturating_sub(done);
     since.checked_mul(left)?.checked_div(done)
@@ -99,7 +99,7 @@ mod tests {
             (5_000, 1_000, 1, 4, None),
             (0, i64::MAX, 1, u64::MAX, None),
         ] {
-            let found = left_ms(TimestampMs(began), TimestampMs(now), (done, total));
+            let found = left_ms(TimestampMs(began), TimestampMs(now), done, total);
             assert_eq!(found, left, "{done} of {total} at {now}");
         }
     }

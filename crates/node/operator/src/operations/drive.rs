@@ -55,8 +55,7 @@ async fn drive(operator: &Arc<Operator>) {
         }
         if operator.controller.is_controller() {
             for (id, operation) in &running {
-                if let Err(why) = carry_on(operator, (*id, operation, steady), &mut requested).await
-                {
+                if let Err(why) = carry_on(operator, *id, operation, steady, &mut requested).await {
                     warn!(operation = %id, %why, "the next step of the operation failed; trying again");
                 }
             }
@@ -67,7 +66,9 @@ async fn drive(operator: &Arc<Operator>) {
 
 async fn carry_on(
     operator: &Arc<Operator>,
-    (id, operation, steady): (OperationId, &Operation, Steady),
+    id: OperationId,
+    operation: &Operation,
+    steady: Steady,
     requested: &mut Requested,
 ) -> Result<(), ApiError> {
     let look = Look::take(operator).await?;
@@ -89,7 +90,7 @@ async fn carry_on(
             Ok(())
         }
         Next::SealUnsafe { partition, epoch, end } => {
-            seal_unsafe(operator, id, &look, (partition, epoch, end)).await
+            seal_unsafe(operator, id, &look, partition, epoch, end).await
         }
     }
 }
@@ -121,7 +122,9 @@ async fn seal_unsafe(
     operator: &Arc<Operator>,
     id: OperationId,
     look: &Look,
-    (partition, epoch, end): (TopicPartition, Epoch, Offset),
+    partition: TopicPartition,
+    epoch: Epoch,
+    end: Offset,
 ) -> Result<(), ApiError> {
     let Some(chain) = look.metadata.partition(partition) else { return Ok(()) };
     let base = chain.open().key.base;

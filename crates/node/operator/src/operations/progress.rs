@@ -55,10 +55,10 @@ pub fn progress(operation: &Operation, facts: Facts<'_>, now: TimestampMs) -> Pr
         Work::Drain(node) => drain(operation, facts, *node),
         // It is done when it starts.
         Work::Undrain(node) => over(1, format!("{node} is active"), Outcome::Done),
-        Work::Remove { node, storage } => remove(operation, facts, (*node, *storage)),
+        Work::Remove { node, storage } => remove(operation, facts, *node, *storage),
         Work::Rollover(rollover) => rolled(rollover, facts),
-        Work::TransferRaft { to } => transfer(operation, facts, (*to, now)),
-        Work::UnsafeSeal { partition, epoch, end } => sealed(facts, (*partition, *epoch, *end)),
+        Work::TransferRaft { to } => transfer(operation, facts, *to, now),
+        Work::UnsafeSeal { partition, epoch, end } => sealed(facts, *partition, *epoch, *end),
     }
 }
 
@@ -91,16 +91,16 @@ fn drain(operation: &Operation, facts: Facts<'_>, id: NodeId) -> Progress {
         segments(leads, "partition"),
         segments(open, "open segment")
     );
-    moving(total, open, (now, blockers), Next::Wait)
+    moving(total, open, now, blockers, Next::Wait)
 }
 
 /// `left` segments remain. Segments that were added meanwhile increase the total.
-fn moving(total: u64, left: u64, (now, blockers): (String, Vec<ApiError>), next: Next) -> Progress {
+fn moving(total: u64, left: u64, now: String, blockers: Vec<ApiError>, next: Next) -> Progress {
     let total = total.max(left);
     Progress { done: total - left, total, now, blockers, next }
 }
 
-fn remove(operation: &Operation, facts: Facts<'_>, (id, storage): (NodeId, StorageId)) -> Progress {
+fn remove(operation: &Operation, facts: Facts<'_>, id: NodeId, storage: StorageId) -> Progress {
     let total = operation.segments.max(1);
     let node = facts.metadata.node(id).filter(|node| node.storage == storage);
     let is_member = facts.members.iter().any(|member| member.id == RaftId::from(storage));
@@ -112,7 +112,7 @@ fn remove(operation: &Operation, facts: Facts<'_>, (id, storage): (NodeId, Stora
         }
         (true, true) => {
             let now = format!("{id} is removed and leaves the metadata quorum");
-            return moving(total, 0, (now, vec![]), Next::Remove(id));
+            return moving(total, 0, now, vec![], Next::Remove(id));
         }
         (false, _) => {}
     }
@@ -135,7 +135,7 @@ fn remove(operation: &Operation, facts: Facts<'_>, (id, storage): (NodeId, Stora
              {needed} of these have too few replicas on other nodes",
             segments(leads, "partition")
         );
-        return moving(total, left, (now, blockers), Next::Wait);
+        return moving(total, left, now, blockers, Next::Wait);
     }
     if leads_raft {
         let Some(to) = heir(facts, storage) else {
@@ -144,15 +144,16 @@ fn remove(operation: &Operation, facts: Facts<'_>, (id, storage): (NodeId, Stora
             let blockers =
                 vec![error.hint("wait until another node becomes a voter: walrusctl raft status")];
             let now = format!("{id} is the active controller");
-            return moving(total, left, (now, blockers), Next::Wait);
+            return moving(total, left, now, blockers, Next::Wait);
         };
         let now = format!("transferring the controller role from {id} to {to}");
-        return moving(total, left, (now, vec![]), Next::HandOver(to));
+        return moving(total, left, now, vec![], Next::HandOver(to));
     }
     moving(
         total,
         left,
-        (format!("no data depends on {id} any more: removing it"), vec![]),
+        format!("no data depends on {id} any more: removing it"),
+        vec![],
         Next::Remove(id),
     )
 }
@@ -187,10 +188,10 @@ fn rolled(rollover: &Rollover, facts: Facts<'_>) -> Progress {
     }
     let left = u64::try_from(left).unwrap_or(u64::MAX);
     let now = format!("{} of {total} left to roll", segments(left, "partition"));
-    moving(total, left, (now, vec![]), Next::Wait)
+    moving(total, left, now, vec![], Next::Wait)
 }
 
-fn transfer(operation: &Operation, facts: Facts<'_>, (to, now): (NodeId, TimestampMs)) -> Progress {
+fn transfer(operation: &Operation, facts: Facts<'_>, to: NodeId, now: TimestampMs) -> Progress {
     let storage = facts.metadata.node(to).map(|node| RaftId::from(node.storage));
     if storage.is_some() && facts.leader == storage {
         return over(1, format!("{to} is the active controller"), Outcome::Done);
@@ -202,10 +203,10 @@ fn transfer(operation: &Operation, facts: Facts<'_>, (to, now): (NodeId, Timesta
         return failed(1, why);
     }
     let now = format!("transferring the controller role to {to}");
-    moving(1, 1, (now, vec![]), Next::HandOver(to))
+    moving(1, 1, now, vec![], Next::HandOver(to))
 }
 
-fn sealed(facts: Facts<'_>, (partition, epoch, end): (TopicPartition, Epoch, Offset)) -> Progress {
+fn sealed(facts: Facts<'_>, partition: TopicPartition, epoch: Epoch, end: Offset) -> Progress {
     let Some(chain) = facts.metadata.partition(partition) else {
         return failed(1, "the partition was deleted".to_owned());
     };
@@ -219,7 +220,7 @@ fn sealed(facts: Facts<'_>, (partition, epoch, end): (TopicPartition, Epoch, Off
         );
     }
     let now = format!("sealing the segment with leader epoch {epoch} at offset {end}");
-    moving(1, 1, (now, vec![]), Next::SealUnsafe { partition, epoch, end })
+    moving(1, 1, now, vec![], Next::SealUnsafe { partition, epoch, end })
 }
 
 fn segments(number: u64, what: &str) -> String {

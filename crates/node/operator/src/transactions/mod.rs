@@ -174,7 +174,8 @@ async fn ask_coordinator(
 pub async fn abort_hanging(
     operator: &Arc<Operator>,
     leader: NodeId,
-    (partition, first): (TopicPartition, Offset),
+    partition: TopicPartition,
+    first: Offset,
 ) -> Result<HangingTransaction, ApiError> {
     ask(operator, leader, Request::AbortHanging { partition, first }).await
 }
@@ -188,7 +189,7 @@ async fn ask<T: DeserializeOwned>(
         let answer = answer(operator, request).await;
         serde_json::from_slice(&answer).map_err(requests::unavailable)?
     } else {
-        ask::node(operator, (node, NodeRequest::TransactionTools), request, ANSWER_MAX)
+        ask::node(operator, node, NodeRequest::TransactionTools, request, ANSWER_MAX)
             .await
             .map_err(requests::unavailable)?
     };

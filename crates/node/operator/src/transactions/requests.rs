@@ -181,8 +181,7 @@ async fn abort_hanging(
         return Err(ApiError::new(Code::NotFound, why).hint("walrusctl txn list"));
     };
     let marker = Marker { ending: Ending::Abort, coordinator_epoch: open.coordinator_epoch };
-    let written =
-        write_here((operator, &operator.groups), partition, (open.producer, marker), None);
+    let written = write_here(operator, &operator.groups, partition, open.producer, marker, None);
     written.await.map_err(unavailable)?;
     warn!(%partition, producer = %open.producer.id, "an operator has aborted a hanging transaction");
     held::look(operator);

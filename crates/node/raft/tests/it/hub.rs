@@ -135,8 +135,15 @@ impl Quorum {
         let port = Port { from: id(number), hub: self.hub.clone() };
         let identity = Identity { storage: storage(number), cluster: CLUSTER };
         let dir = PathBuf::from("/node/raft_meta");
-        let how = (begin, Arc::new(port) as Arc<dyn Transport>);
-        let life = start_with(Arc::clone(disk), &dir, identity, how, self.config.clone()).unwrap();
+        let life = start_with(
+            Arc::clone(disk),
+            &dir,
+            identity,
+            begin,
+            Arc::new(port) as Arc<dyn Transport>,
+            self.config.clone(),
+        )
+        .unwrap();
         let line = (life.node.quorum(), life.runtime.handle().clone());
         self.hub.0.lock().unwrap().running.insert(id(number), line);
         self.lives.insert(number, life);

@@ -37,14 +37,15 @@ pub(crate) fn start(
 ) -> Result<Life, OpenError> {
     let founds =
         Start::Bootstrap(RaftPeer { node: NodeId(1), host: "localhost".into(), port: 6001 });
-    start_with(disk, dir, identity, (founds, Arc::new(NoPeers)), config)
+    start_with(disk, dir, identity, founds, Arc::new(NoPeers), config)
 }
 
 pub(crate) fn start_with(
     disk: Arc<dyn Disk>,
     dir: &Path,
     identity: Identity,
-    (start, transport): (Start, Arc<dyn Transport>),
+    start: Start,
+    transport: Arc<dyn Transport>,
     config: RaftConfig,
 ) -> Result<Life, OpenError> {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();

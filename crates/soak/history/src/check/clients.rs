@@ -76,7 +76,8 @@ impl Strangers {
         &mut self,
         writer: u32,
         place: Place,
-        (t, offset): (u64, Option<u64>),
+        t: u64,
+        offset: Option<u64>,
         count: u64,
     ) {
         let known = self.0.entry((writer, place)).or_insert(Stranger { t, offset, count: 0 });

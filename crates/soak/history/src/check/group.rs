@@ -39,7 +39,8 @@ impl Group {
     pub(super) fn reads(
         &mut self,
         reader: u32,
-        (t, until): (u64, u64),
+        t: u64,
+        until: u64,
         handover_us: u64,
     ) -> Option<u32> {
         let both = |other_until: u64| other_until.min(until).saturating_sub(t);

@@ -60,18 +60,16 @@ impl Intake {
                 Ok(self.joined.lose(&mut self.events, reader, when.place)?)
             }
             Entry::Stops { t, r, p } => self.stops(t, r, p),
-            Entry::Bounds { t, r, p, start, end, asked } => {
-                self.bounds((t, r, p), start..end, asked)
-            }
+            Entry::Bounds { t, r, p, start, end, asked } => self.bounds(t, r, p, start..end, asked),
             Entry::Committed { t, r, p, o, asked } => {
                 self.seen.commits += 1;
                 let offset = offset(o)?;
-                self.commit((t, r, p), |end| Event::Committed { offset: offset.min(end), asked })
+                self.commit(t, r, p, |end| Event::Committed { offset: offset.min(end), asked })
             }
             Entry::Fetched { t, r, p, o, asked } => {
                 self.seen.commits_fetched += 1;
                 let offset = o.map(offset).transpose()?;
-                self.commit((t, r, p), |end| Event::Fetched {
+                self.commit(t, r, p, |end| Event::Fetched {
                     offset: offset.map(|it| it.min(end)),
                     asked,
                 })
@@ -86,9 +84,7 @@ impl Intake {
                 self.seen.transactions += 1;
                 Ok(self.transactions.add(x, Transaction { ending, records, inputs, place })?)
             }
-            Entry::ReadCommitted { t, r, p, o, x, n } => {
-                self.read_committed((t, r), (p, o), (x, n))
-            }
+            Entry::ReadCommitted { t, r, p, o, x, n } => self.read_committed(t, r, p, o, (x, n)),
             Entry::Sparse { topic, tombstone_ms, .. } => {
                 Ok(self.clients.topic(&topic).map(|it| self.sparse.declare(it, tombstone_ms))?)
             }
@@ -98,7 +94,7 @@ impl Intake {
             Entry::Sent { t, span, k, tombstone, x } => {
                 self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
             }
-            Entry::Consumed { t, r, p, o, x } => self.consumed((t, r, p), o, x),
+            Entry::Consumed { t, r, p, o, x } => self.consumed(t, r, p, o, x),
             Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
             Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),
         }
@@ -114,17 +110,19 @@ impl Intake {
         checked(span, None)?;
         let (number, writer) = self.clients.declared_writer(span.writer)?;
         let place = Place::new(writer.topic, span.partition);
-        Ok(self.sparse.sent((place, number, span), sent)?)
+        Ok(self.sparse.sent(place, number, span, sent)?)
     }
 
-    fn consumed(&mut self, (t, r, p): (u64, u64, i32), o: i64, x: u64) -> Result<(), Refusal> {
+    fn consumed(&mut self, t: u64, r: u64, p: i32, o: i64, x: u64) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
         Ok(self.sparse.input(Input { t, reader, at: (when.place, offset(o)?), transaction: x })?)
     }
 
     fn bounds(
         &mut self,
-        (t, r, p): (u64, u64, i32),
+        t: u64,
+        r: u64,
+        p: i32,
         offsets: Range<i64>,
         asked: Option<u64>,
     ) -> Result<(), Refusal> {
@@ -142,7 +140,9 @@ impl Intake {
     /// gets that end.
     fn commit(
         &mut self,
-        (t, r, p): (u64, u64, i32),
+        t: u64,
+        r: u64,
+        p: i32,
         event: impl FnOnce(u64) -> Event,
     ) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(t, r, p)?;
@@ -181,7 +181,7 @@ impl Intake {
             let gone = Span { seq: span.seq + kept, count: span.count - kept, ..span };
             if gone.count > 0 {
                 self.seen.lost_as_allowed += gone.count;
-                records::add(&mut self.records, (number, gone), What::CutOff, None, t)?;
+                records::add(&mut self.records, number, gone, What::CutOff, None, t)?;
                 if kept == 0 {
                     return Ok(());
                 }
@@ -189,13 +189,13 @@ impl Intake {
             }
         }
         if what == What::Acked && promise != Promise::Weak {
-            self.sparse.acked((place, number, span), (t, offset))?;
+            self.sparse.acked(place, number, span, t, offset)?;
         }
         if let Some(offset) = offset.filter(|_| promise != Promise::Weak) {
             let when = When { place, t, line: self.seen.lines };
             self.joined.acked(&mut self.events, when, offset + span.count)?;
         }
-        Ok(records::add(&mut self.records, (number, span), what, offset, t)?)
+        Ok(records::add(&mut self.records, number, span, what, offset, t)?)
     }
 
     fn read(&mut self, t: u64, r: u64, mut span: Span, o: Option<i64>) -> Result<(), Refusal> {
@@ -217,28 +217,30 @@ impl Intake {
                 return Ok(());
             }
             let to = offset + span.count;
-            self.joined.read(&mut self.events, when, reader, (offset, to))?;
+            self.joined.read(&mut self.events, when, reader, offset, to)?;
         }
         let writer = self.clients.writer(span.writer)?;
         if let Some(offset) = offset {
-            self.sparse.read((when.place, writer, span), (t, offset), reader)?;
+            self.sparse.read(when.place, writer, span, t, offset, reader)?;
         }
         let known = &self.clients.writers[writer as usize];
         let is_known = known.as_ref().map(|writer| writer.topic == when.place.topic());
         if is_known != Some(true) {
             // The writer may be declared in a later file.
-            self.clients.strangers.add(writer, when.place, (t, offset), span.count);
+            self.clients.strangers.add(writer, when.place, t, offset, span.count);
         }
         if is_known != Some(false) {
-            records::add(&mut self.records, (writer, span), what, offset, t)?;
+            records::add(&mut self.records, writer, span, what, offset, t)?;
         }
         Ok(())
     }
 
     fn read_committed(
         &mut self,
-        (t, r): (u64, u64),
-        (p, o): (i32, i64),
+        t: u64,
+        r: u64,
+        p: i32,
+        o: i64,
         record: (u64, u64),
     ) -> Result<(), Refusal> {
         offset(o)?;
@@ -251,7 +253,7 @@ impl Intake {
         let (reader, when, _) = self.when(t, r, p)?;
         // The text protocol returns no offsets.
         if let Ok(from) = u64::try_from(o) {
-            self.joined.read(&mut self.events, when, reader, (from, from + 1))?;
+            self.joined.read(&mut self.events, when, reader, from, from + 1)?;
         }
         self.tally.add(&self.clients, Kind::Foreign, when.place, 1, || {
             let what = "no client of this run wrote this record, or its bytes are altered";

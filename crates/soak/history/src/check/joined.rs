@@ -47,7 +47,8 @@ impl Joined {
         events: &mut Sorter<7>,
         when: When,
         reader: u32,
-        (from, to): (u64, u64),
+        from: u64,
+        to: u64,
     ) -> io::Result<()> {
         let held = self.reads.get_mut(&(reader, when.place));
         if let Some(held) = held

@@ -65,7 +65,8 @@ struct Cover {
 /// Adds an observation of `span` to `sorter`.
 pub(super) fn add(
     sorter: &mut Sorter<5>,
-    (writer, span): (u32, Span),
+    writer: u32,
+    span: Span,
     what: What,
     offset: Option<u64>,
     t: u64,
@@ -191,13 +192,13 @@ impl Records<'_> {
             }
         } else if let Some(any) = any {
             if piece.first(What::Refused).is_some() {
-                self.report(piece, Kind::RefusedButRead, (piece.count, any), |record| {
+                self.report(piece, Kind::RefusedButRead, piece.count, any, |record| {
                     format!("{record} was refused, but is in the log")
                 });
                 return;
             }
             if piece.first(What::CutOff).is_some() {
-                self.report(piece, Kind::RefusedButRead, (piece.count, any), |record| {
+                self.report(piece, Kind::RefusedButRead, piece.count, any, |record| {
                     format!(
                         "{record} is beyond the end in the plan of the restore, but is in the log"
                     )
@@ -208,7 +209,7 @@ impl Records<'_> {
             if let Some(read) = read.filter(|_| is_missing) {
                 let missing = piece.stream.partition.missing(piece.offset(read), piece.count);
                 if missing.gone > 0 {
-                    self.report(piece, Kind::Vanished, (missing.gone, read), |record| {
+                    self.report(piece, Kind::Vanished, missing.gone, read, |record| {
                         format!("{record} was read, but was missing after the run")
                     });
                 }
@@ -234,7 +235,7 @@ impl Records<'_> {
             first_gone.zip(offset).map_or(piece.seq, |(gone, first)| piece.seq + (gone - first));
         let first = Piece { seq, ..*piece };
         let is_read = piece.first(What::Read).is_some();
-        self.report(&first, Kind::Lost, (gone, acked), |record| {
+        self.report(&first, Kind::Lost, gone, acked, |record| {
             let read = if is_read { " and read" } else { "" };
             format!("{record} was acknowledged{read}, but was missing after the run")
         });
@@ -274,7 +275,7 @@ impl Records<'_> {
         } else if final_reads || is_once {
             let now = piece.offset(known).unwrap_or_default();
             let before = if other.what == What::Acked { "acknowledged" } else { "read" };
-            self.report(piece, Kind::Moved, (piece.count, other), |record| {
+            self.report(piece, Kind::Moved, piece.count, other, |record| {
                 format!("{record} was {before} at offset {offset}, and was read at offset {now}")
             });
         }
@@ -282,7 +283,7 @@ impl Records<'_> {
 
     fn twice(&mut self, piece: &Piece<'_>, first: &Cover, again: &Cover) {
         let offsets = [first, again].map(|cover| piece.offset(cover).unwrap_or_default());
-        self.report(piece, Kind::Duplicate, (piece.count, again), |record| {
+        self.report(piece, Kind::Duplicate, piece.count, again, |record| {
             format!("{record} is at offset {} and at offset {}", offsets[0], offsets[1])
         });
     }
@@ -302,7 +303,7 @@ impl Records<'_> {
         if behind > 0
             && let Some(at) = piece.covers.iter().find(|cover| piece.offset(cover) == Some(offset))
         {
-            self.report(piece, Kind::Reordered, (behind, at), |record| {
+            self.report(piece, Kind::Reordered, behind, at, |record| {
                 format!("{record} is before an earlier record of the same writer")
             });
         }
@@ -324,7 +325,7 @@ impl Records<'_> {
             && topic.unknown == 0
             && topic.unanswered == 0
         {
-            self.report(piece, Kind::DeliveredTwice, (piece.count, again), |record| {
+            self.report(piece, Kind::DeliveredTwice, piece.count, again, |record| {
                 format!("{record} was delivered twice")
             });
         }
@@ -352,7 +353,8 @@ impl Records<'_> {
         &mut self,
         piece: &Piece<'_>,
         kind: Kind,
-        (count, cover): (u64, &Cover),
+        count: u64,
+        cover: &Cover,
         what: impl FnOnce(String) -> String,
     ) {
         let clients = &*self.clients;

@@ -104,7 +104,9 @@ impl Sparse {
 
     pub(super) fn sent(
         &mut self,
-        (place, writer, span): (Place, u32, Span),
+        place: Place,
+        writer: u32,
+        span: Span,
         sent: Sent,
     ) -> Result<(), EntryError> {
         for seq in self.numbers(place, span)? {
@@ -115,8 +117,11 @@ impl Sparse {
 
     pub(super) fn acked(
         &mut self,
-        (place, writer, span): (Place, u32, Span),
-        (t, first): (u64, Option<u64>),
+        place: Place,
+        writer: u32,
+        span: Span,
+        t: u64,
+        first: Option<u64>,
     ) -> Result<(), EntryError> {
         for seq in self.numbers(place, span)? {
             let record = (place, writer, seq);
@@ -130,8 +135,11 @@ impl Sparse {
 
     pub(super) fn read(
         &mut self,
-        (place, writer, span): (Place, u32, Span),
-        (t, first): (u64, u64),
+        place: Place,
+        writer: u32,
+        span: Span,
+        t: u64,
+        first: u64,
         reader: u32,
     ) -> Result<(), EntryError> {
         for seq in self.numbers(place, span)? {
@@ -231,7 +239,7 @@ impl<'a> Judge<'a> {
         for (&(reader, (place, offset)), (t, record)) in &self.sparse.reads {
             let is_aborted = self.fate(self.sparse.about(record).transaction) == Ending::Aborted;
             if is_aborted && !self.sparse.uncommitted.contains(&reader) {
-                self.report(tally, Kind::AbortedRead, ((place, offset), *t), || {
+                self.report(tally, Kind::AbortedRead, (place, offset), *t, || {
                     let (who, record) = (self.clients.who_reads(reader), self.name(record));
                     format!("{who} received {record}, whose transaction was aborted")
                 });
@@ -246,7 +254,7 @@ impl<'a> Judge<'a> {
             let sent = self.sparse.about(record);
             match self.absence(jump, at.1, sent) {
                 Absence::Allowed => {}
-                Absence::KeyIsBack(older) => self.report(tally, Kind::Resurrected, (at, t), || {
+                Absence::KeyIsBack(older) => self.report(tally, Kind::Resurrected, at, t, || {
                     let (who, record) = (who(), self.name(record));
                     format!(
                         "{who} received the key at offset {older}, but not its tombstone, {record}"
@@ -255,14 +263,14 @@ impl<'a> Judge<'a> {
                 Absence::Wrong if self.clients.readers[reader as usize].last => {
                     let is_torn = sent.transaction.is_some_and(|id| self.visible.contains(&id));
                     let kind = if is_torn { Kind::Torn } else { Kind::Lost };
-                    self.report(tally, kind, (at, t), || {
+                    self.report(tally, kind, at, t, || {
                         format!(
                             "{} was in the log, but was missing after the run",
                             self.name(record)
                         )
                     });
                 }
-                Absence::Wrong => self.report(tally, Kind::Skipped, (at, t), || {
+                Absence::Wrong => self.report(tally, Kind::Skipped, at, t, || {
                     let (who, Range { start, end }) = (who(), over);
                     format!(
                         "{who} was at offset {start} and went on at {end}, without {}",
@@ -334,7 +342,7 @@ impl<'a> Judge<'a> {
                     Ending::Aborted => continue,
                 }
                 if let Some((_, other)) = before.filter(|(known, _)| *known == at) {
-                    self.report(tally, Kind::ProcessedTwice, (at, t), || {
+                    self.report(tally, Kind::ProcessedTwice, at, t, || {
                         format!("the transactions {other} and {transaction} have both consumed it")
                     });
                 }
@@ -395,7 +403,8 @@ impl<'a> Judge<'a> {
         &self,
         tally: &mut Tally,
         kind: Kind,
-        ((place, offset), t): (Position, u64),
+        (place, offset): Position,
+        t: u64,
         what: impl FnOnce() -> String,
     ) {
         tally.add(self.clients, kind, place, 1, || (Some(t), i64::try_from(offset).ok(), what()));

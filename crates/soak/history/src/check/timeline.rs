@@ -92,20 +92,20 @@ impl Timeline<'_> {
             }
             Event::Read { from, to, until } => {
                 if let Some(position) = scene.positions.get_mut(&at.reader) {
-                    self.position(at, *position, (from, to));
+                    self.position(at, *position, from, to);
                     position.next = to;
                 }
                 if let Some(group) = self.group(at, scene) {
                     group.furthest = group.furthest.max(Some(to));
                 }
                 self.read_back(at, to);
-                self.shared(at, scene, (from, until));
+                self.shared(at, scene, from, until);
             }
             Event::Committed { offset, asked } => {
                 let group = self.group(at, scene);
                 let before = group.and_then(|group| group.commits(at.reader, at.t, offset, asked));
                 if let Some(before) = before {
-                    self.add(at, Kind::CommitWentBack, (1, offset), |who| {
+                    self.add(at, Kind::CommitWentBack, 1, offset, |who| {
                         format!("{who} committed offset {offset}; the group was at offset {before}")
                     });
                 }
@@ -113,7 +113,7 @@ impl Timeline<'_> {
             Event::Fetched { offset, asked } => {
                 let group = self.group(at, scene);
                 if let Some(least) = group.and_then(|group| group.lost(offset, asked)) {
-                    self.add(at, Kind::CommitLost, (1, least), |who| {
+                    self.add(at, Kind::CommitLost, 1, least, |who| {
                         let found = offset.map_or("none".to_owned(), |found| found.to_string());
                         format!("the committed offset was {least}, but {who} received {found}")
                     });
@@ -141,14 +141,14 @@ impl Timeline<'_> {
         // The responses to concurrent requests may arrive in any order.
         let before = before.filter(|before| asked.is_none_or(|asked| asked >= before.t));
         if let Some(before) = before.filter(|before| before.end > end) {
-            self.add(at, Kind::HighWatermarkWentBack, (1, end), |who| {
+            self.add(at, Kind::HighWatermarkWentBack, 1, end, |who| {
                 format!("{who} saw high watermark {end} after {}", before.end)
             });
         }
         let known = asked.and_then(|asked| scene.log_start.before(asked));
         let known = known.max(before.map(|before| before.start));
         if let Some(known) = known.filter(|known| *known > start) {
-            self.add(at, Kind::LogStartWentBack, (1, start), |who| {
+            self.add(at, Kind::LogStartWentBack, 1, start, |who| {
                 format!("{who} saw log start {start}; it had been {known}")
             });
         }
@@ -157,7 +157,7 @@ impl Timeline<'_> {
         let acked = asked.and_then(|asked| scene.acked.before(asked));
         let acked = acked.filter(|_| !self.sparse.waits_for_transactions(at.place, at.reader));
         if let Some(acked) = acked.filter(|acked| *acked > end && !is_last) {
-            self.add(at, Kind::Stale, (1, end), |who| {
+            self.add(at, Kind::Stale, 1, end, |who| {
                 format!("{who} saw high watermark {end}; offset {} was acknowledged", acked - 1)
             });
         }
@@ -169,10 +169,10 @@ impl Timeline<'_> {
     }
 
     /// Compares the next records of a reader with its position.
-    fn position(&mut self, at: At, position: Position, (from, to): (u64, u64)) {
+    fn position(&mut self, at: At, position: Position, from: u64, to: u64) {
         let next = position.next;
         if from < next {
-            self.add(at, Kind::Repeated, (next.min(to) - from, from), |who| {
+            self.add(at, Kind::Repeated, next.min(to) - from, from, |who| {
                 format!("{who} was at offset {next} and received offset {from} again")
             });
         }
@@ -188,7 +188,7 @@ impl Timeline<'_> {
             self.sparse.jumps.push(Jump { place, reader, over: missed..from, since, t });
         } else if from > missed {
             let kind = if self.reader(at).last { Kind::Gap } else { Kind::Skipped };
-            self.add(at, kind, (from - missed, missed), |who| {
+            self.add(at, kind, from - missed, missed, |who| {
                 format!("{who} was at offset {next} and received offset {from} next")
             });
         }
@@ -202,13 +202,13 @@ impl Timeline<'_> {
         }
     }
 
-    fn shared(&mut self, at: At, scene: &mut Scene, (from, until): (u64, u64)) {
+    fn shared(&mut self, at: At, scene: &mut Scene, from: u64, until: u64) {
         let handover_us = self.handover_us;
         let group = self.group(at, scene);
-        let other = group.and_then(|group| group.reads(at.reader, (at.t, until), handover_us));
+        let other = group.and_then(|group| group.reads(at.reader, at.t, until, handover_us));
         if let Some(other) = other {
             let other = self.clients.who_reads(other);
-            self.add(at, Kind::SharedPartition, (1, from), |who| {
+            self.add(at, Kind::SharedPartition, 1, from, |who| {
                 let seconds = handover_us / 1_000_000;
                 format!("{who} and {other} of one group both read it, for more than {seconds} s")
             });
@@ -228,7 +228,8 @@ impl Timeline<'_> {
         &mut self,
         at: At,
         kind: Kind,
-        (count, offset): (u64, u64),
+        count: u64,
+        offset: u64,
         what: impl FnOnce(String) -> String,
     ) {
         self.tally.add(self.clients, kind, at.place, count, || {

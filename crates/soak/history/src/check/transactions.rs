@@ -54,7 +54,7 @@ impl Findings<'_> {
         self.1.add(self.0, kind, place, 1, || (Some(t), Some(offset), what));
     }
 
-    fn of_transaction(&mut self, kind: Kind, (id, one): (u64, &Transaction), what: &str) {
+    fn of_transaction(&mut self, kind: Kind, id: u64, one: &Transaction, what: &str) {
         self.1.add(self.0, kind, one.place, 1, || (None, None, format!("transaction {id} {what}")));
     }
 }
@@ -150,12 +150,13 @@ impl Transactions {
             if found == 0 && one.records > 0 && one.ending == Ending::Committed {
                 findings.of_transaction(
                     Kind::Lost,
-                    (*id, one),
+                    *id,
+                    one,
                     "was committed, and none of its records is there",
                 );
             } else if found > 0 && u64::try_from(found) != Ok(one.records) {
                 let what = format!("has {found} of its {} records in the log", one.records);
-                findings.of_transaction(Kind::Torn, (*id, one), &what);
+                findings.of_transaction(Kind::Torn, *id, one, &what);
             }
         }
     }
@@ -179,7 +180,7 @@ impl Transactions {
                         "has consumed record {} of transaction {}, as {other} has",
                         input.1, input.0
                     );
-                    findings.of_transaction(Kind::ProcessedTwice, (*id, one), &what);
+                    findings.of_transaction(Kind::ProcessedTwice, *id, one, &what);
                 }
                 others.push(*id);
             }
@@ -202,7 +203,8 @@ impl Transactions {
         for id in left.into_keys() {
             findings.of_transaction(
                 Kind::Circular,
-                (id, &self.all[&id]),
+                id,
+                &self.all[&id],
                 "depends on a transaction that has read its own result",
             );
         }

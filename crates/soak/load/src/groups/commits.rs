@@ -149,7 +149,7 @@ async fn run_here(cluster: &Cluster, settings: &CommitsSettings) -> Result<Commi
     for consumer in &mut consumers {
         consumer.verify().await?;
     }
-    Ok(report(settings, window, consumers, (broker, client_cpu_s)))
+    Ok(report(settings, window, consumers, broker, client_cpu_s))
 }
 
 /// The schedule of one consumer of several.
@@ -184,7 +184,8 @@ fn report(
     settings: &CommitsSettings,
     window: Window,
     consumers: Vec<Consumer>,
-    (broker, client_cpu_s): (Option<Cost>, f64),
+    broker: Option<Cost>,
+    client_cpu_s: f64,
 ) -> CommitsReport {
     let verified = consumers.len();
     let mut all = Tally::default();

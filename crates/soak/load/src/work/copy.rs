@@ -33,7 +33,8 @@ impl Copier {
     /// `None`: the workload ends.
     pub(super) fn start(
         work: &Arc<Work>,
-        (consume, copy): (&Consume, &CopyTo),
+        consume: &Consume,
+        copy: &CopyTo,
         number: u32,
     ) -> Result<Option<Self>> {
         let producing = Producing { idempotence: true, ..Producing::default() };

@@ -30,7 +30,7 @@ pub(super) fn run(work: &Arc<Work>, consume: &Consume, group: &str, number: u32)
     let config = config(work, consume, group)?;
     let mut copier = None;
     if let Some(copy) = &consume.copy {
-        copier = Copier::start(work, (consume, copy), number)?;
+        copier = Copier::start(work, consume, copy, number)?;
     }
     let every = consume.copy.as_ref().map_or(COMMIT_EVERY, |copy| copy.transactions.lasts);
     let began = Instant::now();

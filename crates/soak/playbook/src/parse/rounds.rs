@@ -48,7 +48,7 @@ pub(super) fn rounds(reading: &mut Reading, node: &Node, whole: &Fields<'_>) -> 
     let names: Vec<&str> = all().filter_map(|(name, _)| name.text()).collect();
     let [features, settings] = [(&features, true), (&settings, false)].map(|(all, is_in_pairs)| {
         let read = |(name, one): &(&Node, Fields<'_>)| {
-            feature(reading, (name, one), (&names, &workloads), is_in_pairs)
+            feature(reading, name, one, &names, &workloads, is_in_pairs)
         };
         all.iter().filter_map(read).collect()
     });
@@ -93,8 +93,10 @@ fn without_changes(mut sections: Node) -> Node {
 
 fn feature(
     reading: &mut Reading,
-    (name, fields): (&Node, &Fields<'_>),
-    (names, workloads): (&[&str], &[String]),
+    name: &Node,
+    fields: &Fields<'_>,
+    names: &[&str],
+    workloads: &[String],
     is_in_pairs: bool,
 ) -> Option<Feature> {
     let name = name.text().and_then(values::text)?;

@@ -33,7 +33,8 @@ impl Proof {
     pub fn add(
         &mut self,
         round: &Round<'_>,
-        (verdict, log): (&Verdict, &[RunEntry]),
+        verdict: &Verdict,
+        log: &[RunEntry],
         (folder, playbook): (String, String),
     ) {
         let (all, number) = (&mut self.0, round.number);

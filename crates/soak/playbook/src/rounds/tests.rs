@@ -134,7 +134,7 @@ fn a_pair_is_reached_only_if_its_event_took_effect_and_its_feature_was_seen_arou
         ("read compacted kill began took after read next compacted", Outcome::NotProven),
     ] {
         let mut proof = Proof::new(&rounds);
-        proof.add(&round, (&Verdict::empty(Outcome::Pass), &log(words)), Default::default());
+        proof.add(&round, &Verdict::empty(Outcome::Pass), &log(words), Default::default());
         let verdict = proof.verdict(Some(&How::Finished));
         assert_eq!(verdict.outcome, expected, "{words}");
         assert_eq!(verdict.pairs[0].reached, u32::from(expected == Outcome::Pass), "{words}");

@@ -53,7 +53,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         nodes.push(node);
     }
     let mut place = place.lock().await;
-    let old = replace(&mut place, &mut nodes, (act.id, case == RestoreCase::OldCluster))?;
+    let old = replace(&mut place, &mut nodes, act.id, case == RestoreCase::OldCluster)?;
     let verify = case == RestoreCase::DamagedSegment;
     if verify {
         damage(&bucket_folder(&place.folder).join(&cluster).join("seg"))?;
@@ -80,7 +80,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
     }
     let plan = planned.plan.unwrap_or_default();
     let (history, t) = (place.folder.join("history/00-restores.jsonl"), run.log.now());
-    record(&history, &plan, (t * 1_000, safe_until_ms * 1_000))
+    record(&history, &plan, t * 1_000, safe_until_ms * 1_000)
         .map_err(|why| Error::failed(format_args!("cannot write {}", history.display()), why))?;
     admin::bucket_task(client, &request(false)).await?;
     let offsets = plan.topics.iter().flat_map(|topic| &topic.partitions);
@@ -106,7 +106,8 @@ fn safe_until_ms(now_ms: u64, status: &BucketStatus) -> u64 {
 fn replace(
     place: &mut Place,
     nodes: &mut [&mut Node],
-    (action, stay): (u32, bool),
+    action: u32,
+    stay: bool,
 ) -> Result<Vec<Setup>, Error> {
     let cannot = |why: &str| Error::failed("cannot replace the nodes", why);
     if (1..).zip(&*nodes).any(|(id, node)| node.setup.id.0 != id) {
@@ -173,7 +174,7 @@ fn damage(segments: &Path) -> Result<(), Error> {
 }
 
 /// Adds the plan to the history. Times are in microseconds.
-fn record(path: &Path, plan: &RestorePlan, (t, safe_until): (u64, u64)) -> io::Result<()> {
+fn record(path: &Path, plan: &RestorePlan, t: u64, safe_until: u64) -> io::Result<()> {
     let mut lines = Vec::new();
     for topic in &plan.topics {
         for one in &topic.partitions {

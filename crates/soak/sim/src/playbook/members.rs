@@ -313,7 +313,7 @@ impl World {
         let (reader, churn_ms, restarts) = (member.reader, member.churn_ms, member.restarts + 1);
         *member = GroupMember {
             restarts,
-            ..GroupMember::new((&names.0, &names.1), parts, reader, churn_ms)
+            ..GroupMember::new(&names.0, &names.1, parts, reader, churn_ms)
         };
     }
 }

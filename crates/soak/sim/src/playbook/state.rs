@@ -193,7 +193,7 @@ impl PlaybookState {
                 let topic = &consume.topic;
                 let reader = self.history.reader(workload, topic, Some(group));
                 let (parts, churn) = (parts_of(topics, topic), consume.churn.map(ms));
-                self.members.push(GroupMember::new((group, topic), parts, reader, churn));
+                self.members.push(GroupMember::new(group, topic, parts, reader, churn));
             }
         }
     }

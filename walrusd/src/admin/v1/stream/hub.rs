@@ -122,7 +122,8 @@ impl Hub {
         operator: &Arc<Operator>,
         look: &Arc<Look>,
         known: Option<Known>,
-        (only, in_full): (&Only, bool),
+        only: &Only,
+        in_full: bool,
     ) -> Result<Bytes, ApiError> {
         let version = look.version();
         let since = known.as_ref().map(|known| known.version);
@@ -146,7 +147,8 @@ impl Hub {
         &self,
         operator: &Arc<Operator>,
         look: &Arc<Look>,
-        (only, in_full): (&Only, bool),
+        only: &Only,
+        in_full: bool,
     ) -> Result<Bytes, ApiError> {
         let (by, of, only_of) = (Arc::clone(operator), Arc::clone(look), only.clone());
         self.made((What::NodeStats(look.at, in_full), only.key()), move || {

@@ -265,7 +265,7 @@ impl Watcher {
         let known = self.known.and_then(|version| look.known(operator, version));
         let now = operator.clock.uptime();
         let in_full = self.pace.sends_all(now);
-        let frame = hub.snapshot(operator, &look, known, (only, in_full)).await?;
+        let frame = hub.snapshot(operator, &look, known, only, in_full).await?;
         if in_full {
             self.pace.sent_all(now);
         }
@@ -292,6 +292,6 @@ impl Watcher {
             self.pace.sent_all(now);
         }
         self.pace.sent(Due::Stats, now);
-        self.hub.node_stats(operator, &look, (&self.subscription.only, in_full)).await.map(Some)
+        self.hub.node_stats(operator, &look, &self.subscription.only, in_full).await.map(Some)
     }
 }

@@ -78,7 +78,7 @@ impl Play {
         let matching =
             |letters: &str| names.iter().filter(|name| letters.contains(*name)).cloned().collect();
         let waiter = self.waiter(letter);
-        self.coordinator.consumer_heartbeat((&request, &matching), waiter, self.at(), out);
+        self.coordinator.consumer_heartbeat(&request, &matching, waiter, self.at(), out);
     }
 
     /// The member epoch, and the partitions if the response has them.

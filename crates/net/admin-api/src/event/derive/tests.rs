@@ -131,7 +131,7 @@ fn settings_are_told_by_what_is_another() {
     ];
     for (before, now, expected) in cases {
         let mut out = Vec::new();
-        settings(SEEN, ("t", None, Some("t")), &map(&before), &map(&now), &mut out);
+        settings(SEEN, "t", None, Some("t"), &map(&before), &map(&now), &mut out);
         assert_eq!(out.first().map(|one| one.message.as_str()), expected);
     }
 }

@@ -334,7 +334,7 @@ async fn a_controller_knows_whom_it_follows() {
     let (mut leadership, mut before) = (cluster.leadership(), None);
     for (leader, term) in [(2, 4), (3, 5), (1, 6)] {
         cluster.leads(leader, term);
-        let elected = elected(&*cluster, &state, (&mut leadership, &mut before));
+        let elected = elected(&*cluster, &state, &mut leadership, &mut before);
         tokio::select! {
             biased;
             leads = elected => assert_eq!((leader, leads), (1, Some(6))),

@@ -409,8 +409,8 @@ async fn who_takes_no_answers_loses_the_connection() {
     let answers = REPLY_BYTES_MAX / 50;
     let mut node = Node::start(0, answers).await;
     let links = Links::new(identity(LEADER));
-    let at = ("127.0.0.1", node.port);
-    let mut opened = links.open(identity(LEADER), at, Lane::Append).await.unwrap();
+    let mut opened =
+        links.open(identity(LEADER), "127.0.0.1", node.port, Lane::Append).await.unwrap();
     let mut frames = vec![message(1, "").frame()];
     frame::write_frames(&mut opened.half, &mut frames, |_bytes| {}).await.unwrap();
     node.pushed().await;

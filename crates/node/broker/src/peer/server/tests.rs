@@ -178,8 +178,7 @@ async fn what_is_no_peer_is_let_go_without_an_answer() {
 async fn a_push_that_makes_no_sense_ends_the_connection() {
     let (port, _tasks) = server().await;
     let links = Links::new(identity(2));
-    let at = ("127.0.0.1", port);
-    let mut opened = links.open(identity(2), at, Lane::Append).await.unwrap();
+    let mut opened = links.open(identity(2), "127.0.0.1", port, Lane::Append).await.unwrap();
     let mut frames = vec![Outgoing::push(Subject::Append, b"nonsense", Bytes::new())];
     frame::write_frames(&mut opened.half, &mut frames, |_bytes| {}).await.unwrap();
     let next = tokio::time::timeout(SOON, opened.reader.next()).await.unwrap();

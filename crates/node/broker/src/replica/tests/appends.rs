@@ -41,7 +41,7 @@ async fn a_batch_is_answered_when_it_is_durable_and_one_that_is_there_at_once() 
 async fn what_does_not_follow_or_is_not_what_it_says_changes_nothing() {
     let world = World::new();
     let node = world.node(2);
-    node.feed((0, 4), 0).await;
+    node.feed(0, 4, 0).await;
     let refusal = node.refusal(writer(1, 1), 0, append(2, 1, 6, 0), Some(batch_of(6, 2, 1))).await;
     assert_eq!(refusal, Refusal::Gap { end: Offset(4) });
     let mut rotten = batch_of(4, 2, 1).to_vec();
@@ -61,13 +61,13 @@ async fn what_does_not_follow_or_is_not_what_it_says_changes_nothing() {
     let other = Append { storage: disk(3), ..append(2, 1, 4, 0) };
     let refusal = node.refusal(writer(1, 1), 0, other, Some(batch_of(4, 2, 1))).await;
     assert_eq!(refusal, Refusal::OtherStorage { known: disk(2), given: disk(3) });
-    assert_eq!(node.ask((0, 1), 4, 0).await.end, Offset(4));
+    assert_eq!(node.ask(0, 1, 4, 0).await.end, Offset(4));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_segment_is_taken_when_the_roll_that_opened_it_is_applied_and_its_table_goes_along() {
     let mut world = World::new();
-    world.node(2).feed((0, 6), 4).await;
+    world.node(2).feed(0, 6, 4).await;
     let node = world.node(2);
     let early = node.refusal(writer(1, 1), 6, append(2, 2, 6, 6), Some(batch_of(6, 2, 2))).await;
     assert_eq!(early, Refusal::NotYet { applied: world.metadata.applied() });
@@ -103,17 +103,17 @@ async fn a_node_that_is_no_member_keeps_nothing() {
 async fn a_restart_finds_all_again_and_the_table_when_it_knows_what_is_committed() {
     let mut world = World::new();
     for number in [2, 3] {
-        world.node(number).feed((0, 20), 10).await;
+        world.node(number).feed(0, 20, 10).await;
     }
     world.restart(2).await;
     let node = world.node(2);
-    let position = node.ask((0, 1), 20, 0).await;
+    let position = node.ask(0, 1, 20, 0).await;
     assert_eq!((position.end, position.durable), (Offset(20), Offset(20)));
-    node.ask((0, 1), 20, 10).await;
+    node.ask(0, 1, 20, 10).await;
     let replica = node.replicas.opened(segment(0, 1)).unwrap();
     eventually("the table", || !replica.lacks_producers()).await;
-    node.feed((20, 24), 20).await;
-    world.node(3).feed((20, 24), 20).await;
+    node.feed(20, 24, 20).await;
+    world.node(3).feed(20, 24, 20).await;
     let old = world.metadata.clone();
     world.planned(24);
     for number in [2, 3] {
@@ -283,7 +283,7 @@ async fn a_store_that_is_full_for_now_takes_the_batch_back_and_the_next_one_late
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deleted_topics_segments_are_let_go_and_refused() {
     let mut world = World::new();
-    world.node(2).feed((0, 4), 0).await;
+    world.node(2).feed(0, 4, 0).await;
     let old = world.metadata.clone();
     world.apply(&walrus_metadata::Command::DeleteTopics(vec![TOPIC]));
     world.tell(2, &old);
@@ -297,7 +297,7 @@ async fn a_deleted_topics_segments_are_let_go_and_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_that_go_while_a_leader_writes_are_no_failure() {
     let mut world = World::new();
-    world.node(2).feed((0, 4), 0).await;
+    world.node(2).feed(0, 4, 0).await;
     // The files are deleted a moment before the replica sees the metadata change.
     world.node(2).store.remove_topic(TOPIC).unwrap();
     world.apply(&walrus_metadata::Command::DeleteTopics(vec![TOPIC]));

@@ -15,8 +15,8 @@ fn sequences(table: &ProducerTable) -> Vec<i32> {
 async fn a_tail_past_the_end_is_cut_and_what_is_missing_is_pulled() {
     let mut world = World::new();
     // The logs end on either side of the seal.
-    world.node(2).feed((0, 50), 20).await;
-    world.node(3).feed((0, 24), 20).await;
+    world.node(2).feed(0, 50, 20).await;
+    world.node(3).feed(0, 24, 20).await;
     world.fence_in_metadata(writer(1, 1));
     for number in [2, 3] {
         world.fence(number, &[segment(0, 1)]).await.unwrap();
@@ -45,14 +45,14 @@ async fn a_tail_past_the_end_is_cut_and_what_is_missing_is_pulled() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_happened_while_a_node_was_away_is_made_up_for_after_its_start() {
     let mut world = World::new();
-    world.node(2).feed((0, 40), 20).await;
-    world.node(3).feed((0, 26), 20).await;
+    world.node(2).feed(0, 40, 20).await;
+    world.node(3).feed(0, 26, 20).await;
     world.kill(3).await;
     let old = world.metadata.clone();
     world.planned(40);
     world.tell(2, &old);
     world.node(2).until_sealed(segment(0, 1)).await;
-    world.node(2).feed_in((40, 2), (40, 44), 44).await;
+    world.node(2).feed_in(40, 2, 40, 44, 44).await;
     let old = world.metadata.clone();
     world.planned(44);
     world.tell(2, &old);
@@ -70,8 +70,8 @@ async fn what_happened_while_a_node_was_away_is_made_up_for_after_its_start() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pull_goes_on_until_somebody_has_it_and_the_next_segment_does_not_wait() {
     let mut world = World::new();
-    world.node(2).feed((0, 40), 20).await;
-    world.node(3).feed((0, 10), 8).await;
+    world.node(2).feed(0, 40, 20).await;
+    world.node(3).feed(0, 10, 8).await;
     world.kill(2).await;
     let old = world.metadata.clone();
     world.planned(40);
@@ -79,7 +79,7 @@ async fn a_pull_goes_on_until_somebody_has_it_and_the_next_segment_does_not_wait
     // The leader continues at once; the producer state follows when the previous segment is
     // complete.
     let node = world.node(3);
-    node.feed_in((40, 2), (40, 46), 42).await;
+    node.feed_in(40, 2, 40, 46, 42).await;
     let next = node.replicas.opened(segment(40, 2)).unwrap();
     assert!(next.lacks_producers());
     assert!(node.replicas.producers_at(P, Offset(40)).is_none());
@@ -99,11 +99,11 @@ async fn a_pull_goes_on_until_somebody_has_it_and_the_next_segment_does_not_wait
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_segment_leaves_its_table_to_the_next_and_nothing_else() {
     let mut world = World::new();
-    world.node(2).feed((0, 4), 4).await;
+    world.node(2).feed(0, 4, 4).await;
     let mut old = world.metadata.clone();
     world.planned(4);
     world.tell(2, &old);
-    assert_eq!(world.node(2).ask((4, 2), 4, 4).await.end, Offset(4));
+    assert_eq!(world.node(2).ask(4, 2, 4, 4).await.end, Offset(4));
     old = world.metadata.clone();
     world.planned(4);
     world.tell(2, &old);
@@ -123,7 +123,7 @@ async fn an_empty_segment_leaves_its_table_to_the_next_and_nothing_else() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_idle_segment_leaves_its_table_to_the_leader_on_this_node() {
     let mut world = World::new();
-    world.node(2).feed((0, 4), 4).await;
+    world.node(2).feed(0, 4, 4).await;
     let mut old = world.metadata.clone();
     world.planned(4);
     world.tell(2, &old);
@@ -144,7 +144,7 @@ async fn an_idle_segment_leaves_its_table_to_the_leader_on_this_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_segment_that_is_pruned_while_it_is_pulled_is_let_go() {
     let mut world = World::new();
-    world.node(3).feed((0, 10), 8).await;
+    world.node(3).feed(0, 10, 8).await;
     world.kill(2).await;
     let old = world.metadata.clone();
     world.planned(40);
@@ -161,8 +161,8 @@ async fn a_segment_that_is_pruned_while_it_is_pulled_is_let_go() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_is_left_out_by_a_narrow_seal_lets_the_segment_go() {
     let mut world = World::new();
-    world.node(2).feed((0, 10), 8).await;
-    world.node(3).feed((0, 6), 4).await;
+    world.node(2).feed(0, 10, 8).await;
+    world.node(3).feed(0, 6, 4).await;
     let old = world.metadata.clone();
     world.fence_in_metadata(writer(1, 1));
     let holder = member(2);
@@ -194,7 +194,7 @@ async fn who_is_left_out_by_a_narrow_seal_lets_the_segment_go() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn others_are_given_what_is_decided_or_durable_and_only_from_the_disk_they_name() {
     let mut world = World::new();
-    world.node(2).feed((0, 20), 6).await;
+    world.node(2).feed(0, 20, 6).await;
     let request = ReadRequest {
         segment: segment(0, 1),
         storage: disk(2),
@@ -230,7 +230,7 @@ async fn others_are_given_what_is_decided_or_durable_and_only_from_the_disk_they
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_segment_that_has_its_end_gives_a_table_whether_its_file_is_sealed_or_not() {
     let mut world = World::new();
-    world.node(2).feed((0, 12), 12).await;
+    world.node(2).feed(0, 12, 12).await;
     world.kill(2).await;
     // No replica was updated, and this broker leads the next segment.
     world.forced(10);
@@ -238,17 +238,17 @@ async fn a_segment_that_has_its_end_gives_a_table_whether_its_file_is_sealed_or_
     let replicas = &world.node(2).replicas;
     let chain = replicas.chain(P).unwrap();
     assert_eq!(
-        sequences(&replicas.table_on_disk((P, &chain), Offset(10), None).unwrap()),
+        sequences(&replicas.table_on_disk(P, &chain, Offset(10), None).unwrap()),
         [0, 2, 4, 6, 8]
     );
     let other = &world.node(3).replicas;
-    assert!(other.table_on_disk((P, &chain), Offset(10), None).is_none(), "it has none of it");
+    assert!(other.table_on_disk(P, &chain, Offset(10), None).is_none(), "it has none of it");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_table_that_is_not_here_is_asked_of_those_who_have_it() {
     let mut world = World::new();
-    world.node(2).feed((0, 8), 8).await;
+    world.node(2).feed(0, 8, 8).await;
     let old = world.metadata.clone();
     world.roll(8, placement(writer(1, 1), &[1, 2, 3]), Reason::Bytes, Coverage::Quorum);
     world.tell(2, &old);

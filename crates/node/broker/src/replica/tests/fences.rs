@@ -15,7 +15,7 @@ fn held(report: Report) -> Held {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_vote_covers_all_that_was_accepted_and_nothing_is_accepted_after_it() {
     let mut world = World::new();
-    world.node(2).feed((0, 2), 0).await;
+    world.node(2).feed(0, 2, 0).await;
     world.fence_in_metadata(writer(1, 1));
     let node = world.node(2);
     // The leader keeps appending while it is fenced.
@@ -53,7 +53,7 @@ async fn a_vote_covers_all_that_was_accepted_and_nothing_is_accepted_after_it() 
 async fn only_what_metadata_has_fenced_is_fenced() {
     let world = World::new();
     let node = world.node(2);
-    node.feed((0, 2), 0).await;
+    node.feed(0, 2, 0).await;
     let index = world.metadata.applied();
     for (fenced, why) in [
         (writer(1, 1), "n1 with broker epoch 1 is not fenced"),
@@ -63,7 +63,7 @@ async fn only_what_metadata_has_fenced_is_fenced() {
         let request = FenceRequest { fenced, index, segments: vec![segment(0, 1)] };
         assert_eq!(node.replicas.fence(request).await, Err(PeerError::Failed(why.to_owned())));
     }
-    assert_eq!(node.ask((0, 1), 2, 0).await.end, Offset(2), "the leader writes on");
+    assert_eq!(node.ask(0, 1, 2, 0).await.end, Offset(2), "the leader writes on");
     assert!(node.replicas.fences.read().records().next().is_none());
 }
 
@@ -88,7 +88,7 @@ async fn fences_of_several_lives_are_all_found_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_not_kept_here_and_what_is_over_is_no_vote() {
     let mut world = World::new();
-    world.node(2).feed((0, 2), 2).await;
+    world.node(2).feed(0, 2, 2).await;
     world.planned(2);
     world.fence_in_metadata(writer(1, 1));
     let ids = [segment(0, 1), segment(2, 2), segment(2, 3), segment(5, 2)];
@@ -102,8 +102,8 @@ async fn what_is_not_kept_here_and_what_is_over_is_no_vote() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_controller_has_a_suffix_copied_between_fenced_members() {
     let mut world = World::new();
-    world.node(2).feed((0, 40), 10).await;
-    world.node(3).feed((0, 12), 10).await;
+    world.node(2).feed(0, 40, 10).await;
+    world.node(3).feed(0, 12, 10).await;
     let order = CopyOrder {
         segment: segment(0, 1),
         from_member: member(2),

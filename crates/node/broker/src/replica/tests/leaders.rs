@@ -26,15 +26,20 @@ fn open(epoch: i32, replicas: &[i32]) -> OpenSegment {
 }
 
 fn lead(store: &Store, lease: &Arc<Lease>, clock: Clock) -> Arc<Partition> {
-    let ways = (roll::orders().0, ReplicationStreams::new(Links::new(from(writer(2, 1)))));
-    let (context, _ticks) = LeaderContext::new(writer(2, 1), ways, (Arc::clone(lease), clock));
+    let (context, _ticks) = LeaderContext::new(
+        writer(2, 1),
+        roll::orders().0,
+        ReplicationStreams::new(Links::new(from(writer(2, 1)))),
+        Arc::clone(lease),
+        clock,
+    );
     let never = u64::MAX;
     let roll = RollLimits { bytes: never, entries: never, age_ms: never, interval_ms: 0, burst: 1 };
     let (record, limits) = (open(1, &[2, 3]), Limits { min_insync: 1, roll });
     let producers = ProducerTable::starting_at(Offset::ZERO);
     let leader =
         PartitionLeader::open(member(2), &record, Offset::ZERO, producers, limits, clock.uptime());
-    Partition::new((P, member(2), false), leader, (&record, store.segment(segment(0, 1))), context)
+    Partition::new(P, member(2), false, leader, &record, store.segment(segment(0, 1)), context)
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ const FIRST: i64 = 40;
 
 /// Only broker 2 has the sealed segment `[0, 40)`, after a narrow seal.
 async fn narrow(world: &mut World) {
-    world.node(2).feed((0, FIRST), FIRST).await;
+    world.node(2).feed(0, FIRST, FIRST).await;
     let old = world.metadata.clone();
     let bytes = world.node(2).store.segment(segment(0, 1)).bytes().unwrap();
     seal_at(world, bytes);
@@ -100,13 +100,13 @@ async fn a_node_that_is_no_member_copies_a_sealed_segment_with_its_table() {
 async fn what_is_left_of_an_earlier_copy_is_gone_on_with_and_a_tail_past_the_end_is_cut() {
     let mut world = World::new();
     // Both were replicas while it was open: one has fewer records, the other more than the end.
-    world.node(3).feed((0, 10), 8).await;
+    world.node(3).feed(0, 10, 8).await;
     narrow(&mut world).await;
     let (bytes, digest) = repair(&world, 3, &[2]).await.unwrap();
     assert_eq!(repair(&world, 4, &[2]).await, Ok((bytes, digest)));
 
     let mut world = World::new();
-    world.node(3).feed((0, 50), 8).await;
+    world.node(3).feed(0, 50, 8).await;
     narrow(&mut world).await;
     assert_eq!(repair(&world, 3, &[2]).await, Ok((bytes, digest)));
     assert_eq!(world.node(3).store.segment(segment(0, 1)).end().unwrap(), Offset(FIRST));
@@ -115,7 +115,7 @@ async fn what_is_left_of_an_earlier_copy_is_gone_on_with_and_a_tail_past_the_end
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_that_is_not_what_was_sealed_is_thrown_away() {
     let mut world = World::new();
-    world.node(2).feed((0, FIRST), FIRST).await;
+    world.node(2).feed(0, FIRST, FIRST).await;
     let old = world.metadata.clone();
     let bytes = world.node(2).store.segment(segment(0, 1)).bytes().unwrap();
     seal_at(&mut world, bytes + 1);
@@ -138,7 +138,7 @@ async fn a_copy_that_is_not_what_was_sealed_is_thrown_away() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_open_or_pruned_or_for_another_disk_is_not_copied() {
     let mut world = World::new();
-    world.node(2).feed((0, FIRST), FIRST).await;
+    world.node(2).feed(0, FIRST, FIRST).await;
     assert!(repair(&world, 3, &[2]).await.is_err(), "it is open");
     narrow(&mut world).await;
     let other = RepairOrder { to_storage: disk(3), ..order(&world, 4, &[2]) };

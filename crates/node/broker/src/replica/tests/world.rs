@@ -355,16 +355,11 @@ impl Node {
     }
 
     /// Appends batches of `count` records in epoch 1, and waits until all are durable.
-    pub(super) async fn feed(&self, (from, to): (i64, i64), commit: i64) {
-        self.feed_in((0, 1), (from, to), commit).await;
+    pub(super) async fn feed(&self, from: i64, to: i64, commit: i64) {
+        self.feed_in(0, 1, from, to, commit).await;
     }
 
-    pub(super) async fn feed_in(
-        &self,
-        (base, epoch): (i64, i32),
-        (from, to): (i64, i64),
-        commit: i64,
-    ) {
+    pub(super) async fn feed_in(&self, base: i64, epoch: i32, from: i64, to: i64, commit: i64) {
         let mut at = from;
         while at < to {
             let said = append(self.number, epoch, at, commit);
@@ -372,14 +367,14 @@ impl Node {
             let AppendAnswer::Position(position) = answer else { panic!("{answer:?}") };
             at = position.end.0;
         }
-        self.until_durable((base, epoch), to, commit).await;
+        self.until_durable(base, epoch, to, commit).await;
     }
 
     /// Waits until the log is durable up to `end`.
-    pub(super) async fn until_durable(&self, (base, epoch): (i64, i32), end: i64, commit: i64) {
+    pub(super) async fn until_durable(&self, base: i64, epoch: i32, end: i64, commit: i64) {
         let began = Instant::now();
         loop {
-            let position = self.ask((base, epoch), end, commit).await;
+            let position = self.ask(base, epoch, end, commit).await;
             if position.durable == Offset(end) && position.end == Offset(end) {
                 return;
             }
@@ -387,7 +382,7 @@ impl Node {
         }
     }
 
-    pub(super) async fn ask(&self, (base, epoch): (i64, i32), end: i64, commit: i64) -> Position {
+    pub(super) async fn ask(&self, base: i64, epoch: i32, end: i64, commit: i64) -> Position {
         let said = append(self.number, epoch, end, commit);
         let answer = self.say(writer(1, 1), base, said, None).await;
         let AppendAnswer::Position(position) = answer else { panic!("{answer:?}") };

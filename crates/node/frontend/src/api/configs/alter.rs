@@ -42,7 +42,7 @@ pub(crate) async fn begin(
     let parts = request.resources.iter().map(|one| {
         let key = (one.resource_type, &one.resource_name);
         let given = one.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
-        let outcome = target((&metadata, &head.access), key, &twice).and_then(|resource| {
+        let outcome = target(&metadata, &head.access, key, &twice).and_then(|resource| {
             let (set, rules) =
                 (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
             Ok(SetConfigs { resource, changes: change::replace(set, rules, given)? })
@@ -73,7 +73,7 @@ pub(crate) async fn begin_incrementally(
         let key = (one.resource_type, &one.resource_name);
         let given = one.configs.iter();
         let given = given.map(|one| (&*one.name, one.config_operation, one.value.as_deref()));
-        let outcome = target((&metadata, &head.access), key, &twice).and_then(|resource| {
+        let outcome = target(&metadata, &head.access, key, &twice).and_then(|resource| {
             let (set, rules) =
                 (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
             let changes = change::alter(set, rules, given)?;
@@ -105,7 +105,8 @@ fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> BTreeMap<(i8, &'r str), usi
 
 /// The resource of the metadata that a request names.
 fn target(
-    (metadata, access): (&Metadata, &Access),
+    metadata: &Metadata,
+    access: &Access,
     (kind, name): Key<'_>,
     times: &BTreeMap<(i8, &str), usize>,
 ) -> Result<ConfigResource, Refusal> {
@@ -211,7 +212,7 @@ mod tests {
         .map(|(kind, name, expected)| (kind, StrBytes::from_static_str(name), expected));
         let times = times(keys.iter().map(|(kind, name, _)| (*kind, name)));
         for (kind, name, expected) in &keys {
-            let refused = target((&metadata, &Access::default()), (*kind, name), &times)
+            let refused = target(&metadata, &Access::default(), (*kind, name), &times)
                 .err()
                 .map(|why| why.code);
             assert_eq!(refused, *expected, "{kind} {name}");

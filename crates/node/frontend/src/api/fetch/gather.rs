@@ -113,7 +113,9 @@ struct ReadPass {
 
 impl Gathering {
     pub(super) fn new(
-        (frontend, local, whose): (Arc<Frontend>, LocalEndpoint, HeldFor),
+        frontend: Arc<Frontend>,
+        local: LocalEndpoint,
+        whose: HeldFor,
         head: Head,
         request: &FetchRequest,
         scope: Scope,
@@ -188,10 +190,10 @@ impl Gathering {
             let (partition, outcome) = match opened {
                 Ok(partition) => {
                     let first = pass.total == 0;
-                    let mut read = self.read(&partition, *wanted, (left, first)).await;
+                    let mut read = self.read(&partition, *wanted, left, first).await;
                     if matches!(read, Err(FetchFailure::Storage(_))) {
                         // Retention or compaction may have removed the segment during the read.
-                        read = self.read(&partition, *wanted, (left, first)).await;
+                        read = self.read(&partition, *wanted, left, first).await;
                     }
                     self.note(partition.id(), wanted.from, &read);
                     let read = read.map(|(records, charge)| {
@@ -256,7 +258,8 @@ impl Gathering {
         &self,
         partition: &Served,
         wanted: PartitionRequest,
-        (left, first): (usize, bool),
+        left: usize,
+        first: bool,
     ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
         if let Served::Leader(partition) = partition {
             partition.check_lease()?;
@@ -272,15 +275,16 @@ impl Gathering {
             commit: marks.high_watermark,
             last_stable: marks.last_stable.max(log_start),
             log_start,
-            nearer: partition.nearer(&metadata, chain, (&self.rack, wanted.from)),
+            nearer: partition.nearer(&metadata, chain, &self.rack, wanted.from),
             ..Records::default()
         };
         if records.nearer.is_some() {
             return Ok((records, None));
         }
         let readable = if self.committed_only { marks.stable_only() } else { marks };
-        let (of, from) = ((partition.id(), readable), (wanted.from, &self.whose));
-        let Some(mut place) = read::locate(&self.frontend.store, chain, of, from)? else {
+        let (store, id) = (&self.frontend.store, partition.id());
+        let Some(mut place) = read::locate(store, chain, id, readable, wanted.from, &self.whose)?
+        else {
             return Ok((records, None));
         };
         records.has_more = true;
@@ -295,7 +299,7 @@ impl Gathering {
         let mut from = wanted.from;
         let chunk = loop {
             let until = Some(self.bucket_deadline);
-            let read = remote_read::read_until(&self.frontend, &place, (from, bytes_max), until);
+            let read = remote_read::read_until(&self.frontend, &place, from, bytes_max, until);
             let Some(mut chunk) = read.await? else {
                 return Ok((Records { held_up: Some(SLOW_BUCKET), ..records }, None));
             };
@@ -306,7 +310,7 @@ impl Gathering {
                 break chunk;
             }
             from = chunk.next;
-            place = read::locate(&self.frontend.store, chain, of, (from, &self.whose))?
+            place = read::locate(store, chain, id, readable, from, &self.whose)?
                 .ok_or(Unavailable::NotLeader)?;
         };
         // As in Kafka, a batch over the limit is returned only if it is the first of the response.

@@ -47,14 +47,20 @@ pub fn begin(
     let wanted = wanted(&request, by_id);
     let forgotten = forgotten(&request, by_id);
     let id_new = rand::random_range(1..i32::MAX);
-    let session = (request.session_id, request.session_epoch);
     // Versions before 7 have no sessions; their requests decode as "no session".
-    match frontend.sessions.scope(session, wanted, &forgotten, (Instant::now(), id_new)) {
+    match frontend.sessions.scope(
+        request.session_id,
+        request.session_epoch,
+        wanted,
+        &forgotten,
+        Instant::now(),
+        id_new,
+    ) {
         Ok(scope) => {
             let (frontend, local) = (Arc::clone(frontend), client.local);
             let whose: HeldFor = Arc::<Connection>::clone(&client.connection);
             Reply::later(async move {
-                let gathering = Gathering::new((frontend, local, whose), head, &request, scope);
+                let gathering = Gathering::new(frontend, local, whose, head, &request, scope);
                 gathering.answer().await
             })
         }

@@ -130,10 +130,12 @@ impl Sessions {
     /// [`SessionError`] if the session does not exist or its epoch differs.
     pub fn scope(
         &self,
-        (session_id, session_epoch): (i32, i32),
+        session_id: i32,
+        session_epoch: i32,
         wanted: Vec<(Key, PartitionRequest)>,
         forgotten: &[Key],
-        (now, id_new): (Instant, i32),
+        now: Instant,
+        id_new: i32,
     ) -> Result<Scope, SessionError> {
         if session_epoch == EPOCH_FINAL || session_epoch == EPOCH_INITIAL {
             if session_id != 0 {
@@ -262,14 +264,14 @@ mod tests {
 
     fn begin(sessions: &Sessions, now: Instant, id: i32, partitions: i32) -> Scope {
         let all = (0..partitions).map(|partition| (key(partition), wanted(0))).collect();
-        sessions.scope((0, 0), all, &[], (now, id)).unwrap()
+        sessions.scope(0, 0, all, &[], now, id).unwrap()
     }
 
     #[test]
     fn a_session_continues_only_with_the_next_epoch() {
         let (sessions, now) = (Sessions::new(2, 100), Instant::now());
         assert!(matches!(begin(&sessions, now, 7, 2), Scope::New(_)));
-        let next = |id, epoch| sessions.scope((id, epoch), vec![], &[], (now, 9)).map(drop);
+        let next = |id, epoch| sessions.scope(id, epoch, vec![], &[], now, 9).map(drop);
         assert_eq!(next(8, 1), Err(SessionError::NotFound));
         assert_eq!(next(7, 2), Err(SessionError::WrongEpoch));
         assert_eq!(next(7, 1), Ok(()));
@@ -281,7 +283,7 @@ mod tests {
     fn changes_and_forgotten_partitions_change_the_session() {
         let (sessions, now) = (Sessions::new(2, 100), Instant::now());
         begin(&sessions, now, 7, 3);
-        let scope = sessions.scope((7, 1), vec![(key(1), wanted(5))], &[key(0)], (now, 9)).unwrap();
+        let scope = sessions.scope(7, 1, vec![(key(1), wanted(5))], &[key(0)], now, 9).unwrap();
         let Scope::Incremental(session) = scope else { panic!("the session continues") };
         assert_eq!(session.lock().wanted(), [(key(1), wanted(5)), (key(2), wanted(0))]);
     }

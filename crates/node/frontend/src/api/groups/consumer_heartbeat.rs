@@ -30,7 +30,8 @@ const OWN_ID_SINCE: i16 = 1;
 /// Lets a member join, stay or leave, and returns its partitions when they have changed.
 pub async fn consumer_heartbeat(
     frontend: &Arc<Frontend>,
-    (client, client_id): (&Client, Option<&str>),
+    client: &Client,
+    client_id: Option<&str>,
     head: Head,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Reply {
@@ -119,7 +120,7 @@ async fn ask(
         names.filter(|name| head.access.sees_topic(name)).map(str::to_owned).collect()
     };
     let asked = shard.ask(|coordinator, waiter, at, out| {
-        coordinator.consumer_heartbeat((heartbeat, &matching), waiter, at, out);
+        coordinator.consumer_heartbeat(heartbeat, &matching, waiter, at, out);
     });
     asked.await.map_err(|why| Refusal::from(&why))
 }

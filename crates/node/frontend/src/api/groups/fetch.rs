@@ -75,8 +75,15 @@ pub async fn fetch(
         let topics = request.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect()
         });
-        let of = (&head.access, request.group_id.as_str(), None);
-        let found = find(frontend, of, &topics, request.require_stable).await;
+        let found = find(
+            frontend,
+            &head.access,
+            request.group_id.as_str(),
+            None,
+            &topics,
+            request.require_stable,
+        )
+        .await;
         return head.ready(&one(&head, library, topics, found));
     }
     let mut groups = Vec::with_capacity(request.groups.len());
@@ -89,8 +96,15 @@ pub async fn fetch(
         });
         let who = |member| Identity { member, instance: None, generation: group.member_epoch };
         let who = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).map(who);
-        let of = (&head.access, group.group_id.as_str(), who);
-        let found = find(frontend, of, &topics, request.require_stable).await;
+        let found = find(
+            frontend,
+            &head.access,
+            group.group_id.as_str(),
+            who,
+            &topics,
+            request.require_stable,
+        )
+        .await;
         let mut answer = one_of_many(&head, library, topics, found);
         if let Some(metadata) = &by_id {
             give_ids(metadata, &mut answer, unknown.unwrap_or_default());
@@ -131,7 +145,9 @@ fn give_ids(
 
 async fn find(
     frontend: &Arc<Frontend>,
-    (access, group, who): (&Access, &str, Option<Identity<'_>>),
+    access: &Access,
+    group: &str,
+    who: Option<Identity<'_>>,
     wanted: &RequestedPartitions,
     surely: bool,
 ) -> Result<FoundOffsets, Refusal> {

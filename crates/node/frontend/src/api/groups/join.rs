@@ -30,14 +30,15 @@ const SKIPS_SINCE: i16 = 9;
 /// Adds a member to a group, or lets it join the next generation.
 pub async fn join(
     frontend: &Arc<Frontend>,
-    (client, client_id): (&Client, Option<&str>),
+    client: &Client,
+    client_id: Option<&str>,
     head: Head,
     request: JoinGroupRequest,
 ) -> Reply {
     if let Err(refusal) = head.access.group(&request.group_id) {
         return head.ready(&refused(head.version, &refusal, request.member_id));
     }
-    let join = wanted((client, client_id), head.version, &request);
+    let join = wanted(client, client_id, head.version, &request);
     let asked = match frontend.groups.shard(frontend, &join.group).await {
         Ok(shard) => {
             let ask = shard.ask(|coordinator, waiter, at, out| {
@@ -59,7 +60,8 @@ pub async fn join(
 }
 
 fn wanted(
-    (client, client_id): (&Client, Option<&str>),
+    client: &Client,
+    client_id: Option<&str>,
     version: i16,
     request: &JoinGroupRequest,
 ) -> Join {

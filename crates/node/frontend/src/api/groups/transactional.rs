@@ -107,7 +107,7 @@ async fn add(
         offsets,
     };
     let asked = shard.ask(|coordinator, waiter, at, out| {
-        coordinator.commit_in((commit, Some(producer)), waiter, at, out);
+        coordinator.commit_in(commit, Some(producer), waiter, at, out);
     });
     let asked = asked.await.map_err(|why| Refusal::from(&why))?;
     commit::answer(asked, GroupError::IllegalGeneration).await

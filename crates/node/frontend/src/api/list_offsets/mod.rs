@@ -82,7 +82,9 @@ pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) 
                 let found = if first {
                     look_up(
                         &frontend,
-                        (head.version, request.isolation_level, patience),
+                        head.version,
+                        request.isolation_level,
+                        patience,
                         view.as_ref(),
                         asked,
                     )
@@ -104,7 +106,9 @@ type Listed = Option<(FoundOffset, i32)>;
 
 async fn look_up(
     frontend: &Arc<Frontend>,
-    (version, isolation, patience): (i16, i8, EpochDeadline),
+    version: i16,
+    isolation: i8,
+    patience: EpochDeadline,
     topic: Result<&TopicView, &Refusal>,
     partition: &ListOffsetsPartition,
 ) -> Result<Listed, Refusal> {
@@ -137,7 +141,7 @@ async fn look_up(
         OffsetQuery::Earliest => Some(FoundOffset::untimed(log_start)),
         OffsetQuery::Youngest | OffsetQuery::At(_) if marks.high_watermark <= log_start => None,
         OffsetQuery::Youngest | OffsetQuery::At(_) => {
-            let log = log_of(frontend, (led.id(), chain), log_start..marks.high_watermark);
+            let log = log_of(frontend, led.id(), chain, log_start..marks.high_watermark);
             let search = move || {
                 if let OffsetQuery::At(at) = asked { log.first_at(at) } else { log.youngest() }
             };
@@ -153,7 +157,8 @@ async fn look_up(
 
 fn log_of(
     frontend: &Frontend,
-    (id, chain): (TopicPartition, &Arc<Chain>),
+    id: TopicPartition,
+    chain: &Arc<Chain>,
     Range { start, end }: Range<Offset>,
 ) -> Log {
     let (broker, runtime) = (Arc::clone(&frontend.broker), Handle::current());

@@ -27,7 +27,8 @@ impl AcksZeroErrors {
     pub(super) fn refused(
         &self,
         client: SocketAddr,
-        (topic, partition): (&str, i32),
+        topic: &str,
+        partition: i32,
         refusal: &Refusal,
         now: UptimeMs,
     ) {

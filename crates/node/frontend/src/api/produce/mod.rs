@@ -116,7 +116,7 @@ pub async fn begin(
             let receipt = match (&acks, unconfirmed.remove(&partition)) {
                 (Ok(_), Some(refusal)) => Err(refusal),
                 (Ok(acks), None) => {
-                    append(frontend, &sender, (view.as_ref(), named_as), data, *acks).await
+                    append(frontend, &sender, view.as_ref(), named_as, data, *acks).await
                 }
                 (Err(refusal), _) => Err(refusal.clone()),
             };
@@ -130,7 +130,7 @@ pub async fn begin(
     let (pipeline, number) =
         (Arc::clone(&client.connection.pipeline), client.connection.request_number());
     Reply::later(async move {
-        let answer = collect(&frontend, (head.version, local), answers, parts, timeout).await;
+        let answer = collect(&frontend, head.version, local, answers, parts, timeout).await;
         pipeline.lock().answered(number, frontend.clock.uptime());
         head.frames(&answer.with_throttle_time_ms(head.throttle.time_ms()))
     })
@@ -158,8 +158,13 @@ async fn without_response(
         frontend.metrics.produce_refused(refusal.code);
         let by_id = topics[topic].topic_id.to_string();
         let name = Some(topics[topic].name.as_str()).filter(|name| !name.is_empty());
-        let of = (name.unwrap_or(&by_id), partition.partition.0);
-        frontend.acks_zero_errors.refused(client, of, &refusal, frontend.clock.uptime());
+        frontend.acks_zero_errors.refused(
+            client,
+            name.unwrap_or(&by_id),
+            partition.partition.0,
+            &refusal,
+            frontend.clock.uptime(),
+        );
         reply = Reply::Close;
     }
     if matches!(reply, Reply::Close) {
@@ -171,13 +176,19 @@ async fn without_response(
 async fn append(
     frontend: &Arc<Frontend>,
     &Sender { client, version, patient_until }: &Sender<'_>,
-    (topic, named_as): (Result<&TopicView, &Refusal>, u64),
+    topic: Result<&TopicView, &Refusal>,
+    named_as: u64,
     data: PartitionProduceData,
     acks: Acks,
 ) -> Result<Receipt, Refusal> {
     let bytes = data.records.unwrap_or_default();
-    let request = (&client.connection.pipeline, client.connection.request_number());
-    let origin = Origin::of(request, (named_as, data.index), (&bytes, acks));
+    let origin = Origin::of(
+        &client.connection.pipeline,
+        client.connection.request_number(),
+        (named_as, data.index),
+        &bytes,
+        acks,
+    );
     // This node may learn of the topic, or become the leader, before the next batch.
     let not_here = |refusal: Refusal| {
         if let Some(origin) = origin.as_ref().filter(|_| refusal.code.is_retriable()) {
@@ -245,7 +256,8 @@ fn own(batch: Bytes) -> BytesMut {
 /// Waits for all acknowledgements, at most for `timeout`, and builds the response.
 async fn collect(
     frontend: &Frontend,
-    (version, local): (i16, LocalEndpoint),
+    version: i16,
+    local: LocalEndpoint,
     mut topics: Vec<TopicProduceResponse>,
     parts: Vec<PartitionAppend>,
     timeout: Duration,

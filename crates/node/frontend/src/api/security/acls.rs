@@ -47,10 +47,15 @@ pub(crate) fn describe(
     request: &DescribeAclsRequest,
 ) -> Reply {
     let filter = check_on(frontend).and_then(|()| {
-        let kinds = (request.resource_type_filter, request.pattern_type_filter);
-        let who = (&request.principal_filter, &request.host_filter);
-        let what = (request.operation, request.permission_type);
-        filter(kinds, &request.resource_name_filter, who, what)
+        filter(
+            request.resource_type_filter,
+            request.pattern_type_filter,
+            &request.resource_name_filter,
+            &request.principal_filter,
+            &request.host_filter,
+            request.operation,
+            request.permission_type,
+        )
     });
     let response = DescribeAclsResponse::default();
     let filter = match filter {
@@ -110,9 +115,15 @@ pub(crate) async fn delete(
     let mut results = Vec::with_capacity(request.filters.len());
     for one in &request.filters {
         let filter = check_on(frontend).and_then(|()| {
-            let kinds = (one.resource_type_filter, one.pattern_type_filter);
-            let who = (&one.principal_filter, &one.host_filter);
-            filter(kinds, &one.resource_name_filter, who, (one.operation, one.permission_type))
+            filter(
+                one.resource_type_filter,
+                one.pattern_type_filter,
+                &one.resource_name_filter,
+                &one.principal_filter,
+                &one.host_filter,
+                one.operation,
+                one.permission_type,
+            )
         });
         results.push(match filter {
             Ok(filter) => deleted(frontend, &filter).await,
@@ -171,10 +182,13 @@ fn rule(one: &AclCreation) -> Result<Rule, Refusal> {
 }
 
 fn filter(
-    (resource, pattern): (i8, i8),
+    resource: i8,
+    pattern: i8,
     name: &Option<StrBytes>,
-    (principal, host): (&Option<StrBytes>, &Option<StrBytes>),
-    (operation, permission): (i8, i8),
+    principal: &Option<StrBytes>,
+    host: &Option<StrBytes>,
+    operation: i8,
+    permission: i8,
 ) -> Result<Filter, Refusal> {
     fn known<T>(code: i8, found: Option<T>, what: &str) -> Result<Option<T>, Refusal> {
         match found {
@@ -212,7 +226,7 @@ mod tests {
             (0, 1, None),
             (2, 9, None),
         ] {
-            let read = filter((resource, pattern), &name, (&None, &None), (1, 1));
+            let read = filter(resource, pattern, &name, &None, &None, 1, 1);
             assert_eq!(read.ok().map(|filter| filter.pattern), expected, "{resource} {pattern}");
             let creation = AclCreation::default()
                 .with_resource_type(resource)

@@ -119,14 +119,15 @@ fn changes(
     let mut each = BTreeMap::new();
     for (user, mechanism, set) in asked {
         let twice = times.get(user).is_some_and(|times| *times > 1);
-        each.entry(user.clone()).or_insert_with(|| change(security, (user, twice), mechanism, set));
+        each.entry(user.clone()).or_insert_with(|| change(security, user, twice, mechanism, set));
     }
     each.into_iter().unzip()
 }
 
 fn change(
     security: &Security,
-    (user, twice): (&str, bool),
+    user: &str,
+    twice: bool,
     mechanism: i8,
     set: Option<&ScramCredentialUpsertion>,
 ) -> Result<Change, Refusal> {

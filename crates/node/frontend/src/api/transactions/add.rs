@@ -139,10 +139,9 @@ async fn add(
     sender: Sender<'_>,
     partitions: &[NamedPartition],
 ) -> Result<(), Undecided> {
-    let decided = decide(
-        (frontend, head, FENCED_SINCE),
-        sender.transactional_id,
-        |coordinator, _, at, out| coordinator.add(sender, partitions, at, out),
-    );
+    let decided =
+        decide(frontend, head, FENCED_SINCE, sender.transactional_id, |coordinator, _, at, out| {
+            coordinator.add(sender, partitions, at, out)
+        });
     decided.await.map(drop)
 }

@@ -35,10 +35,12 @@ pub async fn end(
     let ended = async {
         head.access.transactional_id(sender.transactional_id)?;
         let decided = decide(
-            (frontend, &head, FENCED_SINCE),
+            frontend,
+            &head,
+            FENCED_SINCE,
             sender.transactional_id,
             |coordinator, unused, at, out| {
-                coordinator.end(sender, (Ending::of(request.committed), protocol, unused), at, out)
+                coordinator.end(sender, Ending::of(request.committed), protocol, unused, at, out)
             },
         );
         decided.await

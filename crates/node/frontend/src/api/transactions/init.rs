@@ -53,8 +53,8 @@ async fn producer(
     };
     head.access.transactional_id(id)?;
     check_available(frontend, Library::of(client))?;
-    let decided = decide((frontend, head, FENCED_SINCE), id, |coordinator, unused, at, out| {
-        coordinator.init((id, given), (request.transaction_timeout_ms, unused), at, out)
+    let decided = decide(frontend, head, FENCED_SINCE, id, |coordinator, unused, at, out| {
+        coordinator.init(id, given, request.transaction_timeout_ms, unused, at, out)
     });
     decided.await
 }

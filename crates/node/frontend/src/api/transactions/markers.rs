@@ -39,7 +39,7 @@ pub(crate) async fn begin(
             let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
             for index in &topic.partition_indexes {
                 let written = match may.clone() {
-                    Ok(()) => write(frontend, marker, (&topic.name, *index)).await,
+                    Ok(()) => write(frontend, marker, &topic.name, *index).await,
                     refused => refused,
                 };
                 let result =
@@ -66,7 +66,8 @@ pub(crate) async fn begin(
 async fn write(
     frontend: &Arc<Frontend>,
     asked: &WritableTxnMarker,
-    (topic, index): (&str, i32),
+    topic: &str,
+    index: i32,
 ) -> Result<(), Refusal> {
     let producer = Producer::new(asked.producer_id.0, asked.producer_epoch);
     if !producer.id.is_some() || topic == TRANSACTIONS_TOPIC {
@@ -78,7 +79,7 @@ async fn write(
     let id = TopicPartition { topic: view.id(), partition: PartitionIndex(index) };
     let ending = Ending::of(asked.transaction_result);
     let marker = Marker { ending, coordinator_epoch: asked.coordinator_epoch };
-    let written = write_here((frontend, &frontend.groups), id, (producer, marker), None).await;
+    let written = write_here(frontend, &frontend.groups, id, producer, marker, None).await;
     written.map_err(|why| Refusal::from(&why))?;
     warn!(topic, partition = index, producer = %producer.id, ?ending, "an operator has ended a transaction in a partition");
     Ok(())

@@ -46,7 +46,9 @@ pub(super) fn connection(client: &Client) -> Connection {
 /// Runs a request on the coordinator of `id`. It gets an unused producer id if it asks for one.
 /// Versions before `fenced_since` have no code of their own for a fenced producer.
 pub(super) async fn decide<T>(
-    (frontend, head, fenced_since): (&Arc<Frontend>, &Head, i16),
+    frontend: &Arc<Frontend>,
+    head: &Head,
+    fenced_since: i16,
     id: &str,
     mut request: impl FnMut(
         &mut Coordinator,

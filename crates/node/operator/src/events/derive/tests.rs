@@ -73,7 +73,7 @@ fn cluster() -> Metadata {
 
 fn events_between(old: &Metadata, new: &Metadata) -> Vec<Event> {
     let seen = Seen { version: new.applied(), at_ms: TimestampMs(9_999) };
-    between((old, new), new.diff(old), seen, &|_| Keep::default())
+    between(old, new, new.diff(old), seen, &|_| Keep::default())
 }
 
 fn words(events: &[Event]) -> Vec<String> {
@@ -172,7 +172,7 @@ fn a_log_that_begins_later_says_why_retention_took_what_was_before() {
         (9, ""),
     ] {
         let keeps = |_: &Arc<Topic>| Keep { ms: Some(days * 86_400_000), ..Keep::default() };
-        let events = between((&before, &after), after.diff(&before), seen, &keeps);
+        let events = between(&before, &after, after.diff(&before), seen, &keeps);
         assert_eq!(words(&events), [format!("topic-1/0: log start offset moved from 0 to 5{why}")]);
     }
 }

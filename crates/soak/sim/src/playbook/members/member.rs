@@ -84,7 +84,8 @@ pub(crate) struct GroupMember {
 
 impl GroupMember {
     pub(crate) fn new(
-        (group, topic): (&str, &str),
+        group: &str,
+        topic: &str,
         parts: std::ops::Range<usize>,
         reader: u64,
         churn_ms: Option<u64>,
