@@ -105,7 +105,7 @@ pub(crate) fn assemble(
     let frontend = Frontend::new(broker, tls, Arc::clone(provider));
     let operator = Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned());
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
-    operator.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
+    operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
     peers.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })
 }

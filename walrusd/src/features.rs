@@ -39,16 +39,16 @@ pub async fn begin(raft: &MetadataNode, founded: bool, level: FeatureLevel) {
 /// Follows the feature level of the cluster: saves it in the data directory, so that older versions
 /// do not open it, and rejects connections of nodes that do not support it. Ends with an error.
 pub async fn follow(operator: &Operator, data_dir: &mut DataDir) -> String {
-    let mut views = operator.raft.watch();
+    let mut views = operator.broker.raft.watch();
     loop {
         let level = views.borrow_and_update().features().level();
-        operator.links.require(level);
+        operator.broker.links.require(level);
         // Blocks only once per upgrade.
         if let Err(why) = block_in_place(|| data_dir.require(level)) {
             return format!("cannot save feature level {level} in the data directory: {why}");
         }
-        if level.knows(Feature::DirectWrites) && operator.config.storage.direct_writes {
-            operator.store.set_direct_writes(DirectWrites::WhenCheaper);
+        if level.knows(Feature::DirectWrites) && operator.broker.config.storage.direct_writes {
+            operator.broker.store.set_direct_writes(DirectWrites::WhenCheaper);
         }
         if views.wait_for(|view| view.features().level() > level).await.is_err() {
             // The metadata log has failed. Another task reports this.
@@ -74,16 +74,16 @@ async fn raise(raft: &MetadataNode, level: FeatureLevel) -> Result<(), ApiError>
 /// The feature levels of the cluster and of all nodes that respond.
 pub async fn look(operator: &Arc<Operator>) -> ClusterFeatures {
     node_stats::others::gather(operator).await;
-    let metadata = operator.metadata();
-    let me = operator.identity.node;
+    let metadata = operator.broker.metadata();
+    let me = operator.broker.identity.node;
     let known = |id: NodeId, node: &Node| {
         if id == me {
             return (Some(env!("CARGO_PKG_VERSION").to_owned()), Some(FeatureLevel::NEWEST));
         }
         let stats = operator.node_stats.of(id).stats;
-        (stats.map(|(stats, _)| stats.version.clone()), operator.links.level_of(id, node))
+        (stats.map(|(stats, _)| stats.version.clone()), operator.broker.links.level_of(id, node))
     };
-    let members = operator.raft.quorum().members();
+    let members = operator.broker.raft.quorum().members();
     let members: Vec<_> = members.iter().map(|one| (one.peer.node, one.id.into())).collect();
     judge(&metadata, me, &members, known)
 }
@@ -166,7 +166,7 @@ pub async fn finish(
     if dry_run {
         return Ok(found);
     }
-    raise(&operator.raft, FeatureLevel(level)).await?;
+    raise(&operator.broker.raft, FeatureLevel(level)).await?;
     info!(level, "the upgrade is finished");
     Ok(look(operator).await)
 }

@@ -66,11 +66,11 @@ async fn carry_out(
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
-        NodeRequest::Transaction => return operator.answer_transaction(payload).await,
+        NodeRequest::Transaction => return operator.frontend.answer_transaction(payload).await,
         NodeRequest::Compacted(piece) => {
-            return compaction::answer(&operator, piece, payload).await;
+            return compaction::answer(&operator.broker, piece, payload).await;
         }
-        of_client => return forwarded::answer(&operator, of_client, payload).await,
+        of_client => return forwarded::answer(&operator.frontend, of_client, payload).await,
     };
     (Answer::Done, answer)
 }

@@ -70,24 +70,24 @@ impl Running {
         // Not one of the stoppable tasks: appends that wait for a new segment while the node drains
         // need it.
         let rolls = scheduled.rolls.spawn(Arc::clone(&operator.broker));
-        let ticks = scheduled.ticks.spawn(operator.clock);
+        let ticks = scheduled.ticks.spawn(operator.broker.clock);
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
         health.ready();
         show(&operator, &data_dir, &clients, peers.address(), admin.address(), begun);
         // After the node is ready, because this takes a second on a slow disk.
-        operator.store.make_all_files();
+        operator.broker.store.make_all_files();
         let ending = tokio::select! {
             ending = until_it_ends(&clients, &operator, &tasks, peers, signals, &health) => ending,
             why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
         };
         let stopping = Instant::now();
-        let patience = operator.config.live.stop();
+        let patience = operator.broker.config.live.stop();
         match &ending {
             Ending::Asked => {
                 Signals::install().context("cannot install signal handlers")?.exit_on_next();
                 health.drain();
-                hand_over(&operator, patience / 2).await;
+                hand_over(&operator.broker, patience / 2).await;
             }
             Ending::Fenced => health.starting("restarting with a new broker epoch"),
             Ending::Failed(why) => {
@@ -96,14 +96,14 @@ impl Running {
                 health.fail(why);
             }
         }
-        operator.drain();
+        operator.broker.drain();
         drop(clients);
         let late = tasks.stop(patience.saturating_sub(stopping.elapsed())).await;
         if !late.is_empty() {
             warn!(?late, "tasks did not end in time and were aborted");
         }
-        operator.streams.stop().await;
-        operator.replicas.stop().await;
+        operator.broker.streams.stop().await;
+        operator.broker.replicas.stop().await;
         for (task, name) in [(ticks, "ticks of partitions"), (rolls, "rolls of segments")] {
             task.abort();
             if let Err(why) = task.await
@@ -112,12 +112,12 @@ impl Running {
                 error!(%why, name, "a task panicked");
             }
         }
-        let me = &operator.identity;
+        let me = &operator.broker.identity;
         let gone = format!(
             "{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}",
             me.node
         );
-        let is_removed = operator.metadata().disk_is_removed(me.storage);
+        let is_removed = operator.broker.metadata().disk_is_removed(me.storage);
         match ending {
             Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
             // A new broker epoch would be rejected too, after a search for other nodes.
@@ -148,8 +148,8 @@ fn show(
     admin: SocketAddr,
     begun: Instant,
 ) {
-    let metadata = operator.metadata();
-    let listeners = operator.config.client_listeners();
+    let metadata = operator.broker.metadata();
+    let listeners = operator.broker.config.client_listeners();
     let bound = listeners.iter().enumerate().filter_map(|(at, one)| {
         let (_, port) = clients.iter().find(|(id, _)| *id == ListenerId(at))?;
         Some((one, port.local_addr().ok()?))
@@ -158,17 +158,17 @@ fn show(
     let client = (!bound.is_empty()).then(|| bound.remove(0).1);
     let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
     banner::show(
-        &operator.config,
+        &operator.broker.config,
         &Started {
-            cluster: Some(operator.identity.cluster),
+            cluster: Some(operator.broker.identity.cluster),
             nodes: here.count(),
-            broker_epoch: operator.identity.broker_epoch,
+            broker_epoch: operator.broker.identity.broker_epoch,
             client,
             further: &bound,
             peer,
             admin,
             folder: data_dir.path(),
-            backend: operator.store_backend(),
+            backend: operator.broker.store_backend(),
             took: begun.elapsed(),
         },
     );
@@ -184,23 +184,23 @@ async fn until_it_ends(
     health: &Health,
 ) -> Ending {
     tokio::select! {
-        () = accept(clients, operator, tasks) => Ending::Asked,
+        () = accept(clients, &operator.frontend, tasks) => Ending::Asked,
         signal = signals.next() => {
             info!(signal, "stop signal received: draining");
             Ending::Asked
         }
-        () = operator.lease.fenced() => {
+        () = operator.broker.lease.fenced() => {
             // Nothing of this broker epoch can be committed any more. Requests that wait for it
             // would delay the restart.
-            let now = operator.clock.uptime();
-            operator.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
+            let now = operator.broker.clock.uptime();
+            operator.broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
             Ending::Fenced
         }
-        why = failure(operator) => Ending::Failed(why),
+        why = failure(&operator.broker) => Ending::Failed(why),
         why = health.failed() => Ending::Failed(why),
         task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
         task = peers.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
-        task = operator.streams.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
+        task = operator.broker.streams.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
     }
 }
 
@@ -209,11 +209,18 @@ type ClientPort = (ListenerId, TcpListener);
 
 /// Accepts clients on all listeners, with common limits.
 async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks) {
-    if frontend.awaits_restore(&frontend.metadata()) {
+    if frontend.awaits_restore(&frontend.broker.metadata()) {
         info!("clients wait for walrusctl cluster restore");
-        drop(frontend.raft.watch().wait_for(|metadata| !frontend.awaits_restore(metadata)).await);
+        drop(
+            frontend
+                .broker
+                .raft
+                .watch()
+                .wait_for(|metadata| !frontend.awaits_restore(metadata))
+                .await,
+        );
     }
-    let admission = listener::Admission::new(Arc::clone(&frontend.config.live));
+    let admission = listener::Admission::new(Arc::clone(&frontend.broker.config.live));
     join_all(clients.iter().map(|port| connection::accept(port, &admission, frontend, tasks)))
         .await;
 }
@@ -235,13 +242,13 @@ async fn failure(broker: &Broker) -> String {
 
 /// Writes the last bytes of the log and marks the stop as clean.
 async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
-    operator.queues.commit(&operator).await;
-    if let Err(why) = operator.time.save(0) {
+    operator.frontend.queues.commit(&operator.frontend).await;
+    if let Err(why) = operator.broker.time.save(0) {
         warn!(%why, "cannot save the time, which the next start compares with the clock");
     }
     // Also if a request still uses the node: a fenced one opens both logs again in this process.
-    operator.raft.shutdown().await;
-    close_store(operator.store.clone()).await?;
+    operator.broker.raft.shutdown().await;
+    close_store(operator.broker.store.clone()).await?;
     data_dir.mark_clean()?;
     info!("stopped");
     Ok(())

@@ -149,11 +149,11 @@ pub(super) async fn identify(
 
 /// The role of a user: a super user is an administrator.
 fn role_of(operator: &Operator, principal: &str) -> Option<Role> {
-    if operator.config.security.super_users.iter().any(|one| one == principal) {
+    if operator.broker.config.security.super_users.iter().any(|one| one == principal) {
         return Some(Role::Admin);
     }
     let name = principal.strip_prefix("User:")?;
-    operator.metadata().security().users().get(name)?.role
+    operator.broker.metadata().security().users().get(name)?.role
 }
 
 async fn of_header(
@@ -167,12 +167,12 @@ async fn of_header(
             .hint("check user and password, or make a new token: walrusctl token create NAME")
     };
     let digest = login::token_digest(given);
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let security = metadata.security();
     let (scheme, secret) = given.split_once(' ').ok_or_else(refused)?;
     if scheme.eq_ignore_ascii_case("bearer") {
         let digest = login::token_digest(secret.trim());
-        let now = operator.clock.now();
+        let now = operator.broker.clock.now();
         let valid = |(_, token): &(&String, &walrus_metadata::security::Token)| {
             login::is_equal(&token.digest, &digest) && token.expires_at > now
         };
@@ -189,8 +189,8 @@ async fn of_header(
         return Ok(who.clone());
     }
     let (name, password) = login::basic(secret.trim()).ok_or_else(refused)?;
-    if let Err(why) = login::check_password(&operator.users(), &name, password).await {
-        operator.login_failed(address, "admin port", &why);
+    if let Err(why) = login::check_password(&operator.frontend.users(), &name, password).await {
+        operator.frontend.login_failed(address, "admin port", &why);
         return Err(refused());
     }
     let principal = user(&name);

@@ -167,7 +167,7 @@ impl Guard {
         let mut count = None;
         if let Some(refused) = refused {
             let repeated = format!("{address} {what} {why}");
-            count = operator.failed_logins.note(repeated, operator.clock.uptime());
+            count = operator.frontend.failed_logins.note(repeated, operator.broker.clock.uptime());
             if count.is_none() {
                 return;
             }
@@ -185,7 +185,7 @@ impl Guard {
             count,
             ..Event::default()
         };
-        operator.audit.record(operator.clock.now(), event);
+        operator.frontend.audit.record(operator.broker.clock.now(), event);
     }
 }
 

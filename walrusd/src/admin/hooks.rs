@@ -102,12 +102,12 @@ fn hold(
     (topic, partition, epoch): (&str, i32, Epoch),
     time: Duration,
 ) -> Option<()> {
-    let topic = operator.topic_by_name(topic)?.topic;
+    let topic = operator.broker.topic_by_name(topic)?.topic;
     let id = TopicPartition { topic: topic.id, partition: PartitionIndex(partition) };
     let chain = topic.partition(id.partition)?;
     let link = chain.chain().find(|link| link.key().epoch == epoch)?;
     let whose: HeldFor = Arc::new("a test");
-    let held = operator.store.segment_for(segment_id(id, link), Purpose::Read, Some(whose));
+    let held = operator.broker.store.segment_for(segment_id(id, link), Purpose::Read, Some(whose));
     tasks.spawn("test-hold", async move {
         tokio::time::sleep(time).await;
         drop(held);

@@ -79,7 +79,7 @@ async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Resp
     let format = Format::accepted(&accept.collect::<Vec<_>>().join(","));
     // Reads the file system's free space, so it does not run on the threads that serve clients.
     let operator = sources.operator.get().and_then(Weak::upgrade);
-    let lags = match operator.filter(|operator| !operator.is_draining()) {
+    let lags = match operator.filter(|operator| !operator.broker.is_draining()) {
         Some(operator) => lag::scraped(&operator).await,
         None => None,
     };

@@ -60,10 +60,10 @@ pub fn accept<'a>(
     Box::pin(async move {
         loop {
             let (stream, peer, admitted) =
-                listener::accept(port, admission, &frontend.metrics).await;
+                listener::accept(port, admission, &frontend.broker.metrics).await;
             let (frontend, id) = (Arc::clone(frontend), *id);
             tasks.spawn("connection", async move {
-                let connected = frontend.metrics.connected();
+                let connected = frontend.broker.metrics.connected();
                 serve(frontend, id, stream, peer).await;
                 drop((connected, admitted));
             });
@@ -75,7 +75,7 @@ pub fn accept<'a>(
 async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream, peer: SocketAddr) {
     let Ok(at) = stream.local_addr() else { return };
     let local = LocalEndpoint { listener, at };
-    let admitted = frontend.usage.admit(frontend.metadata().quotas(), peer.ip());
+    let admitted = frontend.usage.admit(frontend.broker.metadata().quotas(), peer.ip());
     match admitted {
         Some(Duration::ZERO) => {}
         Some(wait) => sleep(wait).await,
@@ -85,17 +85,18 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
     }
     let begun = tokio::select! {
         begun = encryption::begin(&frontend, listener, stream, peer) => begun,
-        () = frontend.draining() => None,
+        () = frontend.broker.draining() => None,
     };
     let Some((stream, session)) = begun else { return };
-    let listed = frontend.clients.enter(peer, session.is_encrypted(), frontend.clock.uptime());
+    let listed =
+        frontend.clients.enter(peer, session.is_encrypted(), frontend.broker.clock.uptime());
     if session.has_login() {
         listed.connection().set_user(session.identity());
         debug!(%peer, user = %session.identity().principal, "client connected with a certificate");
     }
     let mut client = Client { peer, local, connection: Arc::clone(listed.connection()), session };
     let (read_half, write_half) = stream.into_split();
-    let idle_max = frontend.config.live.idle();
+    let idle_max = frontend.broker.config.live.idle();
     let mut reader = FrameReader::new(read_half, Arc::clone(&frontend.request_budget), idle_max);
     let (queue, replies) = mpsc::channel(limits::REQUESTS_IN_FLIGHT_MAX);
     let writer =
@@ -103,7 +104,7 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
 
     let ended = tokio::select! {
         ended = read_requests(&frontend, &mut client, &mut reader, &queue) => ended,
-        () = frontend.draining() => Ok(Ended::Quietly),
+        () = frontend.broker.draining() => Ok(Ended::Quietly),
         // The writer ends early only if the client does not read its responses.
         () = queue.closed() => Ok(Ended::Quietly),
     };
@@ -186,7 +187,7 @@ async fn read_requests(
         text::Protocol::Kafka => read_kafka(frontend, client, reader, queue, login).await,
         text::Protocol::Text => read_text(frontend, client, reader, queue, login).await,
         text::Protocol::Http => {
-            let admin = frontend.config.admin.listen();
+            let admin = frontend.broker.config.admin.listen();
             info!(
                 peer = %client.peer, %admin,
                 "an HTTP client connected to the port for Kafka clients; HTTP is on the admin port"
@@ -229,18 +230,18 @@ async fn read_kafka(
         let first_byte_at = OnceLock::new();
         let measure = |bytes: &[u8]| {
             if !bytes.is_empty() {
-                first_byte_at.get_or_init(|| frontend.clock.uptime());
+                first_byte_at.get_or_init(|| frontend.broker.clock.uptime());
             }
             if is_raw { measure_raw(bytes) } else { measure(bytes, limits) }
         };
         wait_for_quota(frontend, client).await;
-        let since = frontend.clock.uptime();
+        let since = frontend.broker.clock.uptime();
         let next = login.in_time(reader.next(measure)).await?;
         let Some(Frame { bytes, charge }) = next else { break };
         client.connection.pipeline.lock().listened(since, *first_byte_at.get().unwrap_or(&since));
         // The response to a Fetch is counted while the next request is awaited.
         wait_for_quota(frontend, client).await;
-        client.connection.count_received(bytes.len(), frontend.clock.uptime());
+        client.connection.count_received(bytes.len(), frontend.broker.clock.uptime());
         let reply = api::begin(frontend, client, bytes).await;
         drop(charge);
         let ends = matches!(reply, Reply::Close);
@@ -269,12 +270,12 @@ async fn wait_for_quota(frontend: &Frontend, client: &Client) {
     if !connection.was_paused() {
         return;
     }
-    let wait = connection.paused_for(frontend.clock.uptime());
+    let wait = connection.paused_for(frontend.broker.clock.uptime());
     if wait.is_zero() {
         return;
     }
     let Some((quota, client_id)) = connection.paused_by() else { return };
-    let mut views = frontend.raft.watch();
+    let mut views = frontend.broker.raft.watch();
     let changed = async {
         while frontend.throttle(client, Some(&client_id)).has(&quota) {
             if views.changed().await.is_err() {
@@ -283,7 +284,7 @@ async fn wait_for_quota(frontend: &Frontend, client: &Client) {
         }
     };
     if timeout(wait, changed).await.is_ok() {
-        connection.resume(frontend.clock.uptime());
+        connection.resume(frontend.broker.clock.uptime());
     }
 }
 
@@ -308,7 +309,7 @@ async fn read_text(
     mut login: LoginLimits,
 ) -> Result<Ended, FrameError> {
     let bytes_max =
-        usize::try_from(frontend.config.client.text_frame_bytes_max).unwrap_or(usize::MAX);
+        usize::try_from(frontend.broker.config.client.text_frame_bytes_max).unwrap_or(usize::MAX);
     loop {
         login.update(&client.session);
         let bytes_max = bytes_max.min(login.bytes_max());
@@ -316,7 +317,7 @@ async fn read_text(
         match login.in_time(reader.next(measure)).await {
             Ok(Some(Frame { bytes, charge })) => {
                 wait_for_quota(frontend, client).await;
-                client.connection.count_received(bytes.len(), frontend.clock.uptime());
+                client.connection.count_received(bytes.len(), frontend.broker.clock.uptime());
                 let reply = text_api::begin(frontend, client, bytes).await;
                 drop(charge);
                 let is_last = matches!(reply, Reply::Last(_));

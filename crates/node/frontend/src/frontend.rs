@@ -127,15 +127,6 @@ pub struct Frontend {
     operators: OnceLock<Weak<dyn ServesOperators>>,
 }
 
-impl Deref for Frontend {
-    type Target = Arc<Broker>;
-
-    #[inline]
-    fn deref(&self) -> &Arc<Broker> {
-        &self.broker
-    }
-}
-
 impl Frontend {
     /// Creates the state and registers it with the broker, which reports deleted topics to it.
     ///
@@ -178,7 +169,7 @@ impl Frontend {
             broker,
         });
         let clients: Weak<Self> = Arc::downgrade(&frontend);
-        frontend.serve_clients(clients);
+        frontend.broker.serve_clients(clients);
         frontend
     }
 
@@ -207,7 +198,7 @@ impl Frontend {
         if !self.authorizer.is_on() && !client.session.identity().has_password() {
             return Some(Access::default());
         }
-        let metadata = self.metadata();
+        let metadata = self.broker.metadata();
         if client.session.is_deleted(metadata.security()) {
             return None;
         }
@@ -220,7 +211,7 @@ impl Frontend {
             &identity.principal,
             client.peer.ip(),
             api,
-            self.clock,
+            self.broker.clock,
         ))
     }
 
@@ -233,7 +224,7 @@ impl Frontend {
             client_id: client_id.unwrap_or_default(),
             ip: client.peer.ip(),
         };
-        self.usage.throttle(self.metadata().quotas(), who, &client.connection)
+        self.usage.throttle(self.broker.metadata().quotas(), who, &client.connection)
     }
 
     /// Changes users, rules or tokens. Each refused change is replaced by its error.
@@ -242,7 +233,7 @@ impl Frontend {
             changes.iter_mut().filter(|change| change.is_ok()).collect();
         for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
             let wanted = some.iter().filter_map(|one| one.as_ref().ok().cloned()).collect();
-            let outcomes = match self.raft.propose(&Command::ChangeSecurity(wanted)).await {
+            let outcomes = match self.broker.raft.propose(&Command::ChangeSecurity(wanted)).await {
                 Ok(Answer::SecurityChanged(outcomes)) => outcomes,
                 other => {
                     let refusal = match other {
@@ -269,7 +260,7 @@ impl Frontend {
     /// It may not, which is told whether or not the topic exists; or the topic does not exist.
     pub fn topic_for(&self, access: &Access, name: &str) -> Result<TopicView, Refusal> {
         access.topic(name)?;
-        self.topic_by_name(name).ok_or_else(Refusal::unknown_topic)
+        self.broker.topic_by_name(name).ok_or_else(Refusal::unknown_topic)
     }
 
     /// The topic with this id, if the request may use it.
@@ -277,7 +268,7 @@ impl Frontend {
     /// # Errors
     /// It may not, or no topic has the id.
     pub fn topic_for_id(&self, access: &Access, id: TopicId) -> Result<TopicView, Refusal> {
-        let view = self.topic_by_id(id).ok_or_else(Refusal::unknown_topic_id)?;
+        let view = self.broker.topic_by_id(id).ok_or_else(Refusal::unknown_topic_id)?;
         access.topic(&view.topic.name).map(|()| view)
     }
 
@@ -318,11 +309,11 @@ impl Frontend {
         code: ResponseError,
         partition: TopicPartition,
     ) -> Option<(NodeId, Epoch)> {
-        let metadata = self.metadata();
+        let metadata = self.broker.metadata();
         let chain = metadata.partition(partition)?;
         let leader = chain.open().leader;
         let helps = match code {
-            ResponseError::RequestTimedOut => leader.node != self.identity.node,
+            ResponseError::RequestTimedOut => leader.node != self.broker.identity.node,
             ResponseError::NotLeaderOrFollower
             | ResponseError::FencedLeaderEpoch
             | ResponseError::UnknownLeaderEpoch => true,
@@ -334,7 +325,7 @@ impl Frontend {
 
     /// The addresses of the brokers for a client that connected to `local`.
     pub fn endpoints(&self, local: LocalEndpoint) -> Vec<Endpoint> {
-        self.endpoints_with(local, &self.leader_context().lost_within(SHOWN_LONGER))
+        self.endpoints_with(local, &self.broker.leader_context().lost_within(SHOWN_LONGER))
     }
 
     /// As [`Self::endpoints`], with those of the fenced brokers that are in `fenced`.
@@ -348,17 +339,17 @@ impl Frontend {
             }
             None => (listener.bind.host.as_str().to_owned(), local.at.port()),
         };
-        let rack = self.config.node.rack.as_ref().map(ToString::to_string);
-        let own = Endpoint { id: self.identity.node, host, port, rack };
-        cluster_view::endpoints(&self.metadata(), own, self.further_listener(local), fenced)
+        let rack = self.broker.config.node.rack.as_ref().map(ToString::to_string);
+        let own = Endpoint { id: self.broker.identity.node, host, port, rack };
+        cluster_view::endpoints(&self.broker.metadata(), own, self.further_listener(local), fenced)
     }
 
     /// Active nodes that do not have the listener that the client uses.
     pub fn without_listener(&self, local: LocalEndpoint) -> Vec<NodeId> {
         let Some(listener) = self.further_listener(local) else { return Vec::new() };
-        let (metadata, now) = (self.metadata(), self.clock.uptime());
+        let (metadata, now) = (self.broker.metadata(), self.broker.clock.uptime());
         let without_listener =
-            cluster_view::without_listener(&metadata, self.identity.node, listener);
+            cluster_view::without_listener(&metadata, self.broker.identity.node, listener);
         self.missing_listeners.note(listener, &without_listener, now);
         without_listener.into_iter().map(|(node, _)| node).collect()
     }
@@ -371,24 +362,24 @@ impl Frontend {
 
     /// Whether the node serves no clients, because it waits for `walrusctl cluster restore`.
     pub fn awaits_restore(&self, metadata: &walrus_metadata::Metadata) -> bool {
-        self.config.cluster.await_restore
+        self.broker.config.cluster.await_restore
             && metadata.topics_total() == 0
             && metadata.bucket().is_none()
     }
 
     /// The users, for a login.
     pub fn users(&self) -> Users {
-        let security = Arc::clone(self.metadata().security());
-        let (provider, now) = (Arc::clone(&self.provider), self.clock.now());
-        Users { security, cluster: self.identity.cluster, provider, now }
+        let security = Arc::clone(self.broker.metadata().security());
+        let (provider, now) = (Arc::clone(&self.provider), self.broker.clock.now());
+        Users { security, cluster: self.broker.identity.cluster, provider, now }
     }
 
     /// Counts a failed login, and logs it once a minute.
     pub fn login_failed(&self, address: IpAddr, how: &str, why: &LoginError) {
-        self.metrics.login_failed();
+        self.broker.metrics.login_failed();
         let (address, user, why) = (address.to_canonical(), why.user(), &*why.cause());
         let what = format!("{address} {how} {user} {why}");
-        let Some(count) = self.failed_logins.note(what, self.clock.uptime()) else { return };
+        let Some(count) = self.failed_logins.note(what, self.broker.clock.uptime()) else { return };
         warn!(%address, user, how, why, count, "a login failed");
         let principal = walrus_security::user(user);
         let event = Event {
@@ -401,24 +392,24 @@ impl Frontend {
             count: Some(count),
             ..Event::default()
         };
-        self.audit.record(self.clock.now(), event);
+        self.audit.record(self.broker.clock.now(), event);
     }
 
     /// Whether connections of a listener are encrypted, and how its clients log in.
     pub fn security_of(&self, listener: ListenerId) -> (Tls, Logins) {
-        self.config.security_of(&self.listeners[listener.0])
+        self.broker.config.security_of(&self.listeners[listener.0])
     }
 
     /// The controller id in responses.
     pub fn controller_id(&self) -> NodeId {
-        let leader = self.raft.quorum().leader().map(StorageId::from);
-        cluster_view::controller(&self.metadata(), leader, self.identity.node)
+        let leader = self.broker.raft.quorum().leader().map(StorageId::from);
+        cluster_view::controller(&self.broker.metadata(), leader, self.broker.identity.node)
     }
 
     /// Reserves memory for records of a Fetch response; `None` if other responses use it. With
     /// `patience` it waits for a moment.
     pub async fn charge_fetch(&self, bytes: usize, patience: bool) -> Option<OwnedSemaphorePermit> {
-        let most = self.config.memory.answers_bytes_max;
+        let most = self.broker.config.memory.answers_bytes_max;
         let permits = u32::try_from(bytes.clamp(1, most)).expect("the budget fits");
         let budget = Arc::clone(&self.fetch_budget);
         if !patience {
@@ -435,7 +426,8 @@ impl Frontend {
 
     /// The largest requests that are accepted.
     pub fn frame_limits(&self) -> FrameLimits {
-        let produce = usize::try_from(self.config.client.request_bytes_max).unwrap_or(usize::MAX);
+        let produce =
+            usize::try_from(self.broker.config.client.request_bytes_max).unwrap_or(usize::MAX);
         let FrameLimits { control, .. } = FrameLimits::default();
         FrameLimits { produce, control: control.min(produce) }
     }
@@ -443,7 +435,7 @@ impl Frontend {
 
 impl ServesClients for Frontend {
     fn topic_deleted(&self, topic: &Topic) {
-        self.deleted_topics.note(&topic.name, self.clock.uptime());
+        self.deleted_topics.note(&topic.name, self.broker.clock.uptime());
         self.queues.forget_topic(topic.id);
         self.groups.forget_topic(&topic.name);
     }

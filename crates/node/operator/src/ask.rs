@@ -20,7 +20,7 @@ pub async fn node<T: DeserializeOwned>(
     patience: Duration,
 ) -> Result<T, Unavailable> {
     let question = serde_json::to_vec(&question).expect("plain data");
-    let answer = rpc::ask(operator, node, &subject, &question, patience).await;
+    let answer = rpc::ask(&operator.broker, node, &subject, &question, patience).await;
     match answer.map_err(Unavailable::because)? {
         (Answer::Done, said) if said.is_empty() => {
             Err(Unavailable::because("the node is too old for this request"))

@@ -30,48 +30,53 @@ impl Facts for MetricsSource {
 }
 
 fn read(operator: &Operator) -> NodeFacts {
-    let stats = operator.store.stats();
-    let metadata = operator.metadata();
+    let stats = operator.broker.store.stats();
+    let metadata = operator.broker.metadata();
     let count = |count: usize| Some(u64::try_from(count).unwrap_or(u64::MAX));
     let segments = metadata.partitions().map(|(_, chain)| chain.segments()).sum();
     NodeFacts {
         records_wal: Some(stats.wal),
-        raft_wal: Some(operator.raft.wal_stats()),
-        unerased_bytes: Some(operator.store.wal_erasure().left_bytes),
+        raft_wal: Some(operator.broker.raft.wal_stats()),
+        unerased_bytes: Some(operator.broker.store.wal_erasure().left_bytes),
         hot_tail_bytes: Some(stats.tail_bytes),
-        hot_tail_bytes_max: Some(operator.config.storage.hot_tail_bytes),
-        disk_free_bytes: space(operator).map(|space| space.free_bytes),
-        disk_reserve_bytes: Some(operator.config.storage.disk_reserve_bytes),
+        hot_tail_bytes_max: Some(operator.broker.config.storage.hot_tail_bytes),
+        disk_free_bytes: space(&operator.broker).map(|space| space.free_bytes),
+        disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disk_full: Some(stats.disk_full),
-        retention_paused: Some(operator.time.pause().is_some()),
+        retention_paused: Some(operator.broker.time.pause().is_some()),
         certificate_days: operator.certificate_days(),
-        denied: Some(operator.authorizer.denied()),
-        audit_dropped: Some(operator.audit.dropped()),
-        request_bytes: Some(operator.request_bytes()),
+        denied: Some(operator.frontend.authorizer.denied()),
+        audit_dropped: Some(operator.frontend.audit.dropped()),
+        request_bytes: Some(operator.frontend.request_bytes()),
         topics: count(metadata.topics_total()),
         partitions: count(metadata.partitions_total()),
         segments: count(segments),
         open_segment_files: count(stats.open_files),
-        raft: raft(&operator.raft, operator),
+        raft: raft(&operator.broker.raft, operator),
         cluster: Some(cluster(operator, &metadata)),
         led: led(operator),
         // The handler of `/metrics` adds it, because it needs requests to other nodes.
         lags: None,
         transactions: Some(held::view(operator)),
-        compaction: Some(operator.compactions.view()),
+        compaction: Some(operator.broker.compactions.view()),
         direct: Some(stats.direct),
         read_ahead_bytes: Some(stats.read_ahead_bytes),
-        scrub: Some(operator.scrubs.view()),
-        failing_partitions: Some(operator.failing_partitions().len() as u64),
-        bucket: operator.bucket.view(),
-        throttled: operator.usage.throttled().map(|(kind, count)| (kind.name(), count)).into(),
+        scrub: Some(operator.broker.scrubs.view()),
+        failing_partitions: Some(operator.broker.failing_partitions().len() as u64),
+        bucket: operator.broker.bucket.view(),
+        throttled: operator
+            .frontend
+            .usage
+            .throttled()
+            .map(|(kind, count)| (kind.name(), count))
+            .into(),
     }
 }
 
 fn cluster(operator: &Operator, metadata: &Metadata) -> ClusterFacts {
     let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
-    let members = operator.raft.quorum().members();
+    let members = operator.broker.raft.quorum().members();
     let voters = members.iter().filter(|member| member.votes);
     ClusterFacts { size: count(here.count()), quorum: count(voters.count() / 2 + 1) }
 }
@@ -81,22 +86,22 @@ fn raft(raft: &MetadataNode, operator: &Operator) -> Option<RaftFacts> {
     let number = |value: &serde_json::Value| value.as_u64();
     let is_leader = metrics["state"] == "Leader";
     Some(RaftFacts {
-        leader: is_leader.then_some(operator.identity.node),
+        leader: is_leader.then_some(operator.broker.identity.node),
         is_leader,
         term: number(&metrics["current_term"])?,
         commit_index: number(&metrics["cluster_committed"]["index"]).unwrap_or(0),
-        applied_index: operator.metadata().applied(),
+        applied_index: operator.broker.metadata().applied(),
     })
 }
 
 /// The partitions that this node leads and has loaded. The others had no request yet.
 fn led(operator: &Operator) -> Vec<PartitionFacts> {
-    let metadata = operator.metadata();
-    let loaded = operator.partitions().all();
+    let metadata = operator.broker.metadata();
+    let loaded = operator.broker.partitions().all();
     let facts = loaded.iter().filter_map(|partition| {
         let TopicPartition { topic, partition: index } = partition.id();
         let (topic, live, min_insync) = (metadata.topic(topic)?, partition.live_replicas(), {
-            let view = operator.view(metadata.topic(topic)?);
+            let view = operator.broker.view(metadata.topic(topic)?);
             usize::try_from(view.config.min_insync_replicas).unwrap_or(1)
         });
         let in_sync = partition.in_sync().into_iter();

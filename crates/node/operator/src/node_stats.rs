@@ -21,11 +21,11 @@ use crate::{operator::Operator, transactions::held};
 
 /// The stats of this node. Queries the file system: do not call it on a thread that serves clients.
 pub fn of_self(operator: &Operator) -> NodeStats {
-    let now = operator.clock.uptime();
-    let metadata = operator.metadata();
-    let stats = operator.store.stats();
-    let group = operator.raft.quorum();
-    let metrics = operator.raft.metrics();
+    let now = operator.broker.clock.uptime();
+    let metadata = operator.broker.metadata();
+    let stats = operator.broker.store.stats();
+    let group = operator.broker.raft.quorum();
+    let metrics = operator.broker.raft.metrics();
     let number = |value: &serde_json::Value| value.as_u64().unwrap_or(0);
     let holders = |held: &PrunedHeld| held.holders.len() + held.unnamed;
     let ProcessFacts { resident_bytes, cpu_seconds, .. } = ProcessFacts::read();
@@ -35,7 +35,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
     };
     NodeStats {
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        at_ms: operator.clock.now(),
+        at_ms: operator.broker.clock.now(),
         uptime_ms: now.0,
         metadata_version: metadata.applied(),
         raft: RaftView {
@@ -49,40 +49,40 @@ pub fn of_self(operator: &Operator) -> NodeStats {
             purged: number(&metrics["purged"]["index"]),
         },
         leases: leases(operator, now),
-        traffic: operator.metrics.traffic(),
-        wal: wal(&stats, operator.config.storage.hot_tail_bytes),
+        traffic: operator.broker.metrics.traffic(),
+        wal: wal(&stats, operator.broker.config.storage.hot_tail_bytes),
         store: StoreView {
             open_files: count(stats.open_files),
             disk_full: stats.disk_full,
             pruned_held: count(stats.deletions.held.len()),
             pruned_holders: count(stats.deletions.held.iter().map(holders).sum()),
             writes: Some(writes(operator, &stats)),
-            scrub: Some(operator.scrubs.view()),
+            scrub: Some(operator.broker.scrubs.view()),
         },
-        gc: Some(gc::view(operator, &stats.deletions, &metadata)),
-        disk: disk::space(operator).map(of_disk),
+        gc: Some(gc::view(&operator.broker, &stats.deletions, &metadata)),
+        disk: disk::space(&operator.broker).map(of_disk),
         resident_bytes,
         cpu_ms: cpu_seconds.map(milliseconds),
         busiest: Some(busiest(operator, now)),
         security: Some(security(operator)),
         transactions: Some(held::view(operator)),
-        bucket: operator.bucket.view(),
+        bucket: operator.broker.bucket.view(),
     }
 }
 
 fn security(operator: &Operator) -> SecurityView {
-    let counted = operator.metrics.read();
+    let counted = operator.broker.metrics.read();
     SecurityView {
         certificate_days: operator.certificate_days(),
         handshakes_failed: counted.handshakes_failed,
         logins_failed: counted.logins_failed,
-        requests_denied: operator.authorizer.denied(),
+        requests_denied: operator.frontend.authorizer.denied(),
     }
 }
 
 /// The partitions that this node leads, by the write rate of their open segments.
 fn busiest(operator: &Operator, now: UptimeMs) -> Vec<Busy> {
-    let all = operator.partitions().all();
+    let all = operator.broker.partitions().all();
     let written = all.iter().filter_map(|led| {
         let (epoch, facts) = led.with_leader(|leader| (leader.epoch(), leader.facts()));
         let since_ms = now.since(facts.first_append?);
@@ -98,7 +98,7 @@ fn busiest(operator: &Operator, now: UptimeMs) -> Vec<Busy> {
     let mut written: Vec<_> = written.collect();
     written.sort_by(|(one, ..), (other, ..)| other.total_cmp(one));
     written.truncate(BUSIEST_MAX);
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let named = written.into_iter().filter_map(|(_, topic, busy)| {
         Some(Busy { topic: metadata.topic(topic)?.name.to_string(), ..busy })
     });
@@ -125,12 +125,12 @@ fn wal(stats: &StoreStats, hot_tail_max_bytes: u64) -> WalView {
 fn writes(operator: &Operator, stats: &StoreStats) -> WritesView {
     static CORES: LazyLock<usize> =
         LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
-    let led = operator.partitions().all();
+    let led = operator.broker.partitions().all();
     let waiting = led.iter().map(|led| {
-        led.with_leader(|leader| leader.cursors().uncommitted_at(operator.identity.node))
+        led.with_leader(|leader| leader.cursors().uncommitted_at(operator.broker.identity.node))
     });
     // A full hot tail waits for the disk too.
-    let is_full = stats.unwritten_bytes >= operator.config.storage.hot_tail_bytes;
+    let is_full = stats.unwritten_bytes >= operator.broker.config.storage.hot_tail_bytes;
     WritesView {
         direct_bytes: stats.direct.bytes,
         queued_bytes: if is_full { stats.unwritten_bytes } else { stats.wal.queued_bytes },
@@ -150,9 +150,11 @@ fn milliseconds(seconds: f64) -> u64 {
 }
 
 fn leases(operator: &Operator, now: UptimeMs) -> LeaseView {
-    let mut view =
-        LeaseView { silent_ms: operator.lease.since_extended_ms(now), ..LeaseView::default() };
-    for partition in operator.partitions().all() {
+    let mut view = LeaseView {
+        silent_ms: operator.broker.lease.since_extended_ms(now),
+        ..LeaseView::default()
+    };
+    for partition in operator.broker.partitions().all() {
         view.loaded += 1;
         view.rolling += u64::from(partition.is_rolling());
         view.without_lease += u64::from(partition.check_lease().is_err());

@@ -1,8 +1,8 @@
 //! The part of a node that serves operators: lag of groups, node stats, operations and events.
 
-use std::{ops::Deref, sync::Arc};
+use std::sync::Arc;
 
-use walrus_broker::tasks::Tasks;
+use walrus_broker::{Broker, tasks::Tasks};
 use walrus_frontend::Frontend;
 
 use crate::{
@@ -13,6 +13,8 @@ use crate::{
 /// A node that serves clients and operators.
 #[derive(Debug)]
 pub struct Operator {
+    /// The same as that of the frontend.
+    pub broker: Arc<Broker>,
     /// Serves clients.
     pub frontend: Arc<Frontend>,
     /// The lag of consumer groups.
@@ -35,15 +37,6 @@ pub struct Operator {
     certificates: Option<Certificates>,
 }
 
-impl Deref for Operator {
-    type Target = Arc<Frontend>;
-
-    #[inline]
-    fn deref(&self) -> &Arc<Frontend> {
-        &self.frontend
-    }
-}
-
 impl Operator {
     pub fn new(
         frontend: Arc<Frontend>,
@@ -52,6 +45,7 @@ impl Operator {
         certificates: Option<Certificates>,
     ) -> Arc<Self> {
         Arc::new(Self {
+            broker: Arc::clone(&frontend.broker),
             frontend,
             lags: Lags::default(),
             held: Held::default(),

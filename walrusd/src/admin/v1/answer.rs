@@ -88,7 +88,7 @@ pub(super) fn live(sources: &Sources) -> Result<Arc<Operator>, ApiError> {
             ApiError::new(Code::Starting, why).hint("try again in a moment, or use another node")
         });
     };
-    match operator.upgrade().filter(|operator| !operator.is_draining()) {
+    match operator.upgrade().filter(|operator| !operator.broker.is_draining()) {
         Some(operator) => Ok(operator),
         None => Err(ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")),
     }

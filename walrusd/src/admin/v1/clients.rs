@@ -45,7 +45,7 @@ pub(super) async fn page(
         async move { (node, node_stats::others::clients_of(&operator, node, after, limit).await) }
     });
     let (items, next, missing) = joined(join_all(requests).await, limit);
-    Ok(ClientList { answered_by: operator.identity.node, items, next, missing })
+    Ok(ClientList { answered_by: operator.broker.identity.node, items, next, missing })
 }
 
 fn after_of(given: &str) -> Result<After, ApiError> {
@@ -64,7 +64,7 @@ fn nodes(
     only: Option<NodeId>,
     after: Option<After>,
 ) -> Result<Vec<NodeId>, ApiError> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     if let Some(only) = only.filter(|only| metadata.node(*only).is_none()) {
         let error = ApiError::new(Code::NotFound, format!("there is no node {only}"));
         return Err(error.hint("walrusctl node list"));

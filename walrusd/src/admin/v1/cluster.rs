@@ -41,25 +41,25 @@ fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
         reason: state.reason(),
         awaits_bootstrap: sources.bootstrap.is_awaited(),
         identity: operator.map(|operator| Identity {
-            node: operator.identity.node,
-            storage: operator.identity.storage,
-            cluster: operator.identity.cluster.to_string(),
-            incarnation: operator.identity.broker_epoch,
+            node: operator.broker.identity.node,
+            storage: operator.broker.identity.storage,
+            cluster: operator.broker.identity.cluster.to_string(),
+            incarnation: operator.broker.identity.broker_epoch,
         }),
-        disk_full: operator.is_some_and(|operator| operator.store.stats().disk_full),
+        disk_full: operator.is_some_and(|operator| operator.broker.store.stats().disk_full),
         feature_level: FeatureLevel::NEWEST.0,
-        retention_pause: operator.and_then(|operator| gc::pause(operator)),
+        retention_pause: operator.and_then(|operator| gc::pause(&operator.broker)),
         certificate_days: operator.and_then(|operator| operator.certificate_days()),
         certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
         hanging: operator.map(held::hanging).unwrap_or_default(),
-        damaged: operator.map(|operator| operator.scrubs.damaged()).unwrap_or_default(),
-        failing: operator.map(|operator| operator.failing_partitions()).unwrap_or_default(),
-        compaction_problem: operator.and_then(|operator| operator.compactions.problem()),
-        erasure_problem: operator.and_then(|operator| operator.store.wal_erasure().problem),
-        bucket_problem: operator.and_then(|operator| operator.bucket.problem()),
-        key_set_problem: operator.and_then(|operator| operator.provider.problem()),
+        damaged: operator.map(|operator| operator.broker.scrubs.damaged()).unwrap_or_default(),
+        failing: operator.map(|operator| operator.broker.failing_partitions()).unwrap_or_default(),
+        compaction_problem: operator.and_then(|operator| operator.broker.compactions.problem()),
+        erasure_problem: operator.and_then(|operator| operator.broker.store.wal_erasure().problem),
+        bucket_problem: operator.and_then(|operator| operator.broker.bucket.problem()),
+        key_set_problem: operator.and_then(|operator| operator.frontend.provider.problem()),
         awaits_restore: operator
-            .is_some_and(|operator| operator.awaits_restore(&operator.metadata())),
+            .is_some_and(|operator| operator.frontend.awaits_restore(&operator.broker.metadata())),
     }
 }
 
@@ -73,10 +73,10 @@ pub(super) async fn health(
     Extract(sources): Extract<Sources>,
     Live(operator): Live,
 ) -> Answer<ClusterHealth> {
-    let me = operator.identity.node;
+    let me = operator.broker.identity.node;
     let myself = NodeCheck {
         node: me,
-        admin: admin_address(&operator, &operator.metadata(), me),
+        admin: admin_address(&operator, &operator.broker.metadata(), me),
         answer: Some(of_self(&sources, Some(&operator))),
         error: None,
         relayed: None,
@@ -92,13 +92,13 @@ async fn look(operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
 }
 
 fn of_cluster(operator: &Operator) -> ClusterStatus {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let group = raft::group(operator);
     let census = census_of(operator, &metadata);
     let size = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     ClusterStatus {
-        cluster: operator.identity.cluster.to_string(),
-        answered_by: operator.identity.node,
+        cluster: operator.broker.identity.cluster.to_string(),
+        answered_by: operator.broker.identity.node,
         metadata_version: metadata.applied(),
         topics: size(metadata.topics_total()),
         partitions: size(metadata.partitions_total()),
@@ -132,7 +132,7 @@ pub(super) async fn bootstrap(
     Sent(BootstrapRequest {}): Sent<BootstrapRequest>,
 ) -> Answer<FormAnswer> {
     if let Ok(operator) = live(&sources) {
-        let cluster = Some(operator.identity.cluster.to_string());
+        let cluster = Some(operator.broker.identity.cluster.to_string());
         return Ok(Reply(FormAnswer { told: false, cluster }));
     }
     choose(&sources, bootstrap::BootstrapChoice::Found)
@@ -147,7 +147,7 @@ pub(super) async fn join(
             .hint("give the peer port of a node of the cluster, like node1:6001")
     })?;
     if let Ok(operator) = live(&sources) {
-        let (node, cluster) = (operator.identity.node, operator.identity.cluster);
+        let (node, cluster) = (operator.broker.identity.node, operator.broker.identity.cluster);
         let what = format!("{node} already belongs to cluster {cluster}");
         let next = format!(
             "to join another cluster, start it with an empty data directory: walrusd --data-dir DIR --join {at}"

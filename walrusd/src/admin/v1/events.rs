@@ -17,7 +17,7 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<EventList> {
 pub(super) fn page(operator: &Operator, page: Page, wanted: impl Fn(&Event) -> bool) -> EventList {
     let Page { events, truncated, through, is_more } = page;
     EventList {
-        answered_by: operator.identity.node,
+        answered_by: operator.broker.identity.node,
         metadata_version: through,
         truncated,
         items: events.iter().filter(|one| wanted(one)).map(|one| Event::clone(one)).collect(),

@@ -20,11 +20,11 @@ pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     node_stats::others::gather(&operator).await;
     // Reads the free space of this node's disk, which may block.
     let look = spawn_blocking(move || {
-        let metadata = operator.metadata();
+        let metadata = operator.broker.metadata();
         let known = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         GcStatus {
-            answered_by: operator.identity.node,
-            at_ms: operator.clock.now(),
+            answered_by: operator.broker.identity.node,
+            at_ms: operator.broker.clock.now(),
             items: known.map(|(id, _)| of(&operator, *id)).collect(),
         }
     });
@@ -36,21 +36,21 @@ pub(super) async fn resume(
     Live(operator): Live,
     Sent(ResumeRequest {}): Sent<ResumeRequest>,
 ) -> Answer<Resumed> {
-    let pause = gc::pause(&operator);
-    if operator.time.confirm().is_some() {
+    let pause = gc::pause(&operator.broker);
+    if operator.broker.time.confirm().is_some() {
         let message = "an operator confirmed its clock: time-based retention continues".to_owned();
         info!("{message}");
-        node_events::add_own(&operator, Severity::Info, message);
+        node_events::add_own(&operator.broker, Severity::Info, message);
     }
-    Ok(Reply(Resumed { node: operator.identity.node, pause }))
+    Ok(Reply(Resumed { node: operator.broker.identity.node, pause }))
 }
 
 fn of(operator: &Operator, node: NodeId) -> NodeGc {
-    if node == operator.identity.node {
+    if node == operator.broker.identity.node {
         return entry(node, Some(&of_self(operator)), Some(0), None);
     }
     let cached = operator.node_stats.of(node);
-    let age = cached.stats.as_ref().map(|(_, at)| operator.clock.uptime().since(*at));
+    let age = cached.stats.as_ref().map(|(_, at)| operator.broker.clock.uptime().since(*at));
     let stats = cached.stats.as_ref().map(|(stats, _)| &**stats);
     entry(node, stats, age, cached.error.map(Into::into))
 }

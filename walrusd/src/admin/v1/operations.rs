@@ -68,7 +68,7 @@ pub(super) async fn run(
     match ask(&operator, Question::Run(id, request)).await? {
         operations::requests::Answer::Begun(operation) => {
             // This node may not have applied the entry that starts the operation yet.
-            let mut views = operator.raft.watch();
+            let mut views = operator.broker.raft.watch();
             let has_it = views.wait_for(|view| view.applied() >= operation.0).await;
             has_it.map_err(|_stopped| {
                 ApiError::new(Code::Stopping, "the node is stopping").hint("use another node")
@@ -93,7 +93,7 @@ const fn role_for(wanted: &Wanted) -> Role {
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<OperationList> {
     parameters(&uri, &[])?;
     let look = Look::take(&operator).await?;
-    let items = documents::all(look.facts(), operator.clock.now());
+    let items = documents::all(look.facts(), operator.broker.clock.now());
     Ok(Reply(OperationList { metadata_version: look.metadata.applied(), items }))
 }
 
@@ -108,7 +108,7 @@ async fn look(operator: &Arc<Operator>, id: OperationId) -> Result<Operation, Ap
         let what = format!("there is no operation {id}, or it ended too long ago");
         ApiError::new(Code::NotFound, what).hint("walrusctl op list")
     })?;
-    Ok(documents::document(id, known, look.facts(), operator.clock.now()))
+    Ok(documents::document(id, known, look.facts(), operator.broker.clock.now()))
 }
 
 pub(super) async fn cancel(

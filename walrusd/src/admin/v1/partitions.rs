@@ -35,7 +35,7 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<PartitionList
         after,
         limit: parameter(&given, "limit")?.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX),
     };
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     if let Some(topic) = &wanted.topic {
         topic_of(&metadata, topic)?;
     }
@@ -136,7 +136,7 @@ pub(super) async fn chain(
     let before: Option<i32> = parameter(&given, "before")?;
     let limit = parameter(&given, "limit")?.unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX);
     let index = index_of(&index)?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let topic = topic_of(&metadata, &name)?;
     let chain = partition_of(topic, index)?;
     let id = TopicPartition { topic: topic.id, partition: index };

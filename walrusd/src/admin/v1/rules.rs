@@ -53,9 +53,9 @@ fn rule(given: Rule) -> Result<security::Rule, ApiError> {
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<RuleList> {
     parameters(&uri, &[])?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let items = metadata.security().rules().iter().map(shown).collect();
-    Ok(Reply(RuleList { mode: operator.config.rules().to_string(), items }))
+    Ok(Reply(RuleList { mode: operator.broker.config.rules().to_string(), items }))
 }
 
 pub(super) async fn alter(
@@ -65,7 +65,7 @@ pub(super) async fn alter(
 ) -> Answer<RulesChanged> {
     let add: Vec<_> = add.into_iter().map(rule).collect::<Result<_, _>>()?;
     let remove: Vec<_> = remove.into_iter().map(rule).collect::<Result<_, _>>()?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let known = metadata.security().rules();
     let count = |rules: &[security::Rule], is_known| {
         let changed = rules.iter().filter(|rule| known.contains(*rule) == is_known).count();
@@ -94,7 +94,7 @@ pub(super) async fn test(
         Some(host) => read("host", &host)?,
         None => IpAddr::V4(Ipv4Addr::LOCALHOST),
     };
-    let rights = operator.authorizer.rights(operator.metadata().security());
+    let rights = operator.frontend.authorizer.rights(operator.broker.metadata().security());
     let of = (read("resource", &resource)?, name.as_str());
     let who = Requester { principal: &principal, host };
     let operation = read("operation", &operation)?;

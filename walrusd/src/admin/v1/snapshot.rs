@@ -23,7 +23,7 @@ pub(super) async fn snapshot(Live(operator): Live, uri: Uri) -> Result<Response,
     let known: Option<u64> = parameter(&given, "since")?;
     node_stats::others::gather(&operator).await;
     let look = spawn_blocking(move || {
-        let look = Look::take(&operator, operator.metadata());
+        let look = Look::take(&operator, operator.broker.metadata());
         let known = known.and_then(|version| look.known(&operator, version));
         operator.events.views.sent(&look.metadata);
         snapshot::json(&look.snapshot(&operator, known.as_ref()))

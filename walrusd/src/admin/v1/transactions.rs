@@ -53,7 +53,7 @@ pub(super) async fn abort_hanging(
     place: Result<Path<(String, String)>, PathRejection>,
     Sent(AbortHangingRequest { first_offset }): Sent<AbortHangingRequest>,
 ) -> Answer<HangingTransaction> {
-    let ((name, index), metadata) = (named(place)?, operator.metadata());
+    let ((name, index), metadata) = (named(place)?, operator.broker.metadata());
     let (partition, topic) = (index_of(&index)?, topic_of(&metadata, &name)?);
     let leader = partition_of(topic, partition)?.open().leader.node;
     let id = TopicPartition { topic: topic.id, partition };

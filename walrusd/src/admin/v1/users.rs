@@ -35,7 +35,7 @@ fn bad(why: impl Into<String>) -> ApiError {
 /// Applies changes; the first that is refused is the error.
 pub(super) async fn change(operator: &Operator, changes: Vec<Change>) -> Result<(), ApiError> {
     let mut outcomes: Vec<_> = changes.into_iter().map(Ok).collect();
-    operator.change_security(&mut outcomes).await;
+    operator.frontend.change_security(&mut outcomes).await;
     match outcomes.into_iter().find_map(Result::err) {
         None => Ok(()),
         Some(refusal) => Err(ApiError::new(Code::Refused, refusal.message)),
@@ -52,7 +52,7 @@ fn shown(name: &str, user: &security::User) -> User {
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<UserList> {
     parameters(&uri, &[])?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let users = metadata.security().users().iter();
     Ok(Reply(UserList { items: users.map(|(name, user)| shown(name, user)).collect() }))
 }
@@ -90,7 +90,7 @@ pub(super) async fn set(
     }
     change(&operator, changes).await?;
     tracing::info!(user = name, by = who.actor(String::new()), "a user was changed");
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let user = metadata.security().users().get(&name);
     Ok(Reply(user.map_or_else(
         || User { user: name.clone(), mechanisms: Vec::new(), role: None },
@@ -105,7 +105,7 @@ pub(super) async fn delete(
     Sent(DeleteRequest {}): Sent<DeleteRequest>,
 ) -> Answer<User> {
     let name = name_of(named)?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let known = metadata.security().users().get(&name).map(|user| shown(&name, user));
     let known = known.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no user {name}"))
@@ -123,7 +123,7 @@ fn token(name: &str, known: &security::Token) -> Token {
 
 pub(super) async fn tokens(Live(operator): Live, uri: Uri) -> Answer<TokenList> {
     parameters(&uri, &[])?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let tokens = metadata.security().tokens().iter();
     Ok(Reply(TokenList { items: tokens.map(|(name, one)| token(name, one)).collect() }))
 }
@@ -141,7 +141,7 @@ pub(super) async fn set_token(
     }
     let secret = login::new_secret();
     let life_ms = i64::from(days) * 86_400_000;
-    let expires_at = TimestampMs(operator.clock.now().0.saturating_add(life_ms));
+    let expires_at = TimestampMs(operator.broker.clock.now().0.saturating_add(life_ms));
     let made = security::Token { digest: login::token_digest(&secret), role, expires_at };
     let answer = Token { token: Some(secret), ..token(&name, &made) };
     change(&operator, vec![Change::SetToken { name: name.clone(), token: made }]).await?;
@@ -156,7 +156,7 @@ pub(super) async fn delete_token(
     Sent(DeleteRequest {}): Sent<DeleteRequest>,
 ) -> Answer<Token> {
     let name = name_of(named)?;
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let known = metadata.security().tokens().get(&name).map(|one| token(&name, one));
     let known = known.ok_or_else(|| {
         ApiError::new(Code::NotFound, format!("there is no token {name}"))

@@ -22,7 +22,7 @@ pub(super) fn audit(frontend: &Frontend, client: &Client, api: Api, body: &Body)
         resource,
         ..Event::default()
     };
-    frontend.audit.record(frontend.clock.now(), event);
+    frontend.audit.record(frontend.broker.clock.now(), event);
 }
 
 /// What a request wants to change, such as `topic:orders`. `None` if it changes no topic, group,

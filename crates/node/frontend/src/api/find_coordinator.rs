@@ -115,9 +115,9 @@ async fn coordinator(
     loop {
         leader_wait.metadata();
         let found = if kind == GROUP {
-            frontend.groups.coordinator(frontend, key).await?
+            frontend.groups.coordinator(&frontend.broker, key).await?
         } else {
-            frontend.transactions.coordinator(frontend, key).await?
+            frontend.transactions.coordinator(&frontend.broker, key).await?
         };
         let lost = frontend.failed_nodes();
         let found = found.filter(|node| !lost.contains(node));

@@ -49,7 +49,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         return sasl::raw_message(frontend, client, &frame).await;
     }
     if !sasl::may_ask(client, &frame) {
-        let (address, now) = (client.peer.ip().to_canonical(), frontend.clock.uptime());
+        let (address, now) = (client.peer.ip().to_canonical(), frontend.broker.clock.uptime());
         if let Some(count) = frontend.failed_logins.note(format!("{address} no login"), now) {
             info!(
                 %address, count,
@@ -62,7 +62,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
     let bytes = frame.len();
     match walrus_wire::decode(frame) {
         Ok(request) => {
-            frontend.metrics.request(request.api);
+            frontend.broker.metrics.request(request.api);
             client.connection.count_request(request.api, request.client_id.as_deref());
             let throttle = frontend.throttle(client, request.client_id.as_deref());
             if request.api == Api::Produce {
@@ -85,7 +85,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
 
 /// Rejects a request that could not be decoded.
 fn refuse(frontend: &Frontend, client: &Client, refused: RequestError) -> Reply {
-    frontend.metrics.refused_frame();
+    frontend.broker.metrics.refused_frame();
     if let RequestError::UnknownKey { key, version } = &refused {
         frontend.unsupported_requests.note(client, *key, *version);
     }

@@ -56,20 +56,21 @@ async fn answer_one(
 ) -> Result<(i32, i64), Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
     let partition =
-        frontend.leased(topic, asked.partition).await.map_err(|why| Refusal::from(&why))?;
+        frontend.broker.leased(topic, asked.partition).await.map_err(|why| Refusal::from(&why))?;
     let led = Served::Leader(Arc::clone(&partition));
-    let known = led.check_epoch(frontend, asked.current_leader_epoch, Chain::judge, patience).await;
+    let known =
+        led.check_epoch(&frontend.broker, asked.current_leader_epoch, Chain::judge, patience).await;
     known.map_err(|why| Refusal::from(&why))?;
     // The client may have read records of a newer epoch from a follower. If that epoch stays
     // unknown it has no end, and librdkafka resets its offset.
-    let read = led.check_epoch(frontend, asked.leader_epoch, Chain::judge, patience).await;
+    let read = led.check_epoch(&frontend.broker, asked.leader_epoch, Chain::judge, patience).await;
     if let Err(why @ FetchFailure::Unavailable(_)) = &read {
         return Err(why.into());
     }
     // Read the chain only now, because loading the partition may have opened a new segment. Read
     // the log end before the chain, so that it lies within the chain.
     let log_end = library.end_without_loss(partition.marks().log_end);
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let chain = metadata.partition(partition.id()).ok_or_else(Refusal::unknown_topic)?;
     let end = end_of(chain, topic.topic.first_epoch, log_end, Epoch(asked.leader_epoch));
     Ok(end.map_or(UNDEFINED, |end| (asked.leader_epoch, end.0)))

@@ -37,7 +37,7 @@ pub(super) fn describe(
                 .with_entries(None),
         );
     }
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let entries = metadata.quotas().iter().filter(|(entity, _)| matches(request, entity)).map(
         |(entity, rates)| {
             let parts = entity.parts().map(|(kind, name)| {
@@ -113,7 +113,7 @@ pub(super) async fn alter(
             if request.validate_only {
                 return Ok(());
             }
-            match frontend.raft.propose(&Command::SetQuotas(vec![set])).await? {
+            match frontend.broker.raft.propose(&Command::SetQuotas(vec![set])).await? {
                 Answer::QuotasSet(results) => Ok(results.into_iter().collect::<Result<(), _>>()?),
                 other => Err(Refusal::unexpected(&other)),
             }

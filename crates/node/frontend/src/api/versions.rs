@@ -46,7 +46,7 @@ pub fn begin(
     if head.version < FEATURES_SINCE || response.error_code != 0 {
         return head.ready(&response);
     }
-    head.ready(&with_features(response, &frontend.metadata()))
+    head.ready(&with_features(response, &frontend.broker.metadata()))
 }
 
 /// The feature level as a feature of Kafka, and Kafka's own features that come with it.

@@ -40,8 +40,8 @@ pub async fn begin(
         return Some((stream.into(), Session::new(logins, false, None)));
     }
     // Not a byte is sent: the client would read an alert of TLS as the length of a response.
-    frontend.metrics.handshake_failed();
-    let (address, now) = (peer.ip().to_canonical(), frontend.clock.uptime());
+    frontend.broker.metrics.handshake_failed();
+    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
     if let Some(count) = frontend.failed_logins.note(format!("{address} no TLS"), now) {
         info!(
             %address, count,
@@ -55,7 +55,8 @@ pub async fn begin(
 
 /// The owner of a certificate. Without one the client has not logged in, and still can with SASL.
 fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Option<Identity> {
-    let identity = Identity::of_certificate(shown, &frontend.config.security.principal_rules);
+    let identity =
+        Identity::of_certificate(shown, &frontend.broker.config.security.principal_rules);
     if identity.is_none() {
         let why = "no rule of security.principal-rules matches the name in the certificate".into();
         let why = LoginError::Credentials { user: shown.subject.clone(), why };
@@ -75,8 +76,8 @@ async fn encrypted(
         Ok(Err(why)) => why.to_string(),
         Err(_elapsed) => format!("it was not finished within {HANDSHAKE_MAX:?}"),
     };
-    frontend.metrics.handshake_failed();
-    let (address, now) = (peer.ip().to_canonical(), frontend.clock.uptime());
+    frontend.broker.metrics.handshake_failed();
+    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
     if let Some(count) = frontend.failed_logins.note(format!("{address} TLS {why}"), now) {
         info!(%address, why, count, "a TLS handshake failed");
     }

@@ -36,7 +36,7 @@ pub(super) async fn coordinator(
     frontend: &Arc<Frontend>,
     group: &str,
 ) -> Result<NodeId, CursorError> {
-    let coordinator = frontend.groups.coordinator(frontend, group).await?;
+    let coordinator = frontend.groups.coordinator(&frontend.broker, group).await?;
     coordinator.ok_or_else(|| {
         CursorError::NotHere("the group of the GET cursor has no coordinator at the moment".into())
     })
@@ -49,7 +49,7 @@ pub(super) async fn partition(
 ) -> Result<Arc<Partition>, CursorError> {
     // This creates `__consumer_offsets` if it does not exist.
     coordinator(frontend, group).await?;
-    Ok(frontend.groups.partition(frontend, group).await?)
+    Ok(frontend.groups.partition(&frontend.broker, group).await?)
 }
 
 /// The committed offset of each partition of `topic`.
@@ -58,7 +58,7 @@ pub(super) async fn read(
     group: &str,
     topic: &str,
 ) -> Result<BTreeMap<i32, Offset>, CursorError> {
-    let shard = frontend.groups.shard(frontend, group).await?;
+    let shard = frontend.groups.shard(&frontend.broker, group).await?;
     let places = shard.ask_now(|coordinator, _, _| {
         let all = coordinator.offsets(group).filter(|(of, _, _)| *of == topic);
         all.map(|(_, partition, kept)| (partition, Offset(kept.offset))).collect()
@@ -88,7 +88,7 @@ pub(super) async fn keep(
         retention_ms: None,
         offsets: places.iter().map(new).collect(),
     };
-    let shard = frontend.groups.shard(frontend, group).await?;
+    let shard = frontend.groups.shard(&frontend.broker, group).await?;
     let asked = shard.ask(|coordinator, waiter, at, out| {
         coordinator.commit(commit, waiter, at, out);
     });

@@ -58,10 +58,10 @@ async fn carry_out(
         | NodeRequest::Read { topic, .. }
         | NodeRequest::State { topic } => topic,
     };
-    if frontend.is_draining() {
+    if frontend.broker.is_draining() {
         return (Answer::NotHere("the node is shutting down".into()), Bytes::new());
     }
-    let Some(view) = frontend.topic_by_id(topic) else {
+    let Some(view) = frontend.broker.topic_by_id(topic) else {
         // It may have been created a moment ago. `NotHere` causes a retry.
         return (Answer::NotHere("the node does not know the topic".into()), Bytes::new());
     };
@@ -84,7 +84,7 @@ async fn carry_out(
             Ok((Answer::Done, Bytes::new()))
         }
         NodeRequest::Read { partition, from, bytes_max, .. } => {
-            leader_read::read(frontend, topic, partition, from, bytes_max).await
+            leader_read::read(&frontend.broker, topic, partition, from, bytes_max).await
         }
         NodeRequest::Lag
         | NodeRequest::Vitals

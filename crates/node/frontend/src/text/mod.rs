@@ -61,7 +61,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
     if let Err(reply) = permit(frontend, client, command) {
         return reply;
     }
-    frontend.metrics.text_command(&command);
+    frontend.broker.metrics.text_command(&command);
     client.connection.count_command(match command {
         Command::Put { .. } => Activity::Produce,
         Command::Get { .. } => Activity::Fetch,
@@ -95,7 +95,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         // It was handled above.
         Command::Auth { .. } => ready(text::Reply::Ok),
         Command::Metrics => {
-            let metrics = frontend.raft.metrics().to_string();
+            let metrics = frontend.broker.raft.metrics().to_string();
             ready(text::Reply::Payload(metrics.as_bytes()))
         }
     }
@@ -152,8 +152,8 @@ fn permit(
 async fn topic_named(frontend: &Frontend, name: &str) -> Option<TopicView> {
     let until = Instant::now() + HEARD_OF;
     loop {
-        let found = frontend.topic_by_name(name);
-        if found.is_some() || is_alone(&frontend.metadata()) || Instant::now() >= until {
+        let found = frontend.broker.topic_by_name(name);
+        if found.is_some() || is_alone(&frontend.broker.metadata()) || Instant::now() >= until {
             return found;
         }
         wait_for_change(frontend).await;
@@ -161,10 +161,10 @@ async fn topic_named(frontend: &Frontend, name: &str) -> Option<TopicView> {
 }
 
 async fn register(frontend: &Arc<Frontend>, topic: &str) -> Reply {
-    if frontend.topic_by_name(topic).is_some() {
+    if frontend.broker.topic_by_name(topic).is_some() {
         return ready(text::Reply::Ok);
     }
-    match topics::find_or_create(frontend, topic, 1, &[(ROLLOVER_LEADER, "rotate")]).await {
+    match topics::find_or_create(&frontend.broker, topic, 1, &[(ROLLOVER_LEADER, "rotate")]).await {
         Ok(_made) => ready(text::Reply::Ok),
         Err(why) => ready(text::Reply::Err(&why.message)),
     }
@@ -172,7 +172,7 @@ async fn register(frontend: &Arc<Frontend>, topic: &str) -> Reply {
 
 async fn put(frontend: &Arc<Frontend>, name: &str, payload: Bytes) -> Reply {
     let Some(topic) = topic_named(frontend, name).await else { return unknown(name) };
-    frontend.store.room().await;
+    frontend.broker.store.room().await;
     let put = Put::new(topic, payload);
     // If this node is the leader, the next command can start before this one is committed.
     let begun = put::begin_here(frontend, &put.topic, put.partition, &put.payload).await;
@@ -223,18 +223,18 @@ async fn get_once(
 ) -> Result<Option<Bytes>, RequestError> {
     let coordinator = cursor::coordinator(frontend, &queue::group_of(&topic.topic.name)).await;
     let coordinator = coordinator.map_err(QueueError::from)?;
-    if coordinator == frontend.identity.node {
+    if coordinator == frontend.broker.identity.node {
         return Ok(frontend.queues.next(frontend, topic).await?);
     }
     let request = NodeRequest::Get { topic: topic.id() };
-    match rpc::ask(frontend, coordinator, &request, &[], ASK_MAX).await? {
+    match rpc::ask(&frontend.broker, coordinator, &request, &[], ASK_MAX).await? {
         (Answer::Entry { partition, offset }, entry) => {
             let settle = NodeRequest::Settle { topic: topic.id(), partition, offset };
             let frontend = Arc::clone(frontend);
             tokio::spawn(async move {
                 // Without this confirmation the coordinator returns the entry again. None is
                 // skipped.
-                let settled = rpc::ask(&frontend, coordinator, &settle, &[], LENT_MAX).await;
+                let settled = rpc::ask(&frontend.broker, coordinator, &settle, &[], LENT_MAX).await;
                 if let Err(why) = settled {
                     tracing::debug!(%why, "GET may return an entry twice, because its delivery could not be confirmed");
                 }
@@ -251,11 +251,12 @@ async fn get_once(
 /// The state of a topic, from the leader of its first partition.
 async fn state(frontend: &Arc<Frontend>, topic: &TopicView) -> Frames {
     let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(0) };
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let leader = metadata.partition(id).map(|chain| chain.open().leader.node);
-    if let Some(leader) = leader.filter(|leader| *leader != frontend.identity.node) {
+    if let Some(leader) = leader.filter(|leader| *leader != frontend.broker.identity.node) {
         let request = NodeRequest::State { topic: topic.id() };
-        if let Ok((_done, json)) = rpc::ask(frontend, leader, &request, &[], ASK_MAX).await {
+        if let Ok((_done, json)) = rpc::ask(&frontend.broker, leader, &request, &[], ASK_MAX).await
+        {
             return text::Reply::Payload(&json).encode().into();
         }
     }

@@ -53,18 +53,18 @@ impl Put {
     pub(super) async fn anywhere(&self, frontend: &Arc<Frontend>) -> Result<(), RequestError> {
         let (topic, partition) = (self.topic.id(), PartitionIndex(self.partition));
         loop {
-            let metadata = frontend.metadata();
+            let metadata = frontend.broker.metadata();
             let chain = metadata.partition(TopicPartition { topic, partition });
             let Some(chain) = chain else {
                 return Err(RequestError::Failed("the topic was deleted".into()));
             };
             let leader = chain.open().leader.node;
-            let tried = if leader == frontend.identity.node {
+            let tried = if leader == frontend.broker.identity.node {
                 here(frontend, &self.topic, self.partition, &self.payload, self.deadline).await
             } else {
                 let request = NodeRequest::Put { topic, partition: self.partition };
                 let left = self.deadline.saturating_duration_since(Instant::now());
-                let asked = rpc::ask(frontend, leader, &request, &self.payload, left).await;
+                let asked = rpc::ask(&frontend.broker, leader, &request, &self.payload, left).await;
                 asked.map(|(_done, _nothing)| ())
             };
             match tried {
@@ -79,7 +79,7 @@ impl Put {
 
 /// Waits until the metadata changes, at most for [`LOOK_AGAIN`].
 pub(super) async fn wait_for_change(frontend: &Frontend) {
-    let mut metadata = frontend.raft.watch();
+    let mut metadata = frontend.broker.raft.watch();
     metadata.mark_unchanged();
     // A timeout is as good as a change.
     drop(timeout(LOOK_AGAIN, metadata.changed()).await);
@@ -96,7 +96,7 @@ pub(super) async fn here(
     payload: &[u8],
     deadline: Instant,
 ) -> Result<(), RequestError> {
-    frontend.store.room().await;
+    frontend.broker.store.room().await;
     let receipt = begin_here(frontend, topic, partition, payload).await?;
     judge(receipt.wait(deadline).await)
 }
@@ -111,7 +111,7 @@ pub(super) async fn begin_here(
     partition: i32,
     payload: &[u8],
 ) -> Result<Receipt, RequestError> {
-    let led = frontend.partition(topic, partition).await.map_err(|why| match why {
+    let led = frontend.broker.partition(topic, partition).await.map_err(|why| match why {
         Unavailable::NotLeader | Unavailable::NoLease | Unavailable::Sealing => {
             RequestError::NotHere(why.to_string())
         }
@@ -126,7 +126,7 @@ pub(super) async fn begin_here(
             topic.topic.name
         )));
     }
-    let timestamp = frontend.clock.now();
+    let timestamp = frontend.broker.clock.now();
     let record = NewRecord { timestamp, key: None, value: Some(payload), headers: &[] };
     let bytes = build_batch(&[record]);
     let limit = topic.config.batch_bytes_max;
@@ -139,9 +139,9 @@ pub(super) async fn begin_here(
         return Err(RequestError::Failed(why));
     }
     let header = BatchHeader::parse(&bytes).map_err(|why| RequestError::Failed(why.to_string()))?;
-    frontend.metrics.produced(1, bytes.len());
+    frontend.broker.metrics.produced(1, bytes.len());
     let batch = Prepared { header, bytes: BytesMut::from(&bytes[..]), stamped: false };
-    Ok(led.append(batch, Acks::All, frontend.clock.uptime()))
+    Ok(led.append(batch, Acks::All, frontend.broker.clock.uptime()))
 }
 
 /// Converts the result of an append. `NotHere` means that the entry is certainly not stored and can

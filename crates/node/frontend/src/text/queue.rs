@@ -198,7 +198,7 @@ impl Queues {
     /// Call this before the offsets of `group` change by other means than GET. If the group is a
     /// cursor, GET waits until the returned value is dropped, and then loads the cursor again.
     pub async fn reload(&self, frontend: &Frontend, group: &str) -> Option<impl Send + use<>> {
-        let topic = frontend.topic_by_name(group.strip_prefix(CURSOR_PREFIX)?)?;
+        let topic = frontend.broker.topic_by_name(group.strip_prefix(CURSOR_PREFIX)?)?;
         let mut queue = self.queue(topic.id()).lock_owned().await;
         *queue = Queue::default();
         Some(queue)
@@ -219,7 +219,7 @@ impl Queues {
         loop {
             let stopping = tokio::select! {
                 () = tokio::time::sleep(COMMIT_EVERY) => false,
-                () = frontend.draining() => true,
+                () = frontend.broker.draining() => true,
             };
             frontend.queues.commit(&frontend).await;
             if stopping {
@@ -387,7 +387,7 @@ impl Queue {
         let mut cursor = self.next.get(&index).copied().unwrap_or_default();
         // Markers, aborted transactions and the ends of compacted segments have no entries.
         while self.ready.is_empty() {
-            let read = leader_read::read_anywhere(frontend, id, cursor, READ_BYTES).await?;
+            let read = leader_read::read_anywhere(&frontend.broker, id, cursor, READ_BYTES).await?;
             // `from` is greater than the cursor if retention deleted entries.
             let Some((from, pieces)) = read else { return Ok(false) };
             for bytes in &pieces {

@@ -31,7 +31,8 @@ pub(super) fn of(frontend: &Frontend, topic: &TopicView) -> String {
             sealed.insert(epoch, Value::from(segment.end.since(key.base)));
         }
     }
-    let end = frontend.partitions().loaded(id).map(|partition| partition.high_watermark_seen().0);
+    let end =
+        frontend.broker.partitions().loaded(id).map(|partition| partition.high_watermark_seen().0);
     json!({
         "topic": &*topic.topic.name,
         "current_segment": chain.open().key.epoch.0,

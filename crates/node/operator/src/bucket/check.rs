@@ -45,15 +45,17 @@ struct Probe {
 
 pub(super) async fn add(operator: &Arc<Operator>, task: &Task, url: &str) -> Result<(), Failed> {
     let url: Url = url.parse()?;
-    if let Some(known) = operator.metadata().bucket().filter(|known| known.url != url.to_string()) {
+    if let Some(known) =
+        operator.broker.metadata().bucket().filter(|known| known.url != url.to_string())
+    {
         return Err(BucketFailure::from(BucketRefusal::HasOne { url: known.url.clone() }).into());
     }
     Bucket::create_folder(&url)?;
-    let (bucket, me) = (operator.bucket.open(url)?, operator.identity.cluster);
+    let (bucket, me) = (operator.broker.bucket.open(url)?, operator.broker.identity.cluster);
     try_all(operator, task, &bucket).await?;
-    if operator.metadata().bucket().is_none() {
+    if operator.broker.metadata().bucket().is_none() {
         claims::take(&bucket, me, me).await?;
-        propose(operator, BucketChange::Add { url: bucket.url().to_string() }).await?;
+        propose(&operator.broker, BucketChange::Add { url: bucket.url().to_string() }).await?;
         let what = format!("an operator added the bucket {}", bucket.url());
         tracing::info!("{what}");
         node_events::add_own(&operator.broker, Severity::Info, what);
@@ -67,15 +69,15 @@ pub(super) async fn check(
     url: Option<&str>,
 ) -> Result<(), Failed> {
     let Some(url) = url else {
-        let (bucket, me) = (operator.bucket.store()?, operator.identity.cluster);
+        let (bucket, me) = (operator.broker.bucket.store()?, operator.broker.identity.cluster);
         claims::check(&bucket, me, me).await?;
         return try_all(operator, task, &bucket).await;
     };
-    try_all(operator, task, &operator.bucket.open(url.parse()?)?).await
+    try_all(operator, task, &operator.broker.bucket.open(url.parse()?)?).await
 }
 
 fn probe_name(operator: &Operator) -> String {
-    format!("{}/probe/{:016x}", operator.identity.cluster, rand::random::<u64>())
+    format!("{}/probe/{:016x}", operator.broker.identity.cluster, rand::random::<u64>())
 }
 
 async fn try_all(operator: &Operator, task: &Task, bucket: &Bucket) -> Result<(), Failed> {
@@ -100,8 +102,10 @@ async fn try_store(
 ) -> Result<(), Failed> {
     let unfit = |why: &str| Failed::new(Code::Refused, why, "use another store");
     bucket.create(name, "first".into()).await?;
-    let (listed, now) =
-        (bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?, operator.clock.now());
+    let (listed, now) = (
+        bucket.list(name.rsplit_once('/').map_or(name, |it| it.0)).await?,
+        operator.broker.clock.now(),
+    );
     let listed = listed.into_iter().find(|one| one.name == name);
     let listed =
         listed.ok_or_else(|| unfit("the store does not list an object that it has just stored"))?;
@@ -138,13 +142,13 @@ pub(super) async fn try_nodes(
     task: &Task,
     bucket: &Bucket,
 ) -> Result<(), Failed> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let nodes: Vec<_> = metadata.nodes().iter().filter(|(_, node)| node.state.serves()).collect();
     task.step("trying the bucket from every node", nodes.len());
     let tries = nodes.into_iter().map(|(node, _)| async move {
         let probe = Probe { url: bucket.url().to_string(), name: probe_name(operator) };
         bucket.put(&probe.name, vec!["probe".into()]).await?;
-        let tried = if *node == operator.identity.node {
+        let tried = if *node == operator.broker.identity.node {
             try_here(operator, &probe).await
         } else {
             let asked = ask::node(operator, *node, NodeRequest::Bucket, &probe, ANSWER_MAX).await;
@@ -162,7 +166,7 @@ pub(super) async fn try_nodes(
 
 async fn try_here(operator: &Operator, Probe { url, name }: &Probe) -> Result<(), String> {
     let tried = async {
-        let bucket = operator.bucket.open(url.parse()?)?;
+        let bucket = operator.broker.bucket.open(url.parse()?)?;
         let read = bucket.get(name, Part::Whole).await?;
         bucket.put(name, vec![read]).await?;
         Ok(bucket.delete(vec![name.clone()]).await?)

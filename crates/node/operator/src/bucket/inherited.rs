@@ -24,9 +24,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Runs until the node stops.
 pub async fn run(operator: Arc<Operator>) {
     let work = async {
-        drop(operator.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await);
+        drop(operator.broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await);
         // In a read-only cluster the markers come with later segments.
-        while !operator.metadata().is_read_only() {
+        while !operator.broker.metadata().is_read_only() {
             let began = Instant::now();
             let open = open(&operator);
             let pause = (began.elapsed() * PAUSE_FACTOR).clamp(LOOK_EVERY, PAUSE_MAX);
@@ -36,14 +36,14 @@ pub async fn run(operator: Arc<Operator>) {
     };
     tokio::select! {
         () = work => {}
-        () = operator.draining() => {}
+        () = operator.broker.draining() => {}
     }
 }
 
 /// Each with the coordinator epoch that its marker needs.
 fn open(operator: &Operator) -> Vec<(TopicPartition, Producer, i32)> {
-    let (metadata, mut found) = (operator.metadata(), Vec::new());
-    for partition in operator.partitions().all() {
+    let (metadata, mut found) = (operator.broker.metadata(), Vec::new());
+    for partition in operator.broker.partitions().all() {
         let id = partition.id();
         let Some(cut) = metadata.partition(id).and_then(|it| it.inherited().last()) else {
             continue;
@@ -66,7 +66,9 @@ async fn abort(
     (partition, producer, coordinator_epoch): (TopicPartition, Producer, i32),
 ) {
     let marker = Marker { ending: Ending::Abort, coordinator_epoch };
-    match write_here(operator, &operator.groups, partition, producer, marker, None).await {
+    match write_here(&operator.broker, &operator.frontend.groups, partition, producer, marker, None)
+        .await
+    {
         Ok(_) => info!(%partition, producer = %producer.id, "aborted an inherited transaction"),
         Err(why) => debug!(%partition, %why, "cannot abort a transaction now; will retry"),
     }

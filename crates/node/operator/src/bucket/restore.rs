@@ -57,7 +57,7 @@ pub(super) async fn run(
     if !wanted.only_plan {
         check_empty(operator)?;
     }
-    let bucket = operator.bucket.open(url.parse()?)?;
+    let bucket = operator.broker.bucket.open(url.parse()?)?;
     let source = source(&bucket, wanted.cluster.as_deref()).await?;
     if !wanted.take_over
         && !wanted.read_only
@@ -105,7 +105,7 @@ pub(super) async fn run(
 }
 
 fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     if let Some(topic) = metadata.topics().next() {
         return Err(BucketRefusal::HasTopics { example: topic.name.to_string() }.into());
     }
@@ -150,7 +150,7 @@ async fn last_sign_of_life(
         Err(BucketError::NotFound(_)) => return Ok(None),
         other => other?.at,
     };
-    let ago_ms = operator.clock.now().0.saturating_sub(at.0).max(0);
+    let ago_ms = operator.broker.clock.now().0.saturating_sub(at.0).max(0);
     Ok((ago_ms < ALIVE_MS).then(|| Span(ago_ms.unsigned_abs())))
 }
 
@@ -179,7 +179,7 @@ async fn carry_out(
     mut survey: Survey,
     hold_ms: u64,
 ) -> Result<(), BucketFailure> {
-    let (me, snapshot) = (operator.identity.cluster, Arc::clone(&survey.snapshot));
+    let (me, snapshot) = (operator.broker.identity.cluster, Arc::clone(&survey.snapshot));
     let mut folders = snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
     // Every restore from the source has taken a claim, and its clients have seen its epochs.
     let mut restores = 0;
@@ -188,13 +188,14 @@ async fn carry_out(
     }
     claims::take(&survey.bucket, me, me).await?;
     folders.push(me);
-    let hold_until = Some(TimestampMs(operator.clock.now().0.saturating_add_unsigned(hold_ms)));
+    let hold_until =
+        Some(TimestampMs(operator.broker.clock.now().0.saturating_add_unsigned(hold_ms)));
     let url = survey.bucket.url().to_string();
     let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
     let how = Adoption { restore: bucket.own_number(), jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
-    let topics = adopt(operator, task, &mut survey, (how, how.restore), same).await?;
+    let topics = adopt(&operator.broker, task, &mut survey, (how, how.restore), same).await?;
     task.step("changing the metadata", 0);
     let next_producer =
         snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
@@ -207,7 +208,7 @@ async fn carry_out(
         next_producer: ProducerId(next_producer),
         epoch_floor: how.epoch_after(snapshot.epoch_after_all()),
     };
-    propose(operator, BucketChange::Restore(Box::new(restore))).await
+    propose(&operator.broker, BucketChange::Restore(Box::new(restore))).await
 }
 
 /// Makes this cluster a read-only one. It keeps its own users, rules and quotas.
@@ -218,16 +219,16 @@ async fn serve(
     read_only: ReadOnly,
 ) -> Result<(), BucketFailure> {
     let mut folders = survey.snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
-    folders.push(operator.identity.cluster);
+    folders.push(operator.broker.identity.cluster);
     let (url, read_only) = (survey.bucket.url().to_string(), Some(read_only));
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
     let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
-    let mut topics = adopt(operator, task, &mut survey, how, same).await?;
+    let mut topics = adopt(&operator.broker, task, &mut survey, how, same).await?;
     for adopted in &mut topics {
         placed::for_reading(&mut adopted.topic);
     }
     task.step("changing the metadata", 0);
-    let own = operator.metadata();
+    let own = operator.broker.metadata();
     let restore = Restore {
         bucket,
         topics,
@@ -237,5 +238,5 @@ async fn serve(
         next_producer: own.next_producer(),
         epoch_floor: Epoch::FIRST,
     };
-    propose(operator, BucketChange::Restore(Box::new(restore))).await
+    propose(&operator.broker, BucketChange::Restore(Box::new(restore))).await
 }

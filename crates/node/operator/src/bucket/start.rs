@@ -16,12 +16,12 @@ use crate::{
 };
 
 pub fn start(operator: &Arc<Operator>, request: TaskRequest) -> Result<BucketTask, ApiError> {
-    if !operator.metadata().features().allows(Feature::Bucket) {
+    if !operator.broker.metadata().features().allows(Feature::Bucket) {
         let why = "a bucket needs a finished upgrade: nodes of the previous version do not know it";
         return Err(ApiError::new(Code::OlderNodes, why).hint("walrusctl cluster features"));
     }
     let only_reads = matches!(request, TaskRequest::Restore { only_plan: true, .. });
-    if operator.metadata().is_read_only() && !only_reads {
+    if operator.broker.metadata().is_read_only() && !only_reads {
         let why = "this cluster is read-only, and changes nothing in the bucket";
         return Err(ApiError::new(Code::Refused, why).hint("run the command on its source"));
     }
@@ -34,7 +34,7 @@ pub fn start(operator: &Arc<Operator>, request: TaskRequest) -> Result<BucketTas
         };
         task.end(tokio::select! {
             result = work => result,
-            () = runs.draining() => Err(BucketFailure::local("the node stops").into()),
+            () = runs.broker.draining() => Err(BucketFailure::local("the node stops").into()),
         });
     });
     Ok(shown)

@@ -9,16 +9,18 @@ use crate::Operator;
 
 /// Looks at all segments, and takes the stats of other nodes from the cache.
 pub fn of(operator: &Operator) -> BucketStatus {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let Some(bucket) = metadata.bucket() else { return BucketStatus::default() };
     let mut status = BucketStatus {
         url: Some(bucket.url.clone()),
-        retention_held_until_ms: bucket.hold_until.filter(|until| *until > operator.clock.now()),
+        retention_held_until_ms: bucket
+            .hold_until
+            .filter(|until| *until > operator.broker.clock.now()),
         source: bucket.read_only.map(|read_only| read_only.source.to_string()),
         ..BucketStatus::default()
     };
     for topic in metadata.topics() {
-        let is_uploaded = operator.is_uploaded(&operator.view(topic));
+        let is_uploaded = operator.broker.is_uploaded(&operator.broker.view(topic));
         for (_, sealed) in topic.partitions().iter().flat_map(|(_, chain)| chain.sealed()) {
             if sealed.replicas.is_empty() {
                 status.only_stored.add(sealed.bytes);
@@ -32,8 +34,8 @@ pub fn of(operator: &Operator) -> BucketStatus {
     }
     let mut oldest = BTreeMap::<String, u64>::new();
     for (node, _) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
-        let view = if *node == operator.identity.node {
-            operator.bucket.view()
+        let view = if *node == operator.broker.identity.node {
+            operator.broker.bucket.view()
         } else {
             let cached = operator.node_stats.of(*node);
             cached

@@ -34,11 +34,11 @@ const ELECTED_EVERY: Duration = Duration::from_millis(100);
 
 /// Derives events until the broker stops.
 pub async fn run(operator: Arc<Operator>) {
-    let mut views = operator.raft.watch();
-    let mut leadership = operator.raft.leadership();
+    let mut views = operator.broker.raft.watch();
+    let mut leadership = operator.broker.raft.leadership();
     let mut known = Arc::clone(&views.borrow_and_update());
     let began = Arc::clone(&known);
-    let now = operator.clock.now();
+    let now = operator.broker.clock.now();
     let past = spawn_blocking(move || derive::past(&began, now)).await;
     operator.events.begin(past.unwrap_or_default(), &known);
     let mut term = leadership.borrow_and_update().term;
@@ -48,24 +48,26 @@ pub async fn run(operator: Arc<Operator>) {
             changed = views.changed() => if changed.is_err() { return },
             changed = leadership.changed() => if changed.is_err() { return },
             () = sleep(ELECTED_EVERY), if elects.is_some() => {}
-            () = operator.draining() => return,
+            () = operator.broker.draining() => return,
         }
         let now = *leadership.borrow_and_update();
         if now.leader.is_some() && now.term > term {
             (term, elects) = (now.term, Some(now.term));
         }
         let view = Arc::clone(&views.borrow_and_update());
-        let seen = Seen { version: view.applied(), at_ms: operator.clock.now() };
+        let seen = Seen { version: view.applied(), at_ms: operator.broker.clock.now() };
         let Some(mut events) = differences(&operator, &known, &view, seen).await else { return };
         if let Some(leader) = elects.and_then(|term| leads(&operator, term, &view)) {
             elected(seen, leader, term, &mut events);
             elects = None;
         }
         if view.applied() != known.applied() {
-            events.extend(operator.node_events.take(operator.identity.node, view.applied()));
+            events.extend(
+                operator.broker.node_events.take(operator.broker.identity.node, view.applied()),
+            );
         }
         if !events.is_empty() || view.applied() != known.applied() {
-            operator.events.views.passed(&view, operator.clock.uptime());
+            operator.events.views.passed(&view, operator.broker.clock.uptime());
             operator.events.take(events, &view);
         }
         known = view;
@@ -80,8 +82,9 @@ async fn differences(
     seen: Seen,
 ) -> Option<Vec<Event>> {
     let differences = new.diff(old);
-    let keeps =
-        |operator: &Operator, topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
+    let keeps = |operator: &Operator, topic: &Arc<Topic>| {
+        monitor::keep(&operator.broker.view(topic).config)
+    };
     if differences.len() < MANY {
         let keeps = |topic: &Arc<Topic>| keeps(operator, topic);
         return Some(derive::between(old, new, differences, seen, &keeps));
@@ -97,12 +100,12 @@ async fn differences(
 /// The leader of the metadata quorum in a term, if this node has applied an entry of that term. So
 /// the event has a version that no node reports before the election.
 fn leads(operator: &Operator, term: u64, view: &Metadata) -> Option<NodeId> {
-    let metrics = operator.raft.metrics();
+    let metrics = operator.broker.raft.metrics();
     let applied = &metrics["last_applied"];
     let of_term = &applied["leader_id"];
     let of_term = of_term.as_u64().or_else(|| of_term["term"].as_u64());
     let is_there = of_term? >= term && view.applied() >= applied["index"].as_u64()?;
-    let group = operator.raft.quorum();
+    let group = operator.broker.raft.quorum();
     let leader = group.leader().filter(|_| is_there)?;
     group.members().into_iter().find(|one| one.id == leader).map(|one| one.peer.node)
 }

@@ -82,7 +82,7 @@ pub(super) struct MeasuredLag {
 
 /// Measures only how fast partitions grow and groups read.
 pub(super) async fn note(operator: &Arc<Operator>, groups: &[GroupOffsets]) {
-    let ids = partitions_of(&operator.metadata(), groups);
+    let ids = partitions_of(&operator.broker.metadata(), groups);
     let found = find(operator, &ids).await;
     drop(reads(operator, groups, &found));
 }
@@ -92,11 +92,11 @@ pub(super) async fn measure(
     operator: &Arc<Operator>,
     groups: &[GroupOffsets],
 ) -> Vec<Vec<MeasuredLag>> {
-    let ids = partitions_of(&operator.metadata(), groups);
+    let ids = partitions_of(&operator.broker.metadata(), groups);
     let found = find(operator, &ids).await;
     let reads = reads(operator, groups, &found);
     let spots = spots(operator, groups, &found).await;
-    let (metadata, now) = (operator.metadata(), operator.clock.now());
+    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.now());
     let look = Measurements { metadata, found, reads, spots, now };
     let places = |group: &GroupOffsets| {
         group.places.iter().map(|(key, place)| look.see(group, key, place)).collect()
@@ -166,7 +166,7 @@ async fn find(
     let mut found = HashMap::with_capacity(ids.len());
     let mut left: Vec<TopicPartition> = ids.iter().copied().collect();
     for look in 1..=LOOKS_MAX {
-        let metadata = operator.metadata();
+        let metadata = operator.broker.metadata();
         let mut by_leader: BTreeMap<NodeId, Vec<TopicPartition>> = BTreeMap::new();
         for id in std::mem::take(&mut left) {
             if let Some(chain) = metadata.partition(id) {
@@ -180,7 +180,7 @@ async fn find(
         }
         for (leader, ends, ids) in join_all(responses).await {
             for (id, end) in ids.into_iter().zip(ends) {
-                let metadata = operator.metadata();
+                let metadata = operator.broker.metadata();
                 match judge_end(operator, &metadata, id, end) {
                     // The metadata of a roll arrives soon.
                     Err(Rolls) if look < LOOKS_MAX => left.push(id),
@@ -223,9 +223,9 @@ fn judge_end(
     if chain.open().key.epoch != end.epoch || end.high_watermark < chain.open().key.base {
         return Err(Rolls);
     }
-    let now = operator.clock.uptime();
+    let now = operator.broker.clock.uptime();
     let growth = operator.lags.rates().appended(id, &end, chain, now);
-    let view = operator.view(topic);
+    let view = operator.broker.view(topic);
     let outlook = outlook(operator, &view, chain, &end, growth.clone());
     Ok((Ok(outlook), growth))
 }
@@ -253,10 +253,10 @@ fn outlook(
         open_age_ms: end.age_ms,
         log_start: end.log_start.max(chain.log_start()),
         keep: if is_pruned { monitor::keep(&topic.config) } else { retention::Keep::default() },
-        roll: operator.leader_limits(&topic.config).roll,
+        roll: operator.broker.leader_limits(&topic.config).roll,
         growth,
     };
-    Outlook::of(&partition, operator.clock.now())
+    Outlook::of(&partition, operator.broker.clock.now())
 }
 
 /// Records the progress of each group with committed offsets, and returns its rate.
@@ -265,7 +265,7 @@ fn reads(
     groups: &[GroupOffsets],
     found: &HashMap<TopicPartition, Arc<PartitionState>>,
 ) -> HashMap<(Arc<str>, TopicPartition), Known<Rate>> {
-    let (metadata, now) = (operator.metadata(), operator.clock.uptime());
+    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.uptime());
     let mut paces = operator.lags.rates();
     let mut rates = HashMap::new();
     for group in groups {
@@ -286,7 +286,7 @@ async fn spots(
     groups: &[GroupOffsets],
     found: &HashMap<TopicPartition, Arc<PartitionState>>,
 ) -> HashMap<(TopicPartition, Offset), Known<NextBatch>> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let mut places_of: BTreeMap<NodeId, BTreeMap<(TopicPartition, Offset), RecordAt>> =
         BTreeMap::new();
     for (key, place) in groups.iter().flat_map(|group| &group.places) {
@@ -329,6 +329,7 @@ fn whom(
     let serves = |node: NodeId| metadata.node(node).is_some_and(|node| node.state.serves());
     let stores = |node: &NodeId| sealed.replicas.iter().any(|member| member.node == *node);
     let others = sealed.replicas.iter().map(|member| member.node).filter(|node| serves(*node));
-    let node = [operator.identity.node, leader].into_iter().filter(stores).chain(others).next()?;
+    let node =
+        [operator.broker.identity.node, leader].into_iter().filter(stores).chain(others).next()?;
     Some((node, at))
 }

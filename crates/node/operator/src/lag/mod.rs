@@ -49,21 +49,21 @@ pub enum NoStatus {
 /// The groups are not loaded.
 pub async fn statuses(operator: &Arc<Operator>) -> Result<Arc<Statuses>, Unavailable> {
     let mut last = operator.lags.last.lock().await;
-    let now = operator.clock.uptime();
+    let now = operator.broker.clock.uptime();
     if let Some((at, statuses)) = &*last
         && now.since(*at) < FRESH_MS
     {
         return Ok(Arc::clone(statuses));
     }
     let statuses = Arc::new(status::all(operator).await?);
-    *last = Some((operator.clock.uptime(), Arc::clone(&statuses)));
+    *last = Some((operator.broker.clock.uptime(), Arc::clone(&statuses)));
     Ok(statuses)
 }
 
 /// A page of all groups of the cluster, ordered by name. Asks every live node for the groups that
 /// it coordinates.
 pub async fn list(operator: &Arc<Operator>, after: Option<&str>, limit: usize) -> GroupList {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let serves = metadata.nodes().iter().filter(|(_, node)| node.state.serves());
     let nodes: Vec<NodeId> = serves.map(|(node, _)| *node).collect();
     let mut asking = Vec::with_capacity(nodes.len());
@@ -94,7 +94,7 @@ async fn list_of(
     after: Option<&str>,
     limit: usize,
 ) -> (NodeId, Result<GroupList, Unavailable>) {
-    let list = if node == operator.identity.node {
+    let list = if node == operator.broker.identity.node {
         status::list_here(operator, after, limit).await
     } else {
         requests::list(operator, node, after, limit).await
@@ -108,8 +108,8 @@ fn keep_coordinated(
     groups: &mut BTreeMap<String, GroupSummary>,
     group: GroupSummary,
 ) {
-    let coordinates =
-        operator.groups.known_coordinator(operator, &group.group) == Some(group.coordinator);
+    let coordinates = operator.frontend.groups.known_coordinator(&operator.broker, &group.group)
+        == Some(group.coordinator);
     if coordinates || !groups.contains_key(&group.group) {
         groups.insert(group.group.clone(), group);
     }
@@ -120,14 +120,17 @@ fn keep_coordinated(
 /// # Errors
 /// [`NoStatus`].
 pub async fn group(operator: &Arc<Operator>, name: &str) -> Result<GroupStatus, NoStatus> {
-    if operator.topic_by_name(groups::TOPIC).is_none() {
+    if operator.broker.topic_by_name(groups::TOPIC).is_none() {
         // The topic is created with the first commit or join.
         return Err(NoStatus::NoSuchGroup);
     }
-    let coordinator: Option<NodeId> = operator.groups.known_coordinator(operator, name);
+    let coordinator: Option<NodeId> =
+        operator.frontend.groups.known_coordinator(&operator.broker, name);
     let status = match coordinator {
         None => Err(Unavailable::because("the group has no coordinator at the moment")),
-        Some(node) if node == operator.identity.node => status::group_here(operator, name).await,
+        Some(node) if node == operator.broker.identity.node => {
+            status::group_here(operator, name).await
+        }
         Some(node) => requests::group(operator, node, name).await,
     };
     status.map_err(NoStatus::Unavailable)?.ok_or(NoStatus::NoSuchGroup)
@@ -140,11 +143,11 @@ pub async fn run(operator: Arc<Operator>) {
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            () = operator.draining() => return,
+            () = operator.broker.draining() => return,
         }
-        let shards = operator.groups.loaded();
+        let shards = operator.frontend.groups.loaded();
         let groups = status::groups_of(&shards).await;
         measure::note(&operator, &groups).await;
-        operator.lags.rates().forget(operator.clock.uptime());
+        operator.lags.rates().forget(operator.broker.clock.uptime());
     }
 }

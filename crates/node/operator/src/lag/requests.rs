@@ -103,7 +103,7 @@ async fn ask(
         Request::List { .. } | Request::Group(_) => GROUPS_MAX,
     };
     let request = postcard::to_stdvec(request).expect("plain data");
-    let answer = rpc::ask(operator, node, &NodeRequest::Lag, &request, patience).await;
+    let answer = rpc::ask(&operator.broker, node, &NodeRequest::Lag, &request, patience).await;
     match answer.map_err(Unavailable::because)? {
         (Answer::Done, bytes) => match postcard::from_bytes(&bytes) {
             Ok(Response::Unavailable(why)) => Err(of(node, why)),
@@ -122,7 +122,7 @@ pub(super) async fn ends(
 ) -> Vec<Known<End>> {
     let mut found = Vec::with_capacity(of.len());
     for part in of.chunks(ITEMS_MAX) {
-        if node == operator.identity.node {
+        if node == operator.broker.identity.node {
             found.extend(ends_here(operator, part).await);
             continue;
         }
@@ -142,7 +142,7 @@ pub(super) async fn spots(
 ) -> Vec<Known<NextBatch>> {
     let mut found = Vec::with_capacity(at.len());
     for part in at.chunks(ITEMS_MAX) {
-        if node == operator.identity.node {
+        if node == operator.broker.identity.node {
             found.extend(spots_here(operator, part.to_vec()).await);
             continue;
         }
@@ -214,11 +214,12 @@ async fn ends_here(
 }
 
 async fn end_here(operator: &Arc<Operator>, id: TopicPartition) -> Result<End, Unavailable> {
-    let topic = operator.topic_by_id(id.topic);
+    let topic = operator.broker.topic_by_id(id.topic);
     let topic =
         topic.ok_or_else(|| Unavailable::because("the leader does not know the topic yet"))?;
-    let partition = operator.leased(&topic, id.partition.0).await.map_err(Unavailable::because)?;
-    let now = operator.clock.uptime();
+    let partition =
+        operator.broker.leased(&topic, id.partition.0).await.map_err(Unavailable::because)?;
+    let now = operator.broker.clock.uptime();
     Ok(partition.with_leader(|leader| {
         let (facts, cursors) = (leader.facts(), leader.cursors());
         End {
@@ -238,7 +239,7 @@ async fn spots_here(
     operator: &Arc<Operator>,
     at: Vec<RecordAt>,
 ) -> Vec<Result<(u64, TimestampMs), Unavailable>> {
-    let (store, count) = (operator.store.clone(), at.len().min(ITEMS_MAX));
+    let (store, count) = (operator.broker.store.clone(), at.len().min(ITEMS_MAX));
     let found = spawn_blocking(move || {
         let find = |RecordAt { segment, offset, end }: RecordAt| {
             let found = store.segment_for(segment, Purpose::Lookup, None).batch_at(offset, end);

@@ -21,10 +21,11 @@ const PLACES_MAX: usize = 20_000;
 
 /// Measures all groups.
 pub(super) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailable> {
-    let shards = operator.groups.all(operator).await.map_err(Unavailable::because)?;
+    let shards =
+        operator.frontend.groups.all(&operator.broker).await.map_err(Unavailable::because)?;
     let groups = groups_of(&shards).await;
     let seen = measure::measure(operator, &groups).await;
-    let me = operator.identity.node;
+    let me = operator.broker.identity.node;
     let mut statuses: Statuses =
         groups.iter().zip(&seen).map(|(group, seen)| status(me, group, seen)).collect();
     statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
@@ -108,13 +109,18 @@ pub(super) async fn group_here(
     operator: &Arc<Operator>,
     name: &str,
 ) -> Result<Option<GroupStatus>, Unavailable> {
-    let shard = operator.groups.shard(operator, name).await.map_err(Unavailable::because)?;
+    let shard = operator
+        .frontend
+        .groups
+        .shard(&operator.broker, name)
+        .await
+        .map_err(Unavailable::because)?;
     let mut room = PLACES_MAX;
     let group = shard.ask_now(|coordinator, _, _| group_of(coordinator, name, &mut room)).await;
     let Some(group) = group.map_err(Unavailable::because)? else { return Ok(None) };
     let groups = [group];
     let seen = measure::measure(operator, &groups).await;
-    let me = operator.identity.node;
+    let me = operator.broker.identity.node;
     Ok(groups.first().zip(seen.first()).map(|(group, seen)| status(me, group, seen)))
 }
 

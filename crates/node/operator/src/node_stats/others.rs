@@ -66,13 +66,13 @@ pub struct Open {
 
 /// Updates the cache, as far as the nodes respond within [`PATIENCE`].
 pub async fn gather(operator: &Arc<Operator>) {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let nodes: Vec<NodeId> = metadata.nodes().iter().map(|(id, _)| *id).collect();
     operator.node_stats.keep_only(&nodes);
     let others = metadata.nodes().iter().filter(|(id, node)| {
-        **id != operator.identity.node && node.state != walrus_metadata::NodeState::Removed
+        **id != operator.broker.identity.node && node.state != walrus_metadata::NodeState::Removed
     });
-    let now = operator.clock.uptime();
+    let now = operator.broker.clock.uptime();
     let due: Vec<NodeId> =
         others.map(|(id, _)| *id).filter(|id| operator.node_stats.is_due(*id, now)).collect();
     let mut responses = Vec::with_capacity(due.len());
@@ -84,7 +84,7 @@ pub async fn gather(operator: &Arc<Operator>) {
         operator.tasks.spawn("node stats", async move {
             tokio::select! {
                 stats = ask(&asks, node, Question::NodeStats, ANSWER_MAX) => {
-                    asks.node_stats.received(node, stats, asks.clock.uptime());
+                    asks.node_stats.received(node, stats, asks.broker.clock.uptime());
                 }
                 () = stopping.requested() => {}
             }
@@ -97,14 +97,14 @@ pub async fn gather(operator: &Arc<Operator>) {
 /// The open segment of a partition, from its leader. `None` if the leader does not respond in time
 /// or has not loaded the partition, which this request does not change.
 pub async fn open_at(operator: &Operator, leader: NodeId, id: TopicPartition) -> Option<Open> {
-    if leader == operator.identity.node {
+    if leader == operator.broker.identity.node {
         return open_here(operator, id);
     }
     ask(operator, leader, Question::Open(id), END_MAX).await.ok().flatten()
 }
 
 fn open_here(operator: &Operator, id: TopicPartition) -> Option<Open> {
-    let led = operator.partitions().loaded(id)?;
+    let led = operator.broker.partitions().loaded(id)?;
     let (epoch, facts) = led.with_leader(|leader| (leader.epoch(), leader.facts()));
     let (bytes, max_timestamp) = (facts.bytes, facts.max_timestamp);
     Some(Open { epoch, end: led.high_watermark_seen(), bytes, max_timestamp })
@@ -120,15 +120,15 @@ pub async fn clients_of(
     after: Option<u64>,
     limit: usize,
 ) -> Result<ClientPage, Unavailable> {
-    if node == operator.identity.node {
+    if node == operator.broker.identity.node {
         return Ok(clients_here(operator, after, limit));
     }
     ask(operator, node, Question::Clients { after, limit }, ANSWER_MAX).await
 }
 
 fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> ClientPage {
-    let (page, more) = operator.clients.page(after, limit.min(CLIENTS_PAGE_MAX));
-    let (node, now) = (operator.identity.node, operator.clock.uptime());
+    let (page, more) = operator.frontend.clients.page(after, limit.min(CLIENTS_PAGE_MAX));
+    let (node, now) = (operator.broker.identity.node, operator.broker.clock.uptime());
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
 }
 

@@ -30,14 +30,14 @@ type Requested = BTreeMap<OperationId, UptimeMs>;
 pub async fn run(operator: Arc<Operator>) {
     tokio::select! {
         () = drive(&operator) => {}
-        () = operator.draining() => {}
+        () = operator.broker.draining() => {}
     }
 }
 
 async fn drive(operator: &Arc<Operator>) {
-    let mut views = operator.raft.watch();
+    let mut views = operator.broker.raft.watch();
     let mut requested = Requested::new();
-    let mut steady = operator.clock.steady();
+    let mut steady = operator.broker.clock.steady();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
         let running = metadata.operations().iter().filter(|(_, known)| known.is_running());
@@ -47,13 +47,13 @@ async fn drive(operator: &Arc<Operator>) {
         if running.is_empty() {
             match views.changed().await {
                 Ok(()) => {
-                    steady = operator.clock.steady();
+                    steady = operator.broker.clock.steady();
                     continue;
                 }
                 Err(_the_group_stopped) => return,
             }
         }
-        if operator.controller.is_controller() {
+        if operator.broker.controller.is_controller() {
             for (id, operation) in &running {
                 if let Err(why) = carry_on(operator, *id, operation, steady, &mut requested).await {
                     warn!(operation = %id, %why, "the next step of the operation failed; trying again");
@@ -81,7 +81,7 @@ async fn carry_on(
             removal::remove(operator, node).await
         }
         Next::HandOver(to) => {
-            let uptime = operator.clock.uptime();
+            let uptime = operator.broker.clock.uptime();
             let is_due = requested.get(&id).is_none_or(|at| uptime.since(*at) >= REQUEST_AGAIN_MS);
             if is_due {
                 requested.insert(id, uptime);
@@ -96,8 +96,8 @@ async fn carry_on(
 }
 
 async fn end(operator: &Operator, id: OperationId, outcome: Outcome) -> Result<(), ApiError> {
-    let end = EndOperation { id, outcome: outcome.clone(), at: operator.clock.now() };
-    match operator.raft.propose(&Command::EndOperation(end)).await {
+    let end = EndOperation { id, outcome: outcome.clone(), at: operator.broker.clock.now() };
+    match operator.broker.raft.propose(&Command::EndOperation(end)).await {
         Ok(Reply::Operation(Ok(_))) => {
             info!(operation = %id, ?outcome, "operation ended");
             Ok(())
@@ -113,7 +113,7 @@ async fn end(operator: &Operator, id: OperationId, outcome: Outcome) -> Result<(
 async fn hand_over(operator: &Operator, look: &Look, to: NodeId) -> Result<(), ApiError> {
     let member = plan::may_lead(look.facts(), to)?;
     info!(%to, "transferring the controller role");
-    let transfer = operator.raft.quorum().transfer(member.id).await;
+    let transfer = operator.broker.raft.quorum().transfer(member.id).await;
     transfer.map_err(|why| membership_unchanged(&why))
 }
 
@@ -130,10 +130,10 @@ async fn seal_unsafe(
     let base = chain.open().key.base;
     let segment = SegmentId::original(partition, base, epoch);
     // The segment is being sealed, or a new controller does not know yet that it cannot be.
-    let Some(known) = operator.controller.unsafe_plan(segment) else { return Ok(()) };
+    let Some(known) = operator.broker.controller.unsafe_plan(segment) else { return Ok(()) };
     let moved_to = if known.end == end {
         warn!(operation = %id, %segment, %end, "sealing a segment by force, as an operator requested: acknowledged records may be lost");
-        match operator.controller.seal_unsafe(known).await {
+        match operator.broker.controller.seal_unsafe(known).await {
             Ok(()) => None,
             Err(walrus_controller::seal::UnsafeRefusal::Changed { end, .. }) => Some(end),
             // A missing replica has returned: the segment is sealed normally, without loss.

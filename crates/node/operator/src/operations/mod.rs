@@ -52,11 +52,11 @@ impl Look {
     /// # Errors
     /// The count was aborted because the node is stopping.
     pub async fn take(operator: &Arc<Operator>) -> Result<Self, ApiError> {
-        let metadata = operator.metadata();
+        let metadata = operator.broker.metadata();
         let (counting, counted) = (Arc::clone(operator), Arc::clone(&metadata));
         let count = move || census_of(&counting, &counted);
         let census = spawn_blocking(count).await.map_err(|why| broken_off(&why))?;
-        let group = operator.raft.quorum();
+        let group = operator.broker.raft.quorum();
         Ok(Self { metadata, census, members: group.members(), leader: group.leader() })
     }
 
@@ -74,5 +74,5 @@ pub fn census_of(operator: &Operator, metadata: &Metadata) -> Arc<Census> {
 
 /// The topic's `min.insync.replicas`.
 fn min_insync(operator: &Operator, topic: &Arc<Topic>) -> usize {
-    usize::try_from(operator.view(topic).config.min_insync_replicas).unwrap_or(1)
+    usize::try_from(operator.broker.view(topic).config.min_insync_replicas).unwrap_or(1)
 }

@@ -25,13 +25,13 @@ pub async fn remove(operator: &Operator, id: NodeId) -> Result<(), ApiError> {
     // In this order, because a node that has left the quorum would not learn that it was removed.
     // If this is interrupted in between, a repetition completes it.
     let member = set_removed(operator, id).await?;
-    let expelled = operator.raft.quorum().remove(member).await;
+    let expelled = operator.broker.raft.quorum().remove(member).await;
     expelled.map_err(|why| membership_unchanged(&why))
 }
 
 /// Marks a node as removed in the metadata. Returns its id in the metadata quorum.
 async fn set_removed(operator: &Operator, id: NodeId) -> Result<RaftId, ApiError> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let node = metadata.node(id).ok_or_else(|| node_change::no_such_node(id))?;
     // The plan was made for this broker epoch. After a restart of the node it proves nothing.
     let expected = Some(node.broker_epoch);
@@ -39,7 +39,7 @@ async fn set_removed(operator: &Operator, id: NodeId) -> Result<RaftId, ApiError
         Command::SetNodeState(SetNodeState { node: id, expected, change: NodeChange::Remove });
     tracing::info!(node = %id, "removing a node");
     give_up_copies(operator, id).await?;
-    match operator.raft.propose(&command).await {
+    match operator.broker.raft.propose(&command).await {
         Ok(Reply::NodeStateSet(Ok(_state))) => Ok(RaftId::from(node.storage)),
         Ok(Reply::NodeStateSet(Err(refused))) => Err(not_set(id, &refused)),
         Ok(other) => Err(unexpected(&other)),
@@ -58,7 +58,7 @@ pub async fn unregister(operator: &Arc<Operator>, id: NodeId) -> Result<(), ApiE
     if let Some(first) = planned.refusals.into_iter().next() {
         return Err(first);
     }
-    let state = operator.metadata().node(id).map(|node| node.state);
+    let state = operator.broker.metadata().node(id).map(|node| node.state);
     if state == Some(walrus_metadata::NodeState::Removed) {
         return Err(ApiError::new(Code::NotFound, format!("{id} is already removed")));
     }
@@ -69,11 +69,11 @@ pub async fn unregister(operator: &Arc<Operator>, id: NodeId) -> Result<(), ApiE
 /// refuses to remove the node while others remain.
 async fn give_up_copies(operator: &Operator, id: NodeId) -> Result<(), ApiError> {
     loop {
-        let sets = census::spare(&operator.metadata(), id, SETS_MAX);
+        let sets = census::spare(&operator.broker.metadata(), id, SETS_MAX);
         if sets.is_empty() {
             return Ok(());
         }
-        match operator.raft.propose(&Command::SetReplicas(sets)).await {
+        match operator.broker.raft.propose(&Command::SetReplicas(sets)).await {
             Ok(Reply::ReplicasSet(each)) if each.iter().any(Result::is_ok) => {}
             // Another change was faster for all of them.
             Ok(Reply::ReplicasSet(_)) => return Ok(()),

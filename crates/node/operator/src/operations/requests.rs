@@ -55,16 +55,17 @@ pub enum Answer {
 /// # Errors
 /// The controller rejects the request, or does not respond.
 pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
-    if operator.controller.is_controller() {
+    if operator.broker.controller.is_controller() {
         return here(operator, question).await;
     }
-    let Some(node) = operator.raft.quorum().leader_node() else {
+    let Some(node) = operator.broker.raft.quorum().leader_node() else {
         let what = "there is no active controller at the moment";
         return Err(ApiError::new(Code::Unavailable, what)
             .hint("try again in a moment; see walrusctl raft status"));
     };
     let request = serde_json::to_vec(&question).expect("plain data");
-    let answer = rpc::ask(operator, node, &NodeRequest::Operator, &request, ANSWER_MAX).await;
+    let answer =
+        rpc::ask(&operator.broker, node, &NodeRequest::Operator, &request, ANSWER_MAX).await;
     let (_done, response) = answer.map_err(|why| match why {
         RequestError::NotHere(why) => ApiError::new(Code::Unavailable, why).hint("try again"),
         RequestError::Failed(why) => {
@@ -85,8 +86,8 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
 }
 
 async fn here(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
-    if !operator.controller.is_controller() {
-        let what = format!("{} is not the controller, or not yet", operator.identity.node);
+    if !operator.broker.controller.is_controller() {
+        let what = format!("{} is not the controller, or not yet", operator.broker.identity.node);
         return Err(ApiError::new(Code::Unavailable, what).hint("try again in a moment"));
     }
     match question {
@@ -94,7 +95,8 @@ async fn here(operator: &Arc<Operator>, question: Question) -> Result<Answer, Ap
             make(operator, wanted).await.map(|plan| Answer::Plan(plan.into()))
         }
         Question::Planned(id) => {
-            let kept = operator.operations.plans.lock().of(id, operator.clock.now()).cloned();
+            let kept =
+                operator.operations.plans.lock().of(id, operator.broker.clock.now()).cloned();
             kept.map(|kept| Answer::Plan(kept.plan.into())).ok_or_else(|| expired(id))
         }
         Question::Run(id, request) => run(operator, id, request).await.map(Answer::Begun),
@@ -116,15 +118,15 @@ async fn judge(operator: &Arc<Operator>, wanted: &Wanted) -> Result<(Look, Judge
     };
     let look = Look::take(operator).await?;
     let segment = open_segment(&look.metadata, wanted);
-    let unsafe_plan = segment.and_then(|segment| operator.controller.unsafe_plan(segment));
+    let unsafe_plan = segment.and_then(|segment| operator.broker.controller.unsafe_plan(segment));
     let known = Known { facts: look.facts(), clients, unsafe_plan: unsafe_plan.as_ref() };
     let judged = plan::judge(known, wanted)?;
     Ok((look, judged))
 }
 
 async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
-    if node == operator.identity.node {
-        return Some(operator.metrics.traffic().connections);
+    if node == operator.broker.identity.node {
+        return Some(operator.broker.metrics.traffic().connections);
     }
     others::gather(operator).await;
     let cached = operator.node_stats.of(node);
@@ -143,7 +145,7 @@ fn open_segment(metadata: &Metadata, wanted: &Wanted) -> Option<SegmentId> {
 
 async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {
     let (look, judged) = judge(operator, &wanted).await?;
-    let (id, now) = (PlanId::of(rand::random()), operator.clock.now());
+    let (id, now) = (PlanId::of(rand::random()), operator.broker.clock.now());
     let Judged { changes, effects, warnings, refusals, impact, work, segments } = judged;
     let plan = Plan {
         id,
@@ -151,7 +153,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError
         danger: wanted.danger(),
         command: format!("{} --plan {id}", wanted.command()),
         wanted,
-        made_by: operator.identity.node,
+        made_by: operator.broker.identity.node,
         metadata_version: look.metadata.applied(),
         at_ms: now,
         expires_at_ms: TimestampMs(now.0.saturating_add_unsigned(PLAN_LIVES_MS)),
@@ -171,12 +173,12 @@ async fn run(
     id: PlanId,
     request: RunRequest,
 ) -> Result<OperationId, ApiError> {
-    let metadata = operator.metadata();
+    let metadata = operator.broker.metadata();
     let begun = metadata.operations().iter().find(|(_, known)| known.plan == id);
     if let Some((operation, _)) = begun {
         return Ok(*operation);
     }
-    let kept = operator.operations.plans.lock().of(id, operator.clock.now()).cloned();
+    let kept = operator.operations.plans.lock().of(id, operator.broker.clock.now()).cloned();
     let kept = kept.ok_or_else(|| expired(id))?;
     let RunRequest { actor, reason, confirm } = request;
     confirmed(&kept.plan, confirm.as_deref())?;
@@ -187,9 +189,9 @@ async fn run(
         actor: actor.clone(),
         reason: reason.clone(),
         segments,
-        at: operator.clock.now(),
+        at: operator.broker.clock.now(),
     };
-    match operator.raft.propose(&Command::BeginOperation(begin)).await {
+    match operator.broker.raft.propose(&Command::BeginOperation(begin)).await {
         Ok(Reply::Operation(Ok(operation))) => {
             info!(%operation, plan = %id, actor, reason, "operation started");
             Ok(operation)
@@ -234,8 +236,8 @@ async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), A
 /// It does not exist or has ended.
 pub async fn cancel(operator: &Operator, id: OperationId, actor: String) -> Result<(), ApiError> {
     let outcome = Outcome::Cancelled { by: actor.clone() };
-    let end = EndOperation { id, outcome, at: operator.clock.now() };
-    match operator.raft.propose(&Command::EndOperation(end)).await {
+    let end = EndOperation { id, outcome, at: operator.broker.clock.now() };
+    match operator.broker.raft.propose(&Command::EndOperation(end)).await {
         Ok(Reply::Operation(Ok(_))) => {
             info!(operation = %id, actor, "operation cancelled");
             Ok(())

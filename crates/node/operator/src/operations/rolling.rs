@@ -22,16 +22,16 @@ const BEGIN_MAX: usize = 64;
 pub async fn run(operator: Arc<Operator>) {
     tokio::select! {
         () = roll(&operator) => {}
-        () = operator.draining() => {}
+        () = operator.broker.draining() => {}
     }
 }
 
 async fn roll(operator: &Arc<Operator>) {
-    let mut views = operator.raft.watch();
-    let mut steady = operator.clock.steady();
+    let mut views = operator.broker.raft.watch();
+    let mut steady = operator.broker.clock.steady();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
-        let due = due(&metadata, operator.identity.node, steady.now());
+        let due = due(&metadata, operator.broker.identity.node, steady.now());
         let begun = stream::iter(due).map(|target| begin(operator, target));
         begun.buffer_unordered(BEGIN_MAX).collect::<()>().await;
         if metadata.operations().iter().any(|(_, known)| running(known).is_some()) {
@@ -41,7 +41,7 @@ async fn roll(operator: &Arc<Operator>) {
             if views.changed().await.is_err() {
                 return;
             }
-            steady = operator.clock.steady();
+            steady = operator.broker.clock.steady();
         }
     }
 }
@@ -78,11 +78,11 @@ fn due(metadata: &Metadata, node: walrus_types::NodeId, now: TimestampMs) -> Vec
 
 async fn begin(operator: &Arc<Operator>, target: Target) {
     let id = target.partition;
-    let Some(topic) = operator.topic_by_id(id.topic) else { return };
-    match operator.partition(&topic, id.partition.0).await {
+    let Some(topic) = operator.broker.topic_by_id(id.topic) else { return };
+    match operator.broker.partition(&topic, id.partition.0).await {
         Ok(partition) if partition.marks().epoch == target.epoch && !partition.is_rolling() => {
             // Another check follows while the epoch is open.
-            let _begun = partition.begin_roll(RollReason::Operator, operator.clock.uptime());
+            let _begun = partition.begin_roll(RollReason::Operator, operator.broker.clock.uptime());
         }
         Ok(_under_way_or_past) => {}
         Err(why) => debug!(partition = %id, %why, "cannot roll this partition yet"),

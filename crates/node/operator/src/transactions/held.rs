@@ -38,7 +38,7 @@ pub struct Held(Mutex<BTreeMap<TopicPartition, Entry>>);
 
 /// Notes the oldest open transaction of each partition that this node leads and has loaded.
 pub fn look(operator: &Operator) {
-    let all = operator.partitions().all();
+    let all = operator.broker.partitions().all();
     let open = all.iter().filter_map(|partition| {
         partition.with_leader(|leader| {
             let transactions = leader.producers().transactions();
@@ -49,12 +49,12 @@ pub fn look(operator: &Operator) {
             Some((partition.id(), Open { producer, first: open.first, coordinator_epoch }))
         })
     });
-    operator.held.see(open.collect(), operator.clock.uptime());
+    operator.held.see(open.collect(), operator.broker.clock.uptime());
 }
 
 /// The hanging transactions in the partitions that this node leads.
 pub fn hanging(operator: &Operator) -> Vec<HangingTransaction> {
-    let hanging = operator.held.hanging(operator.clock.uptime());
+    let hanging = operator.held.hanging(operator.broker.clock.uptime());
     hanging.into_iter().filter_map(|one| named(operator, one)).collect()
 }
 
@@ -63,7 +63,7 @@ pub fn named(
     (id, open, for_ms): (TopicPartition, Open, u64),
 ) -> Option<HangingTransaction> {
     Some(HangingTransaction {
-        topic: operator.metadata().topic(id.topic)?.name.to_string(),
+        topic: operator.broker.metadata().topic(id.topic)?.name.to_string(),
         partition: id.partition,
         producer_id: open.producer.id.0,
         first_offset: open.first,
@@ -131,9 +131,9 @@ impl Held {
 
 /// The figures of this node.
 pub fn view(operator: &Operator) -> TransactionsView {
-    let shards = operator.transactions.loaded();
+    let shards = operator.frontend.transactions.loaded();
     let open = shards.iter().filter_map(|shard| shard.look(|one| one.open_count()).ok());
-    let (stable_age_ms, hanging) = operator.held.figures(operator.clock.uptime());
+    let (stable_age_ms, hanging) = operator.held.figures(operator.broker.clock.uptime());
     let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     TransactionsView { open: count(open.sum()), stable_age_ms, hanging: count(hanging) }
 }

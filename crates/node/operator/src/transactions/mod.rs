@@ -40,17 +40,17 @@ pub async fn run(operator: Arc<Operator>) {
     loop {
         tokio::select! {
             () = async { sleep(LOOK_EVERY).await; look(&operator).await } => {}
-            () = operator.draining() => return,
+            () = operator.broker.draining() => return,
         }
     }
 }
 
 async fn look(operator: &Arc<Operator>) {
-    if operator.topic_by_name(TRANSACTIONS_TOPIC).is_none() {
+    if operator.broker.topic_by_name(TRANSACTIONS_TOPIC).is_none() {
         return;
     }
     held::look(operator);
-    let suspects = operator.held.suspects(operator.clock.uptime());
+    let suspects = operator.held.suspects(operator.broker.clock.uptime());
     if suspects.is_empty() {
         return;
     }
@@ -79,7 +79,7 @@ async fn look(operator: &Arc<Operator>) {
 /// The nodes that lead partitions of `__transaction_state`, each with these partitions.
 fn coordinators(operator: &Operator) -> BTreeMap<NodeId, Vec<i32>> {
     let mut nodes = BTreeMap::<_, Vec<_>>::new();
-    if let Some(topic) = operator.metadata().topic_named(TRANSACTIONS_TOPIC) {
+    if let Some(topic) = operator.broker.metadata().topic_named(TRANSACTIONS_TOPIC) {
         for (index, chain) in topic.partitions() {
             nodes.entry(chain.open().leader.node).or_default().push(index.0);
         }
@@ -94,7 +94,7 @@ pub async fn list(
     after: Option<String>,
     limit: usize,
 ) -> TransactionList {
-    let (metadata, mut list) = (operator.metadata(), TransactionList::default());
+    let (metadata, mut list) = (operator.broker.metadata(), TransactionList::default());
     if metadata.topic_named(TRANSACTIONS_TOPIC).is_none() {
         return list;
     }
@@ -159,10 +159,10 @@ async fn ask_coordinator(
     id: &str,
     abort: Option<TimestampMs>,
 ) -> Result<TransactionStatus, ApiError> {
-    if operator.topic_by_name(TRANSACTIONS_TOPIC).is_none() {
+    if operator.broker.topic_by_name(TRANSACTIONS_TOPIC).is_none() {
         return Err(requests::unknown(id));
     }
-    let node = operator.transactions.known_coordinator(operator, id);
+    let node = operator.frontend.transactions.known_coordinator(&operator.broker, id);
     let node = node.ok_or_else(|| requests::unavailable("its coordinator is being elected"))?;
     ask(operator, node, Request::One { id: id.to_owned(), abort }).await
 }
@@ -185,7 +185,7 @@ async fn ask<T: DeserializeOwned>(
     node: NodeId,
     request: Request,
 ) -> Result<T, ApiError> {
-    let answer: Result<T, ApiError> = if node == operator.identity.node {
+    let answer: Result<T, ApiError> = if node == operator.broker.identity.node {
         let answer = answer(operator, request).await;
         serde_json::from_slice(&answer).map_err(requests::unavailable)?
     } else {

@@ -83,7 +83,7 @@ async fn list(
 ) -> Result<TransactionList, ApiError> {
     let limit = limit.min(TRANSACTIONS_PAGE_MAX + 1);
     let mut items: Vec<TransactionStatus> = Vec::new();
-    for shard in operator.transactions.all(operator).await.map_err(unavailable)? {
+    for shard in operator.frontend.transactions.all(&operator.broker).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {
             let wanted = coordinator
                 .list()
@@ -103,7 +103,8 @@ async fn one(
     id: &str,
     abort: Option<TimestampMs>,
 ) -> Result<TransactionStatus, ApiError> {
-    let shard = operator.transactions.shard(operator, id).await.map_err(unavailable)?;
+    let shard =
+        operator.frontend.transactions.shard(&operator.broker, id).await.map_err(unavailable)?;
     let decided = shard.decide(id, |coordinator, at, out| {
         let is_meant = coordinator.describe(id).is_some_and(|one| Some(one.started_at) == abort);
         if is_meant && coordinator.abort(id, at, out) {
@@ -128,12 +129,13 @@ fn status(
     partitions_max: usize,
 ) -> TransactionStatus {
     let started_ms = one.state.is_open().then_some(one.started_at);
-    let age_ms = |at: TimestampMs| u64::try_from(operator.clock.now().0.saturating_sub(at.0));
+    let age_ms =
+        |at: TimestampMs| u64::try_from(operator.broker.clock.now().0.saturating_sub(at.0));
     let named = one.partitions.iter().take(partitions_max);
     let left_out = one.partitions.len().saturating_sub(partitions_max);
     TransactionStatus {
         id: id.to_owned(),
-        coordinator: operator.identity.node,
+        coordinator: operator.broker.identity.node,
         state: one.state.name().to_owned(),
         producer_id: one.producer.id.0,
         producer_epoch: one.producer.epoch.0,
@@ -146,8 +148,8 @@ fn status(
 }
 
 async fn open(operator: &Arc<Operator>, producers: &BTreeSet<i64>) -> Result<Open, ApiError> {
-    let (mut open, metadata) = (Open::default(), operator.metadata());
-    for shard in operator.transactions.all(operator).await.map_err(unavailable)? {
+    let (mut open, metadata) = (Open::default(), operator.broker.metadata());
+    for shard in operator.frontend.transactions.all(&operator.broker).await.map_err(unavailable)? {
         let looked = shard.look(|coordinator| {
             let asked =
                 coordinator.list().filter(|(_, one)| producers.contains(&one.producer.id.0));
@@ -173,7 +175,7 @@ async fn abort_hanging(
     first: Offset,
 ) -> Result<HangingTransaction, ApiError> {
     held::look(operator);
-    let mut hanging = operator.held.hanging(operator.clock.uptime()).into_iter();
+    let mut hanging = operator.held.hanging(operator.broker.clock.uptime()).into_iter();
     let found = hanging.find(|(id, open, _)| (*id, open.first) == (partition, first));
     let Some((open, shown)) = found.and_then(|one| Some((one.1, held::named(operator, one)?)))
     else {
@@ -181,7 +183,14 @@ async fn abort_hanging(
         return Err(ApiError::new(Code::NotFound, why).hint("walrusctl txn list"));
     };
     let marker = Marker { ending: Ending::Abort, coordinator_epoch: open.coordinator_epoch };
-    let written = write_here(operator, &operator.groups, partition, open.producer, marker, None);
+    let written = write_here(
+        &operator.broker,
+        &operator.frontend.groups,
+        partition,
+        open.producer,
+        marker,
+        None,
+    );
     written.await.map_err(unavailable)?;
     warn!(%partition, producer = %open.producer.id, "an operator has aborted a hanging transaction");
     held::look(operator);

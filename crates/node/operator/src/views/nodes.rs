@@ -11,7 +11,7 @@ use crate::{events::node_state as state, operations::census::Census, operator::O
 
 /// All nodes, including removed ones.
 pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Node> {
-    let group = operator.raft.quorum();
+    let group = operator.broker.raft.quorum();
     let (members, leader) = (group.members(), group.leader());
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
@@ -55,6 +55,7 @@ pub fn admin_address(operator: &Operator, metadata: &Metadata, id: NodeId) -> St
         |host: &str| host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_unspecified());
     let host = if is_wildcard(host) { &node.addresses.peer.host } else { host };
     // The system chose the port, and only the node itself knows it.
-    let port = if *port == 0 && id == operator.identity.node { operator.admin_port } else { *port };
+    let port =
+        if *port == 0 && id == operator.broker.identity.node { operator.admin_port } else { *port };
     shown(&Address { host: host.clone(), port })
 }

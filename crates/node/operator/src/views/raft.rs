@@ -9,8 +9,8 @@ use super::nodes::shown;
 use crate::operator::Operator;
 
 pub fn group(operator: &Operator) -> RaftStatus {
-    let metrics = operator.raft.metrics();
-    let group = operator.raft.quorum();
+    let metrics = operator.broker.raft.metrics();
+    let group = operator.broker.raft.quorum();
     let members: Vec<RaftMember> = group
         .members()
         .into_iter()
@@ -26,13 +26,13 @@ pub fn group(operator: &Operator) -> RaftStatus {
     let voters = u64::try_from(voters).unwrap_or(u64::MAX);
     let number = |value: &Value| value.as_u64().unwrap_or(0);
     RaftStatus {
-        answered_by: operator.identity.node,
+        answered_by: operator.broker.identity.node,
         state: metrics["state"].as_str().unwrap_or("unknown").to_lowercase(),
         term: number(&metrics["current_term"]),
         leader: group.leader_node(),
         committed: number(&metrics["cluster_committed"]["index"]),
         last_log: number(&metrics["last_log_index"]),
-        applied: operator.metadata().applied(),
+        applied: operator.broker.metadata().applied(),
         snapshot: number(&metrics["snapshot"]["index"]),
         purged: number(&metrics["purged"]["index"]),
         voters,

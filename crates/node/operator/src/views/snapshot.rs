@@ -52,9 +52,9 @@ impl Look {
     pub fn take(operator: &Arc<Operator>, metadata: Arc<Metadata>) -> Self {
         let group = raft::group(operator);
         let census = census_of(operator, &metadata);
-        let now = operator.clock.uptime();
+        let now = operator.broker.clock.uptime();
         let entry = |node: walrus_admin_api::node::Node| {
-            if node.node == operator.identity.node {
+            if node.node == operator.broker.identity.node {
                 let vitals = Some(node_stats::of_self(operator));
                 return NodeEntry { node, vitals, vitals_age_ms: Some(0), silent: None };
             }
@@ -66,7 +66,7 @@ impl Look {
         let nodes = nodes::all(operator, &metadata, &census).into_iter().map(entry);
         Self {
             at: now,
-            at_ms: operator.clock.now(),
+            at_ms: operator.broker.clock.now(),
             group: MetadataQuorum {
                 leader: group.leader,
                 term: group.term,
@@ -98,15 +98,15 @@ impl Look {
     pub fn snapshot(&self, operator: &Operator, known: Option<&Known>) -> Snapshot {
         let metadata = &self.metadata;
         let changed = known.and_then(|known| changes::since(metadata, &known.view));
-        let keeps = |topic: &Arc<Topic>| monitor::keep(&operator.view(topic).config);
+        let keeps = |topic: &Arc<Topic>| monitor::keep(&operator.broker.view(topic).config);
         let topics = topics(metadata, changed.as_ref(), keeps);
         let has_news = changed.as_ref().is_none_or(|changed| changed.operations);
         let operations = operations(operator, metadata, &self.census, has_news);
         Snapshot {
             since: known.filter(|_| changed.is_some()).map(|known| known.version),
             gone: changed.map_or_else(Vec::new, |changed| changed.gone.into_iter().collect()),
-            cluster: operator.identity.cluster.to_string(),
-            answered_by: operator.identity.node,
+            cluster: operator.broker.identity.cluster.to_string(),
+            answered_by: operator.broker.identity.node,
             metadata_version: metadata.applied(),
             at_ms: self.at_ms,
             group: self.group.clone(),
@@ -125,7 +125,7 @@ impl Look {
             silent: entry.silent.clone(),
         };
         NodeStatsList {
-            answered_by: operator.identity.node,
+            answered_by: operator.broker.identity.node,
             metadata_version: self.metadata.applied(),
             at_ms: self.at_ms,
             items: self.nodes.iter().map(of).collect(),
@@ -150,10 +150,10 @@ fn operations(
     if !has_news && !runs {
         return None;
     }
-    let group = operator.raft.quorum();
+    let group = operator.broker.raft.quorum();
     let (members, leader) = (group.members(), group.leader());
     let facts = Facts { metadata, census, members: &members, leader };
-    let mut operations = documents::all(facts, operator.clock.now());
+    let mut operations = documents::all(facts, operator.broker.clock.now());
     let mut ended = 0;
     operations.retain(|one| {
         ended += usize::from(one.state != OperationState::Running);

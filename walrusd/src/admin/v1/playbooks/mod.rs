@@ -42,11 +42,14 @@ struct Kept {
 impl Playbooks {
     async fn kept(&self, operator: &Operator) -> &Kept {
         let read = async || {
-            let dir = data_dir::folder_of(&operator.config.node.data_dir, operator.identity.node);
+            let dir = data_dir::folder_of(
+                &operator.broker.config.node.data_dir,
+                operator.broker.identity.node,
+            );
             let file = Arc::new(RunsFile::in_dir(&dir));
             let reads = Arc::clone(&file);
             let known = spawn_blocking(move || reads.read()).await;
-            let runs = Runs::known(known.unwrap_or_default(), operator.clock.uptime());
+            let runs = Runs::known(known.unwrap_or_default(), operator.broker.clock.uptime());
             Kept { runs: Mutex::new(runs), file }
         };
         self.0.get_or_init(read).await
@@ -80,12 +83,12 @@ pub(super) async fn report(
         return Err(ApiError::new(Code::BadRequest, why).into());
     }
     let kept = playbooks.kept(&operator).await;
-    let now = (operator.clock.uptime(), operator.clock.now());
+    let now = (operator.broker.clock.uptime(), operator.broker.clock.now());
     let taken = kept.runs.lock().report(run, now)?;
     let seen = Seen { version: 0, at_ms: now.1 };
     let events = reported(seen, taken.before.as_ref(), &taken.run);
     if !events.is_empty() {
-        node_events::add(&operator, events);
+        node_events::add(&operator.broker, events);
     }
     if taken.is_other_state() {
         kept.save();
@@ -100,8 +103,8 @@ pub(super) async fn list(
 ) -> Answer<PlaybookList> {
     parameters(&uri, &[])?;
     let kept = playbooks.kept(&operator).await;
-    let items = kept.runs.lock().list(operator.clock.uptime());
-    Ok(Reply(PlaybookList { answered_by: operator.identity.node, items }))
+    let items = kept.runs.lock().list(operator.broker.clock.uptime());
+    Ok(Reply(PlaybookList { answered_by: operator.broker.identity.node, items }))
 }
 
 /// Requests that a run stops. Its runner receives this with its next report.
@@ -114,6 +117,6 @@ pub(super) async fn stop(
 ) -> Answer<PlaybookRun> {
     let number = number(named)?;
     let kept = playbooks.kept(&operator).await;
-    let wanted = StopWanted { actor: who.actor(request.actor), at_ms: operator.clock.now() };
-    Ok(Reply(kept.runs.lock().stop(number, wanted, operator.clock.uptime())?))
+    let wanted = StopWanted { actor: who.actor(request.actor), at_ms: operator.broker.clock.now() };
+    Ok(Reply(kept.runs.lock().stop(number, wanted, operator.broker.clock.uptime())?))
 }

@@ -99,7 +99,7 @@ impl Hub {
     /// The current view of the cluster, shared by all callers within a moment.
     pub(super) async fn look(&self, operator: &Arc<Operator>) -> Result<Arc<Look>, ApiError> {
         let mut kept = self.0.kept.lock().await;
-        let now = operator.clock.uptime();
+        let now = operator.broker.clock.uptime();
         if let Some((look, _)) = kept.look.as_ref().filter(|(_, at)| now.since(*at) < LOOK_FRESH_MS)
         {
             return Ok(Arc::clone(look));
@@ -107,12 +107,12 @@ impl Hub {
         node_stats::others::gather(operator).await;
         // The view must not be newer than the events that were derived.
         let derived = operator.events.watch().borrow().clone();
-        let metadata = derived.unwrap_or_else(|| operator.metadata());
+        let metadata = derived.unwrap_or_else(|| operator.broker.metadata());
         let by = Arc::clone(operator);
         let look = self.0.bench.make(move || Look::take(&by, metadata)).await?;
         let look = Arc::new(look);
         kept.frames.clear();
-        kept.look = Some((Arc::clone(&look), operator.clock.uptime()));
+        kept.look = Some((Arc::clone(&look), operator.broker.clock.uptime()));
         Ok(look)
     }
 

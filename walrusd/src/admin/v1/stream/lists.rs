@@ -59,7 +59,7 @@ impl Lists {
 
     async fn message(&self, operator: &Arc<Operator>, bench: &Bench, list: List) -> Option<Bytes> {
         let mut kept = self.0[list.place()].lock().await;
-        let fresh = |at: UptimeMs| operator.clock.uptime().since(at) < FRESH_MS;
+        let fresh = |at: UptimeMs| operator.broker.clock.uptime().since(at) < FRESH_MS;
         if let Some((_, bytes)) = kept.as_ref().filter(|(at, _)| fresh(*at)) {
             return Some(bytes.clone());
         }
@@ -75,7 +75,7 @@ impl Lists {
         };
         // After an error the next request tries again.
         let bytes = bytes.ok()?;
-        *kept = Some((operator.clock.uptime(), bytes.clone()));
+        *kept = Some((operator.broker.clock.uptime(), bytes.clone()));
         Some(bytes)
     }
 }

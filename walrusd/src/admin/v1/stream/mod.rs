@@ -146,12 +146,12 @@ impl Watcher {
         let metadata = operator.events.watch();
         let newest = metadata.borrow().as_ref().map_or(0, |view| view.applied());
         Self {
-            pace: Pace::new(&subscription, operator.clock.uptime()),
+            pace: Pace::new(&subscription, operator.broker.clock.uptime()),
             stage: Stage::Greeting,
             // Clients may name a version that this node has not reached.
             events_after: subscription.after.map_or(newest, |after| after.min(newest)),
             delta_of: None,
-            behind_until: UptimeMs(operator.clock.uptime().0 + BEHIND_MAX_MS),
+            behind_until: UptimeMs(operator.broker.clock.uptime().0 + BEHIND_MAX_MS),
             group: None,
             lists: ListRequests::default(),
             known: subscription.after,
@@ -167,7 +167,7 @@ impl Watcher {
     async fn next(&mut self) -> Option<Bytes> {
         let operator = self.operator.upgrade()?;
         loop {
-            if operator.is_draining() {
+            if operator.broker.is_draining() {
                 return None;
             }
             let message = match std::mem::replace(&mut self.stage, Stage::Idle) {
@@ -194,13 +194,13 @@ impl Watcher {
             return Ok(Some(list));
         }
         let Subscription { snapshots, events, .. } = self.subscription;
-        let now = operator.clock.uptime();
+        let now = operator.broker.clock.uptime();
         let newest = self.metadata.borrow_and_update().as_ref().map(|view| view.applied());
         if newest < self.subscription.after && now < self.behind_until {
             tokio::select! {
                 () = sleep(Duration::from_millis(self.behind_until.since(now))) => {}
                 _ = self.metadata.changed() => {}
-                () = operator.draining() => {}
+                () = operator.broker.draining() => {}
             }
             return Ok(None);
         }
@@ -224,7 +224,7 @@ impl Watcher {
                     () = sleep(Duration::from_millis(ms)) => {}
                     list = self.lists.next() => return Ok(Some(list)),
                     _ = self.metadata.changed() => sleep(SETTLE).await,
-                    () = operator.draining() => {}
+                    () = operator.broker.draining() => {}
                 }
             }
         }
@@ -240,7 +240,7 @@ impl Watcher {
         let newest = self.metadata.borrow_and_update().as_ref().map_or(0, |view| view.applied());
         if self.events_after >= newest {
             self.delta_of = Some(newest);
-            self.pace.sent(Due::Delta, operator.clock.uptime());
+            self.pace.sent(Due::Delta, operator.broker.clock.uptime());
             return Ok(None);
         }
         self.stage = Stage::Events;
@@ -263,14 +263,14 @@ impl Watcher {
             return Ok(message);
         }
         let known = self.known.and_then(|version| look.known(operator, version));
-        let now = operator.clock.uptime();
+        let now = operator.broker.clock.uptime();
         let in_full = self.pace.sends_all(now);
         let frame = hub.snapshot(operator, &look, known, only, in_full).await?;
         if in_full {
             self.pace.sent_all(now);
         }
         operator.events.views.sent(&look.metadata);
-        self.pace.sent(Due::Delta, operator.clock.uptime());
+        self.pace.sent(Due::Delta, operator.broker.clock.uptime());
         self.delta_of = Some(look.version());
         self.group = Some(look.group.clone());
         self.known = Some(look.version());
@@ -286,7 +286,7 @@ impl Watcher {
             self.stage = Stage::Snapshot(look);
             return Ok(None);
         }
-        let now = operator.clock.uptime();
+        let now = operator.broker.clock.uptime();
         let in_full = self.pace.sends_all(now);
         if in_full {
             self.pace.sent_all(now);

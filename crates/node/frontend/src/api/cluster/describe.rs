@@ -37,7 +37,7 @@ pub(crate) fn begin(
         );
     }
     // Since version 2 (KIP-1073).
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
     let fenced: Vec<_> =
         fenced.filter(|_| request.include_fenced_brokers).map(|(id, _)| *id).collect();
@@ -50,7 +50,7 @@ pub(crate) fn begin(
             .with_rack(node.rack.map(StrBytes::from_string))
     });
     let mut response = DescribeClusterResponse::default()
-        .with_cluster_id(StrBytes::from_string(frontend.identity.cluster.to_string()))
+        .with_cluster_id(StrBytes::from_string(frontend.broker.identity.cluster.to_string()))
         .with_controller_id(BrokerId(frontend.controller_id().0))
         .with_brokers(brokers.collect());
     if request.include_cluster_authorized_operations {

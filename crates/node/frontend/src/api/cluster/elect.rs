@@ -73,12 +73,15 @@ pub(crate) async fn begin(
     let patience = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let deadline = Instant::now() + patience.clamp(PATIENCE_MIN, PATIENCE_MAX);
     let wants_all = request.topic_partitions.is_none();
-    let metadata = frontend.metadata();
-    let place = |id, leader| frontend.place_led_by(id, leader).map_err(|why| Refusal::from(&why));
+    let metadata = frontend.broker.metadata();
+    let place =
+        |id, leader| frontend.broker.place_led_by(id, leader).map_err(|why| Refusal::from(&why));
     let (mut parts, orders) = judge(&metadata, wanted(&metadata, request), kind, place);
     for (node, orders) in orders {
         for some in orders.chunks(ORDERS_MAX) {
-            if let Err(why) = broker_cluster::order(frontend, node, Orders(some.to_vec())).await {
+            if let Err(why) =
+                broker_cluster::order(&frontend.broker, node, Orders(some.to_vec())).await
+            {
                 // Its partitions keep their leader and time out, or get another one if it is down.
                 debug!(%node, %why, "cannot reach the leader to move its partitions");
             }
@@ -181,7 +184,7 @@ fn no_unclean() -> Refusal {
 
 /// Waits until all ordered rolls are done, or until the deadline.
 async fn settle_until(frontend: &Frontend, parts: &mut [PartitionElection], deadline: Instant) {
-    let mut views = frontend.raft.watch();
+    let mut views = frontend.broker.raft.watch();
     loop {
         let metadata = Arc::clone(&views.borrow_and_update());
         let mut waits = false;
@@ -194,7 +197,7 @@ async fn settle_until(frontend: &Frontend, parts: &mut [PartitionElection], dead
         }
         let changed = tokio::select! {
             changed = timeout_at(deadline, views.changed()) => matches!(changed, Ok(Ok(()))),
-            () = frontend.draining() => false,
+            () = frontend.broker.draining() => false,
         };
         if !changed {
             return;

@@ -28,7 +28,7 @@ pub(crate) async fn begin(
     head: Head,
     request: &UpdateFeaturesRequest,
 ) -> Reply {
-    let finalized = frontend.metadata().features().level();
+    let finalized = frontend.broker.metadata().features().level();
     let mut results = Vec::with_capacity(request.feature_updates.len());
     for update in &request.feature_updates {
         let done = match wanted(update, finalized) {

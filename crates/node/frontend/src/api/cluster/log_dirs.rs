@@ -41,7 +41,7 @@ pub(crate) async fn begin(
     // The size of an open segment may have to be read from disk.
     let looked = spawn_blocking(move || {
         let open_bytes = |id| open_bytes(&looking, id);
-        topics(&looking.metadata(), &wanted, looking.identity.storage, open_bytes)
+        topics(&looking.broker.metadata(), &wanted, looking.broker.identity.storage, open_bytes)
     });
     let (code, topics) = match looked.await {
         Ok(topics) => (0, topics),
@@ -50,9 +50,9 @@ pub(crate) async fn begin(
             (ResponseError::KafkaStorageError.code(), Vec::new())
         }
     };
-    let space = disk::space(frontend);
+    let space = disk::space(&frontend.broker);
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(-1));
-    let folder = frontend.config.node.data_dir.display().to_string();
+    let folder = frontend.broker.config.node.data_dir.display().to_string();
     let result = DescribeLogDirsResult::default()
         .with_error_code(code)
         .with_log_dir(StrBytes::from_string(folder))
@@ -72,12 +72,12 @@ fn wanted(request: DescribeLogDirsRequest) -> RequestedPartitions {
 
 /// The size of an open segment on this node.
 fn open_bytes(frontend: &Frontend, id: SegmentId) -> u64 {
-    let led = frontend.partitions().loaded(id.partition);
+    let led = frontend.broker.partitions().loaded(id.partition);
     let led = led.map(|led| led.with_leader(|leader| (leader.epoch(), leader.facts().bytes)));
     match led {
         Some((epoch, bytes)) if epoch == id.epoch => bytes,
         // Segments without any record, or that cannot be read, count as empty.
-        Some(_) | None => frontend.store.segment(id).bytes().unwrap_or(0),
+        Some(_) | None => frontend.broker.store.segment(id).bytes().unwrap_or(0),
     }
 }
 

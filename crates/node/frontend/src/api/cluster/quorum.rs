@@ -35,8 +35,8 @@ pub(crate) async fn begin(
     if !is_of_metadata(request) {
         return head.ready(&refused(request, &Refusal::unknown_topic()));
     }
-    let response = match frontend.raft.quorum().status().await {
-        Some(status) => described(&status, frontend.clock.now(), head.version),
+    let response = match frontend.broker.raft.quorum().status().await {
+        Some(status) => described(&status, frontend.broker.clock.now(), head.version),
         None => {
             let why = "the metadata quorum has no leader at the moment: retry, and check that a \
                        majority of its voters is running";

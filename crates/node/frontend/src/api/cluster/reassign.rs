@@ -41,7 +41,7 @@ pub(crate) async fn alter(
     request: &AlterPartitionReassignmentsRequest,
 ) -> Reply {
     let may_change = head.version < FACTOR_SINCE || request.allow_replication_factor_change;
-    let mut planned = plan(&frontend.metadata(), request, may_change);
+    let mut planned = plan(&frontend.broker.metadata(), request, may_change);
     let mut sound: Vec<&mut PlannedAssignment> =
         planned.iter_mut().filter(|one| matches!(one.outcome, Ok(Some(_)))).collect();
     for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
@@ -56,7 +56,7 @@ pub(crate) async fn alter(
 async fn propose(frontend: &Frontend, planned: &mut [&mut PlannedAssignment]) {
     let assigns: Vec<Assign> =
         planned.iter().filter_map(|one| one.outcome.as_ref().ok().cloned().flatten()).collect();
-    let outcomes = match frontend.raft.propose(&Command::Assign(assigns)).await {
+    let outcomes = match frontend.broker.raft.propose(&Command::Assign(assigns)).await {
         Ok(Answer::Assigned(outcomes)) => outcomes,
         Ok(other) => return all_refused(planned, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(planned, &why.into()),
@@ -102,7 +102,7 @@ pub(crate) fn list(
     head: Head,
     request: &ListPartitionReassignmentsRequest,
 ) -> Reply {
-    head.ready(&listed(&frontend.metadata(), request))
+    head.ready(&listed(&frontend.broker.metadata(), request))
 }
 
 fn listed(

@@ -36,7 +36,7 @@ pub(crate) async fn begin(
     head: Head,
     request: AlterConfigsRequest,
 ) -> Reply {
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
@@ -66,7 +66,7 @@ pub(crate) async fn begin_incrementally(
     head: Head,
     request: IncrementalAlterConfigsRequest,
 ) -> Reply {
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
@@ -142,8 +142,12 @@ fn rules<'a>(
     of: ConfigResource,
 ) -> change::Rules<'a> {
     match of {
-        ConfigResource::Topic(_) => change::Rules::Topic(metadata, frontend.topic_defaults()),
-        ConfigResource::Node(_) | ConfigResource::Cluster => change::Rules::Node(&frontend.config),
+        ConfigResource::Topic(_) => {
+            change::Rules::Topic(metadata, frontend.broker.topic_defaults())
+        }
+        ConfigResource::Node(_) | ConfigResource::Cluster => {
+            change::Rules::Node(&frontend.broker.config)
+        }
     }
 }
 
@@ -169,7 +173,7 @@ async fn carry_out(
 
 async fn propose(frontend: &Frontend, parts: &mut [&mut ResourceChange]) {
     let sets = parts.iter().filter_map(|part| part.outcome.as_ref().ok().cloned()).collect();
-    let outcomes = match frontend.raft.propose(&Command::SetConfigs(sets)).await {
+    let outcomes = match frontend.broker.raft.propose(&Command::SetConfigs(sets)).await {
         Ok(Answer::ConfigsSet(outcomes)) => outcomes,
         Ok(other) => return all_refused(parts, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(parts, &why.into()),

@@ -56,8 +56,8 @@ pub(crate) fn begin(
 }
 
 fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>, Refusal> {
-    let NodeId(me) = frontend.identity.node;
-    let metadata = frontend.metadata();
+    let NodeId(me) = frontend.broker.identity.node;
+    let metadata = frontend.broker.metadata();
     match resource {
         Resource::Topic(name) => {
             let mut set = topic(&metadata, name)?.configs().clone();
@@ -71,7 +71,7 @@ fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>
         Resource::Node(Some(id)) if id.0 == me => {
             let nothing = BTreeMap::new();
             let own = metadata.node(*id).map_or(&nothing, |node| &node.configs);
-            Ok(show::of_node(&frontend.config, own, metadata.cluster_configs()))
+            Ok(show::of_node(&frontend.broker.config, own, metadata.cluster_configs()))
         }
         Resource::Node(Some(NodeId(id))) => Err(Refusal::invalid(format!(
             "Unexpected broker id, expected {me} or empty string, but received {id}"

@@ -33,7 +33,7 @@ pub(crate) fn begin(
     head: Head,
     request: &ListConfigResourcesRequest,
 ) -> Reply {
-    head.ready(&listed(&frontend.metadata(), head.version, request))
+    head.ready(&listed(&frontend.broker.metadata(), head.version, request))
 }
 
 fn listed(

@@ -89,10 +89,10 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
 pub(crate) fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
     let levels = Levels {
         set,
-        node: frontend.topic_defaults(),
+        node: frontend.broker.topic_defaults(),
         built_in: &TopicConfig::defaults(&Config::default()),
     };
-    let is_set = |key: &str| *frontend.config.source(key) != ConfigSource::Default;
+    let is_set = |key: &str| *frontend.broker.config.source(key) != ConfigSource::Default;
     topic_entries(levels, is_set)
 }
 

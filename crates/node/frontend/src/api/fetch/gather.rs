@@ -148,7 +148,7 @@ impl Gathering {
         for of_one_topic in wanted.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
             if let Ok(view) = self.view(&of_one_topic[0].0.0) {
                 let indexes = of_one_topic.iter().map(|(key, _)| key.1);
-                self.frontend.load_partitions(&view, indexes).await;
+                self.frontend.broker.load_partitions(&view, indexes).await;
             }
         }
         let mut pass = self.pass(&wanted).await;
@@ -163,7 +163,7 @@ impl Gathering {
                 tokio::select! {
                     () = news.notified() => {}
                     () = tokio::time::sleep_until(self.deadline) => {}
-                    () = self.frontend.draining() => break,
+                    () = self.frontend.broker.draining() => break,
                 }
             }
             drop(pass);
@@ -226,11 +226,11 @@ impl Gathering {
             if self.committed_only { Attempt::ReadCommitted(from) } else { Attempt::Read(from) };
         match read {
             Ok((Records { held_up: Some(why), .. }, _)) => {
-                self.frontend.note_failure(id, attempt, why);
+                self.frontend.broker.note_failure(id, attempt, why);
             }
             // The response was full before this partition had its turn.
             Ok((Records { total: 0, has_more: true, .. }, _)) => {}
-            read => self.frontend.note_outcome(id, attempt, read),
+            read => self.frontend.broker.note_outcome(id, attempt, read),
         }
     }
 
@@ -247,7 +247,7 @@ impl Gathering {
         match self.view(topic) {
             Ok(view) => {
                 let (of, reader) = ((&view, *index), (self.rack.as_str(), from));
-                let opened = Served::open(&self.frontend, of, reader, self.patience).await;
+                let opened = Served::open(&self.frontend.broker, of, reader, self.patience).await;
                 (Some(view), opened.map_err(|why| Refusal::from(&why)))
             }
             Err(refusal) => (None, Err(refusal)),
@@ -265,10 +265,12 @@ impl Gathering {
             partition.check_lease()?;
         }
         let judge = if self.rack.is_empty() { Chain::judge } else { Chain::judge_with_rack };
-        partition.check_epoch(&self.frontend, wanted.leader_epoch, judge, self.patience).await?;
+        partition
+            .check_epoch(&self.frontend.broker, wanted.leader_epoch, judge, self.patience)
+            .await?;
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
-        let marks = partition.marks(&self.frontend, wanted.from)?;
-        let metadata = self.frontend.metadata();
+        let marks = partition.marks(&self.frontend.broker, wanted.from)?;
+        let metadata = self.frontend.broker.metadata();
         let chain = metadata.partition(partition.id()).ok_or(Unavailable::Unknown)?;
         let log_start = marks.log_start.max(chain.log_start());
         let mut records = Records {
@@ -282,7 +284,7 @@ impl Gathering {
             return Ok((records, None));
         }
         let readable = if self.committed_only { marks.stable_only() } else { marks };
-        let (store, id) = (&self.frontend.store, partition.id());
+        let (store, id) = (&self.frontend.broker.store, partition.id());
         let Some(mut place) = read::locate(store, chain, id, readable, wanted.from, &self.whose)?
         else {
             return Ok((records, None));
@@ -299,7 +301,8 @@ impl Gathering {
         let mut from = wanted.from;
         let chunk = loop {
             let until = Some(self.bucket_deadline);
-            let read = remote_read::read_until(&self.frontend, &place, from, bytes_max, until);
+            let read =
+                remote_read::read_until(&self.frontend.broker, &place, from, bytes_max, until);
             let Some(mut chunk) = read.await? else {
                 return Ok((Records { held_up: Some(SLOW_BUCKET), ..records }, None));
             };
@@ -318,7 +321,7 @@ impl Gathering {
             return Ok((records, None));
         }
         if self.committed_only && has_transactions(&chunk.bytes) {
-            let found = aborted_in(&self.frontend, partition, from..chunk.next).await?;
+            let found = aborted_in(&self.frontend.broker, partition, from..chunk.next).await?;
             let listed = found
                 .iter()
                 .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
@@ -356,7 +359,7 @@ impl Gathering {
             session.served(&key);
         }
         drop(session);
-        self.frontend.metrics.fetched(total);
+        self.frontend.broker.metrics.fetched(total);
         self.head.throttle.charge(Kind::Fetch, total);
         fetched.throttle_time_ms = self.head.throttle.time_ms();
         encode(&self.head, fetched).map_or_else(Frames::default, |frames| frames.charged(charges))
@@ -424,7 +427,7 @@ impl Gathering {
         found: &PartitionRead,
         refusal: &Refusal,
     ) -> FetchedPartition {
-        self.frontend.metrics.fetch_refused(refusal.code);
+        self.frontend.broker.metrics.fetch_refused(refusal.code);
         // As in Kafka: an empty list for unknown topics, otherwise null.
         let is_unknown = matches!(
             refusal.code,

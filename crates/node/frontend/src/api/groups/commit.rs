@@ -40,7 +40,7 @@ pub async fn commit(
     }
     let is_by_id = head.version >= OFFSETS_BY_ID_SINCE;
     if is_by_id {
-        let metadata = frontend.metadata();
+        let metadata = frontend.broker.metadata();
         for topic in &mut request.topics {
             topic.name = name_of(&metadata, topic.topic_id).unwrap_or_default();
         }
@@ -72,7 +72,7 @@ pub async fn commit(
         offsets,
     };
     let cursor = frontend.queues.reload(frontend, &commit.group).await;
-    let asked = match frontend.groups.shard(frontend, &commit.group.clone()).await {
+    let asked = match frontend.groups.shard(&frontend.broker, &commit.group.clone()).await {
         Ok(shard) => {
             let ask = shard.ask(|coordinator, waiter, at, out| {
                 coordinator.commit(commit, waiter, at, out);

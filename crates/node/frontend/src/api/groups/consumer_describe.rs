@@ -58,7 +58,8 @@ async fn find(
     group: &str,
 ) -> Result<DescribedGroup, Refusal> {
     head.access.group(group)?;
-    let shard = frontend.groups.shard(frontend, group).await.map_err(|why| Refusal::from(&why))?;
+    let shard =
+        frontend.groups.shard(&frontend.broker, group).await.map_err(|why| Refusal::from(&why))?;
     let found = shard.ask_now(|coordinator, _, _| coordinator.describe_consumers(group)).await;
     let unknown = || {
         Refusal::new(
@@ -68,7 +69,7 @@ async fn find(
     };
     let DescribedConsumers { state, epoch, target_epoch, assignor, members } =
         found.map_err(|why| Refusal::from(&why))?.ok_or_else(unknown)?;
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let members: Vec<Member> = members.into_iter().map(|one| member(&metadata, one)).collect();
     let assignments = members.iter().flat_map(|one| [&one.assignment, &one.target_assignment]);
     let sees_all = assignments

@@ -59,7 +59,7 @@ fn heartbeat(
     request: &ConsumerGroupHeartbeatRequest,
 ) -> Result<Heartbeat, Refusal> {
     head.access.group(&request.group_id)?;
-    if !frontend.metadata().features().allows(Feature::ConsumerGroups) {
+    if !frontend.broker.metadata().features().allows(Feature::ConsumerGroups) {
         let why = "group.protocol=consumer works when the upgrade of the cluster is finished: run \
                    walrusctl cluster upgrade finish, or set group.protocol=classic";
         return Err(Refusal::new(ResponseError::UnsupportedVersion, why));
@@ -109,12 +109,12 @@ async fn ask(
 ) -> Result<PendingAnswer, Refusal> {
     let shard = frontend
         .groups
-        .shard(frontend, &heartbeat.group)
+        .shard(&frontend.broker, &heartbeat.group)
         .await
         .map_err(|why| Refusal::from(&why))?;
     // The topics that this member may see, internal ones too, as in Kafka.
     let matching = |pattern: &str| -> BTreeSet<String> {
-        let (metadata, pattern) = (frontend.metadata(), Pattern::new(pattern).ok());
+        let (metadata, pattern) = (frontend.broker.metadata(), Pattern::new(pattern).ok());
         let is_wanted = |name: &&str| pattern.as_ref().is_some_and(|pattern| pattern.matches(name));
         let names = metadata.topics().map(|topic| &*topic.name).filter(is_wanted);
         names.filter(|name| head.access.sees_topic(name)).map(str::to_owned).collect()

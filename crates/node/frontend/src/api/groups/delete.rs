@@ -49,7 +49,7 @@ pub(crate) async fn delete(
 async fn delete_one(frontend: &Arc<Frontend>, group: &GroupId) -> Refused {
     let refusal = |why: Unready| Refusal::from(&why);
     let _cursor = frontend.queues.reload(frontend, group).await;
-    let shard = frontend.groups.shard(frontend, group).await.map_err(refusal)?;
+    let shard = frontend.groups.shard(&frontend.broker, group).await.map_err(refusal)?;
     let asked = shard.ask(|coordinator, waiter, at, out| {
         coordinator.delete(group, waiter, at, out);
     });
@@ -99,7 +99,8 @@ async fn forget(
         }
     }
     let _cursor = frontend.queues.reload(frontend, &request.group_id).await;
-    let shard = frontend.groups.shard(frontend, &request.group_id).await.map_err(refusal)?;
+    let shard =
+        frontend.groups.shard(&frontend.broker, &request.group_id).await.map_err(refusal)?;
     let asked = shard.ask(|coordinator, waiter, at, out| {
         coordinator.delete_offsets(&request.group_id, places, waiter, at, out);
     });

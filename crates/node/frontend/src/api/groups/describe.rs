@@ -57,7 +57,7 @@ pub(crate) async fn describe(
 }
 
 async fn find(frontend: &Arc<Frontend>, group: &str) -> Result<Option<Described>, Unready> {
-    let shard = frontend.groups.shard(frontend, group).await?;
+    let shard = frontend.groups.shard(&frontend.broker, group).await?;
     shard.ask_now(|coordinator, _, _| coordinator.describe(group)).await
 }
 

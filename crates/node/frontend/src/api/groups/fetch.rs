@@ -87,7 +87,7 @@ pub async fn fetch(
         return head.ready(&one(&head, library, topics, found));
     }
     let mut groups = Vec::with_capacity(request.groups.len());
-    let by_id = (head.version >= OFFSETS_BY_ID_SINCE).then(|| frontend.metadata());
+    let by_id = (head.version >= OFFSETS_BY_ID_SINCE).then(|| frontend.broker.metadata());
     for mut group in request.groups {
         let asked = by_id.as_ref().zip(group.topics.as_mut());
         let unknown = asked.map(|(metadata, topics)| give_names(metadata, topics));
@@ -152,7 +152,8 @@ async fn find(
     surely: bool,
 ) -> Result<FoundOffsets, Refusal> {
     access.group(group)?;
-    let shard = frontend.groups.shard(frontend, group).await.map_err(|why| Refusal::from(&why))?;
+    let shard =
+        frontend.groups.shard(&frontend.broker, group).await.map_err(|why| Refusal::from(&why))?;
     if let Some(who) = who {
         told(shard.ask_now(|coordinator, _, _| coordinator.check_fetch(group, who)).await)?;
     }

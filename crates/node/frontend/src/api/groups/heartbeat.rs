@@ -18,7 +18,7 @@ pub async fn heartbeat(frontend: &Arc<Frontend>, head: Head, request: HeartbeatR
         instance: request.group_instance_id.as_deref(),
         generation: request.generation_id,
     };
-    let outcome = match frontend.groups.shard(frontend, &request.group_id).await {
+    let outcome = match frontend.groups.shard(&frontend.broker, &request.group_id).await {
         Ok(shard) => {
             let ask = shard.ask_now(|coordinator, at, _| {
                 coordinator.heartbeat(&request.group_id, who, at.now)

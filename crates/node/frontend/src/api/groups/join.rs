@@ -39,7 +39,7 @@ pub async fn join(
         return head.ready(&refused(head.version, &refusal, request.member_id));
     }
     let join = wanted(client, client_id, head.version, &request);
-    let asked = match frontend.groups.shard(frontend, &join.group).await {
+    let asked = match frontend.groups.shard(&frontend.broker, &join.group).await {
         Ok(shard) => {
             let ask = shard.ask(|coordinator, waiter, at, out| {
                 coordinator.join(&join, waiter, at, out);

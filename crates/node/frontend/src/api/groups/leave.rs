@@ -29,7 +29,7 @@ pub async fn leave(frontend: &Arc<Frontend>, head: Head, request: LeaveGroupRequ
     } else {
         vec![Leaver { member: kept(&request.member_id), instance: None }]
     };
-    let left = match frontend.groups.shard(frontend, &request.group_id).await {
+    let left = match frontend.groups.shard(&frontend.broker, &request.group_id).await {
         Ok(shard) => {
             let ask = shard.ask_now(|coordinator, at, out| {
                 coordinator.leave(&request.group_id, &leavers, at, out)

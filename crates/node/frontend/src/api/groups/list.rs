@@ -27,7 +27,7 @@ pub(crate) async fn list(
     head: Head,
     request: ListGroupsRequest,
 ) -> Reply {
-    let shards = match frontend.groups.all(frontend).await {
+    let shards = match frontend.groups.all(&frontend.broker).await {
         Ok(shards) => shards,
         Err(why) => {
             let code = Refusal::from(&why).code.code();

@@ -36,7 +36,7 @@ pub async fn sync(frontend: &Arc<Frontend>, head: Head, request: SyncGroupReques
         protocol: kept_if(request.protocol_name.as_ref()),
         assignments: assignments.collect(),
     };
-    let asked = match frontend.groups.shard(frontend, &sync.group.clone()).await {
+    let asked = match frontend.groups.shard(&frontend.broker, &sync.group.clone()).await {
         Ok(shard) => {
             let ask = shard.ask(|coordinator, waiter, at, out| {
                 coordinator.sync(sync, waiter, at, out);

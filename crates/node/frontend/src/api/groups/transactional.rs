@@ -74,7 +74,7 @@ async fn add(
     }
     let shard = frontend
         .groups
-        .shard(frontend, &request.group_id)
+        .shard(&frontend.broker, &request.group_id)
         .await
         .map_err(|why| Refusal::from(&why))?;
     let producer = Producer::new(request.producer_id.0, request.producer_epoch);
@@ -84,7 +84,7 @@ async fn add(
         add: head.version >= ADDS_SINCE,
         partitions: &[(TOPIC.into(), Arc::clone(shard.partition()))],
     };
-    match frontend.transactions.confirm(frontend, of).await.pop() {
+    match frontend.transactions.confirm(&frontend.broker, of).await.pop() {
         None => {}
         // With this code clients retry at the same node.
         Some((_, why @ (Unconfirmed::Unavailable(_) | Unconfirmed::Overtaken))) => {

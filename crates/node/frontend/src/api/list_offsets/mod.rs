@@ -74,7 +74,7 @@ pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) 
             let view = frontend.topic_for(&head.access, &topic.name);
             if let Ok(view) = &view {
                 let indexes = topic.partitions.iter().map(|asked| asked.partition_index);
-                frontend.load_partitions(view, indexes).await;
+                frontend.broker.load_partitions(view, indexes).await;
             }
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for asked in &topic.partitions {
@@ -115,16 +115,17 @@ async fn look_up(
     let topic = topic.map_err(Refusal::clone)?;
     let asked = asked(partition.timestamp, version)?;
     let led = frontend
+        .broker
         .leased(topic, partition.partition_index)
         .await
         .map_err(|why| Refusal::from(&why))?;
     let known = partition.current_leader_epoch;
     let served = Served::Leader(Arc::clone(&led));
-    let checked = served.check_epoch(frontend, known, Chain::judge, patience).await;
+    let checked = served.check_epoch(&frontend.broker, known, Chain::judge, patience).await;
     checked.map_err(|why| Refusal::from(&why))?;
     // Read the high watermark before the chain, so that the chain covers all committed offsets.
     let marks = if isolation == READ_COMMITTED { led.marks().stable_only() } else { led.marks() };
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let chain = metadata.partition(led.id()).ok_or_else(Refusal::unknown_topic)?;
     let log_start = chain.log_start().max(marks.log_start);
     let found = match asked {
@@ -147,7 +148,7 @@ async fn look_up(
             };
             let _turn = frontend.searches.acquire().await.expect("the semaphore is never closed");
             let found = blocking(search).await;
-            frontend.note_outcome(led.id(), Attempt::SearchByTime, &found);
+            frontend.broker.note_outcome(led.id(), Attempt::SearchByTime, &found);
             found.map_err(|why| Refusal::from(&why))?
         }
     };
@@ -170,7 +171,7 @@ fn log_of(
         search_start: Box::new(move |place, at| {
             its_runtime.block_on(search_start(&for_start, place, at))
         }),
-        store: frontend.store.clone(),
+        store: frontend.broker.store.clone(),
         id,
         chain: Arc::clone(chain),
         start,

@@ -77,7 +77,7 @@ pub async fn begin(
     head: Head,
     request: MetadataRequest,
 ) -> Reply {
-    if is_cut_off(frontend) {
+    if is_cut_off(&frontend.broker) {
         // This node's metadata is outdated. The client connects to another node instead.
         return Reply::Close;
     }
@@ -85,7 +85,7 @@ pub async fn begin(
     let mut not_created = BTreeMap::new();
     if let Some(wanted) = &wanted
         && request.allow_auto_topic_creation
-        && frontend.config.topics.auto_create
+        && frontend.broker.config.topics.auto_create
     {
         let requester = client.connection.requester();
         not_created = create_missing(frontend, &head.access, wanted, requester).await;
@@ -123,7 +123,7 @@ pub fn view_for(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoi
     ClusterView {
         metadata,
         lost: frontend.failed_nodes(),
-        lag: frontend.controller.lag(),
+        lag: frontend.broker.controller.lag(),
         without_listener: frontend.without_listener(local),
     }
 }
@@ -152,7 +152,7 @@ fn respond(frontend: &Frontend, seen: &ClusterView, asked: MetadataQuery) -> Met
     });
     let mut response = MetadataResponse::default()
         .with_brokers(brokers.collect())
-        .with_cluster_id(Some(StrBytes::from_string(frontend.identity.cluster.to_string())))
+        .with_cluster_id(Some(StrBytes::from_string(frontend.broker.identity.cluster.to_string())))
         .with_controller_id(BrokerId(frontend.controller_id().0))
         .with_topics(topics);
     if cluster_operations && CLUSTER_OPERATIONS_IN.contains(&version) {
@@ -203,7 +203,7 @@ async fn create_missing(
     wanted: &[RequestedTopic],
     requester: Requester,
 ) -> BTreeMap<TopicName, Refusal> {
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let mut missing = missing(&metadata, wanted);
     missing.retain(|name| access.topic(name).is_ok());
     missing.retain(|name| {
@@ -220,7 +220,7 @@ async fn create_missing(
     if missing.is_empty() {
         return not_created;
     }
-    let made = topics::create_with_defaults(frontend, &missing).await;
+    let made = topics::create_with_defaults(&frontend.broker, &missing).await;
     let failed = missing.into_iter().zip(made).filter_map(|(name, made)| Some((name, made.err()?)));
     not_created.extend(failed);
     not_created

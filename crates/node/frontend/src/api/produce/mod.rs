@@ -107,7 +107,10 @@ pub async fn begin(
         let answer = TopicProduceResponse::default();
         answers.push(answer.with_name(named).with_topic_id(topic_id));
         if let Ok(view) = &view {
-            frontend.load_partitions(view, partition_data.iter().map(|data| data.index)).await;
+            frontend
+                .broker
+                .load_partitions(view, partition_data.iter().map(|data| data.index))
+                .await;
         }
         for data in partition_data {
             let index = data.index;
@@ -131,7 +134,7 @@ pub async fn begin(
         (Arc::clone(&client.connection.pipeline), client.connection.request_number());
     Reply::later(async move {
         let answer = collect(&frontend, head.version, local, answers, parts, timeout).await;
-        pipeline.lock().answered(number, frontend.clock.uptime());
+        pipeline.lock().answered(number, frontend.broker.clock.uptime());
         head.frames(&answer.with_throttle_time_ms(head.throttle.time_ms()))
     })
 }
@@ -155,7 +158,7 @@ async fn without_response(
             },
             Err(refusal) => refusal,
         };
-        frontend.metrics.produce_refused(refusal.code);
+        frontend.broker.metrics.produce_refused(refusal.code);
         let by_id = topics[topic].topic_id.to_string();
         let name = Some(topics[topic].name.as_str()).filter(|name| !name.is_empty());
         frontend.acks_zero_errors.refused(
@@ -163,12 +166,12 @@ async fn without_response(
             name.unwrap_or(&by_id),
             partition.partition.0,
             &refusal,
-            frontend.clock.uptime(),
+            frontend.broker.clock.uptime(),
         );
         reply = Reply::Close;
     }
     if matches!(reply, Reply::Close) {
-        frontend.metrics.closed_unanswered();
+        frontend.broker.metrics.closed_unanswered();
     }
     reply
 }
@@ -192,7 +195,7 @@ async fn append(
     // This node may learn of the topic, or become the leader, before the next batch.
     let not_here = |refusal: Refusal| {
         if let Some(origin) = origin.as_ref().filter(|_| refusal.code.is_retriable()) {
-            let now = frontend.clock.uptime();
+            let now = frontend.broker.clock.uptime();
             origin.note(&origin.before(now).unwrap_or(AppendFailure::NotLeader), now);
         }
         refusal
@@ -203,29 +206,29 @@ async fn append(
         return Err(Refusal::new(ResponseError::InvalidTopicException, why));
     }
     let of = TopicPartition { topic: topic.id(), partition: PartitionIndex(data.index) };
-    let partition = match frontend.partition(topic, data.index).await {
+    let partition = match frontend.broker.partition(topic, data.index).await {
         Ok(partition) => partition,
         Err(why) => {
             if let (Some(failure), Ok(batch)) = (failure(&why), BatchHeader::parse_prefix(&bytes)) {
-                let now = frontend.clock.uptime();
-                frontend.leader_context().refused.note(of, &batch, &failure, now);
+                let now = frontend.broker.clock.uptime();
+                frontend.broker.leader_context().refused.note(of, &batch, &failure, now);
             }
             return Err(not_here(Refusal::from(&why)));
         }
     };
-    let now = frontend.clock.now();
+    let now = frontend.broker.clock.now();
     let sound = check::judge(&bytes, version, &topic.config, now).await?;
     let mut bytes = own(bytes);
     let (header, stamped) = sound.stamp(&mut bytes, &topic.config, now)?;
     if !stamped {
-        frontend.seconds_warnings.check(frontend, topic, client, header.max_timestamp);
+        frontend.seconds_warnings.check(&frontend.broker, topic, client, header.max_timestamp);
     }
-    frontend.metrics.produced(header.record_count, bytes.len());
+    frontend.broker.metrics.produced(header.record_count, bytes.len());
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
-    frontend.store.room().await;
+    frontend.broker.store.room().await;
     let batch = Prepared { header, bytes, stamped };
-    Ok(partition.append_from(origin, batch, acks, frontend.clock.uptime()))
+    Ok(partition.append_from(origin, batch, acks, frontend.broker.clock.uptime()))
 }
 
 /// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.
@@ -273,7 +276,7 @@ async fn collect(
         let answer = match outcome {
             Ok(appended) => accepted(index, appended),
             Err(refusal) => {
-                frontend.metrics.produce_refused(refusal.code);
+                frontend.broker.metrics.produce_refused(refusal.code);
                 let answer = refused(index, version, &refusal);
                 match frontend.leader_hint(refusal.code, partition) {
                     Some((leader, epoch)) if version >= 10 => {

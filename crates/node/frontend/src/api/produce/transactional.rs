@@ -75,7 +75,7 @@ pub(super) async fn confirm(
                     "the batches of a request belong to several producers",
                 ));
             }
-            if let Ok(partition) = frontend.partition(&view, data.index).await {
+            if let Ok(partition) = frontend.broker.partition(&view, data.index).await {
                 partitions.push((Arc::clone(&view.topic.name), partition));
                 headers.push(header);
             }
@@ -85,10 +85,11 @@ pub(super) async fn confirm(
     let of =
         Confirmation { transactional_id, producer: first.producer(), add, partitions: &partitions };
     let unconfirmed =
-        frontend.transactions.confirm(frontend, of).await.into_iter().map(|(at, why)| {
+        frontend.transactions.confirm(&frontend.broker, of).await.into_iter().map(|(at, why)| {
             let id = partitions[at].1.id();
             if !matches!(why, Unconfirmed::Refused(_)) {
-                let (refused, now) = (&frontend.leader_context().refused, frontend.clock.uptime());
+                let (refused, now) =
+                    (&frontend.broker.leader_context().refused, frontend.broker.clock.uptime());
                 refused.note(id, &headers[at], &AppendFailure::Unverified, now);
             }
             (id, transactions::abortable_since(ABORTABLE_SINCE, head.version, Refusal::from(&why)))

@@ -66,7 +66,7 @@ pub(crate) fn describe(
         }
     };
     let mut found: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     for rule in metadata.security().rules().iter().filter(|rule| filter.selects(rule)) {
         let one = AclDescription::default()
             .with_principal(text(&rule.principal))
@@ -136,7 +136,7 @@ pub(crate) async fn delete(
 }
 
 async fn deleted(frontend: &Arc<Frontend>, filter: &Filter) -> DeleteAclsFilterResult {
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let selected = metadata.security().rules().iter().filter(|rule| filter.selects(rule));
     let selected: Vec<Rule> = selected.cloned().collect();
     let mut outcomes: Vec<_> = selected.iter().cloned().map(Change::RemoveRule).map(Ok).collect();

@@ -149,7 +149,7 @@ fn succeeded(frontend: &Frontend, client: &Client, how: &str) {
             method: how,
             ..Event::default()
         };
-        frontend.audit.record(frontend.clock.now(), event);
+        frontend.audit.record(frontend.broker.clock.now(), event);
     }
 }
 
@@ -181,6 +181,6 @@ async fn advance(
 }
 
 fn finish(frontend: &Frontend, client: &mut Client, proof: &Proof) -> Result<(), LoginError> {
-    let session_max = Duration::from_millis(frontend.config.security.login_max_ms);
+    let session_max = Duration::from_millis(frontend.broker.config.security.login_max_ms);
     client.session.finish(proof, Some(session_max).filter(|max| !max.is_zero()))
 }

@@ -30,7 +30,7 @@ pub(crate) fn describe(
     head: &Head,
     request: &DescribeUserScramCredentialsRequest,
 ) -> Reply {
-    head.ready(&described(frontend.metadata().security(), request))
+    head.ready(&described(frontend.broker.metadata().security(), request))
 }
 
 fn described(
@@ -93,7 +93,7 @@ pub(crate) async fn alter(
     head: &Head,
     request: &AlterUserScramCredentialsRequest,
 ) -> Reply {
-    let (names, mut outcomes) = changes(frontend.metadata().security(), request);
+    let (names, mut outcomes) = changes(frontend.broker.metadata().security(), request);
     frontend.change_security(&mut outcomes).await;
     let results = names.into_iter().zip(outcomes).map(|(user, outcome)| {
         let result = AlterUserScramCredentialsResult::default().with_user(user);

@@ -82,7 +82,7 @@ async fn add(
     validate_only: bool,
     added: &mut usize,
 ) -> Result<(), Refusal> {
-    let metadata = frontend.metadata();
+    let metadata = frontend.broker.metadata();
     let topic = metadata.topic_named(&asked.name).ok_or_else(Refusal::unknown_topic)?;
     let more = judge(&metadata, topic, asked)?;
     *added += more;
@@ -104,7 +104,7 @@ async fn add(
         has,
         more,
         target: topic.replicas_target,
-        min_insync: frontend.view(topic).config.min_insync_replicas,
+        min_insync: frontend.broker.view(topic).config.min_insync_replicas,
         assigned: &assigned,
     };
     let mut round = 0;
@@ -112,10 +112,10 @@ async fn add(
         let add = AddPartitions {
             topic: topic.id,
             expected: u32::try_from(has).expect("few partitions"),
-            partitions: place::place(&frontend.nodes(), wanted)?,
-            at: frontend.clock.now(),
+            partitions: place::place(&frontend.broker.nodes(), wanted)?,
+            at: frontend.broker.clock.now(),
         };
-        match frontend.raft.propose(&Command::AddPartitions(add)).await? {
+        match frontend.broker.raft.propose(&Command::AddPartitions(add)).await? {
             Answer::PartitionsAdded(Err(AddRefusal::Placement { why, .. }))
                 if why.is_overtaken() && round < PLACEMENT_RETRIES_MAX =>
             {

@@ -45,7 +45,7 @@ pub(crate) async fn begin(
         .collect();
     let allowed = request.topics.iter().zip(&denied).filter(|(_, denied)| denied.is_none());
     let allowed: Vec<_> = allowed.map(|(topic, _)| topic.clone()).collect();
-    let made = creation::create(frontend, &allowed, request.validate_only).await;
+    let made = creation::create(&frontend.broker, &allowed, request.validate_only).await;
     let created = made.iter().flatten().filter(|_| !request.validate_only);
     let throttle_ms =
         head.throttle.mutated(created.map(|one| one.planned.partitions).sum(), is_strict);

@@ -36,7 +36,7 @@ pub(crate) async fn begin(
     head: Head,
     request: DeleteTopicsRequest,
 ) -> Reply {
-    let (metadata, is_strict) = (frontend.metadata(), head.version >= QUOTA_ERROR_SINCE);
+    let (metadata, is_strict) = (frontend.broker.metadata(), head.version >= QUOTA_ERROR_SINCE);
     let (may, mut partitions) = (head.throttle.may_mutate(is_strict), 0);
     let mut targets = targets(request, &head, &metadata);
     for target in &mut targets {
@@ -113,7 +113,7 @@ fn refuse_repeated(targets: &mut [Target]) {
 
 async fn propose(frontend: &Frontend, targets: &mut [&mut Target]) {
     let ids = targets.iter().filter_map(|target| target.outcome.as_ref().ok().copied()).collect();
-    let deleted = match frontend.raft.propose(&Command::DeleteTopics(ids)).await {
+    let deleted = match frontend.broker.raft.propose(&Command::DeleteTopics(ids)).await {
         Ok(Answer::TopicsDeleted(deleted)) => deleted,
         Ok(other) => return all_refused(targets, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(targets, &why.into()),

@@ -76,7 +76,7 @@ async fn find(
     index: i32,
 ) -> Result<Arc<Partition>, Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
-    frontend.leased(topic, index).await.map_err(|why| Refusal::from(&why))
+    frontend.broker.leased(topic, index).await.map_err(|why| Refusal::from(&why))
 }
 
 /// Proposes the new log start of all partitions that are not done. Returns whether some need
@@ -106,7 +106,7 @@ async fn propose(frontend: &Frontend, parts: &mut [&mut PartitionDeletion]) -> b
     if prunes.is_empty() {
         return false;
     }
-    let pruned = match frontend.raft.propose(&Command::Prune(prunes)).await {
+    let pruned = match frontend.broker.raft.propose(&Command::Prune(prunes)).await {
         Ok(Answer::Pruned(pruned)) => pruned,
         Ok(other) => return all_refused(&mut proposed, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(&mut proposed, &why.into()),

@@ -43,7 +43,7 @@ pub(crate) fn begin(
     head: Head,
     request: &DescribeTopicPartitionsRequest,
 ) -> Reply {
-    let seen = view_for(frontend, frontend.metadata(), local);
+    let seen = view_for(frontend, frontend.broker.metadata(), local);
     head.ready(&page(&seen, &head.access, request))
 }
 

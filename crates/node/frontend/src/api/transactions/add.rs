@@ -88,7 +88,7 @@ fn check(frontend: &Frontend, head: &Head, (topic, index): &NamedPartition) -> R
         ));
     }
     let view = frontend.topic_for(&head.access, topic)?;
-    if frontend.metadata().is_read_only() {
+    if frontend.broker.metadata().is_read_only() {
         // Its marker could never be written.
         return Err(Refusal::from(&AppendFailure::ReadOnly));
     }
@@ -113,10 +113,11 @@ pub async fn add_offsets(
         // This creates the topic if the group is the first one.
         frontend
             .groups
-            .coordinator(frontend, &request.group_id)
+            .coordinator(&frontend.broker, &request.group_id)
             .await
             .map_err(|why| Refusal::from(&why))?;
-        let topic = frontend.topic_by_name(groups::TOPIC).ok_or_else(Refusal::unknown_topic)?;
+        let topic =
+            frontend.broker.topic_by_name(groups::TOPIC).ok_or_else(Refusal::unknown_topic)?;
         let partition = (groups::TOPIC.to_owned(), index_of(&topic, &request.group_id));
         add(frontend, &head, sender, &[partition]).await
     };

@@ -41,8 +41,10 @@ async fn listed(
 ) -> Result<Vec<Listed>, Refusal> {
     let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
     let pattern = pattern.map(Pattern::new).transpose()?;
-    let (now, mut listed) = (frontend.clock.now(), Vec::new());
-    for shard in frontend.transactions.all(frontend).await.map_err(|why| Refusal::from(&why))? {
+    let (now, mut listed) = (frontend.broker.clock.now(), Vec::new());
+    for shard in
+        frontend.transactions.all(&frontend.broker).await.map_err(|why| Refusal::from(&why))?
+    {
         let found = shard.look(|coordinator| {
             let passing = coordinator.list().filter(|(_, one)| passes(request, one, now));
             listed.extend(passing.map(|(id, one)| {
@@ -99,7 +101,7 @@ async fn find(frontend: &Arc<Frontend>, head: &Head, id: &str) -> Result<Transac
     if id.is_empty() {
         return Err(Refusal::invalid("the transactional id is empty"));
     }
-    let shard = frontend.transactions.shard(frontend, id).await;
+    let shard = frontend.transactions.shard(&frontend.broker, id).await;
     let found = shard.and_then(|shard| shard.look(|coordinator| coordinator.describe(id).cloned()));
     let unknown = || {
         Refusal::new(ResponseError::TransactionalIdNotFound, "the transactional id does not exist")

@@ -75,11 +75,11 @@ async fn write(
             "a marker needs a producer id, and a topic that has transactions",
         ));
     }
-    let view = frontend.topic_by_name(topic).ok_or_else(Refusal::unknown_topic)?;
+    let view = frontend.broker.topic_by_name(topic).ok_or_else(Refusal::unknown_topic)?;
     let id = TopicPartition { topic: view.id(), partition: PartitionIndex(index) };
     let ending = Ending::of(asked.transaction_result);
     let marker = Marker { ending, coordinator_epoch: asked.coordinator_epoch };
-    let written = write_here(frontend, &frontend.groups, id, producer, marker, None).await;
+    let written = write_here(&frontend.broker, &frontend.groups, id, producer, marker, None).await;
     written.map_err(|why| Refusal::from(&why))?;
     warn!(topic, partition = index, producer = %producer.id, ?ending, "an operator has ended a transaction in a partition");
     Ok(())

@@ -44,7 +44,8 @@ async fn producers(
     index: i32,
 ) -> Result<Vec<ProducerState>, Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
-    let partition = frontend.leased(topic, index).await.map_err(|why| Refusal::from(&why))?;
+    let partition =
+        frontend.broker.leased(topic, index).await.map_err(|why| Refusal::from(&why))?;
     Ok(partition.with_leader(|leader| states(leader.producers())))
 }
 

@@ -17,7 +17,7 @@ use crate::{
 
 /// Checks that every node knows transactions. The error makes the client stop and show it.
 pub fn check_available(frontend: &Frontend, library: Library) -> Result<(), Refusal> {
-    if frontend.metadata().features().allows(Feature::Transactions) {
+    if frontend.broker.metadata().features().allows(Feature::Transactions) {
         return Ok(());
     }
     let why = "transactions begin when the upgrade of the cluster is finished: run walrusctl cluster \
@@ -57,8 +57,11 @@ pub(super) async fn decide<T>(
         &mut Vec<Effect>,
     ) -> Result<T, TransactionError>,
 ) -> Result<T, Undecided> {
-    let shard =
-        frontend.transactions.shard(frontend, id).await.map_err(|why| Refusal::from(&why))?;
+    let shard = frontend
+        .transactions
+        .shard(&frontend.broker, id)
+        .await
+        .map_err(|why| Refusal::from(&why))?;
     let mut unused = None;
     let error = loop {
         let decided =
@@ -92,7 +95,7 @@ pub(super) async fn producer_id(frontend: &Frontend) -> Result<ProducerId, Refus
 }
 
 async fn block(frontend: &Frontend) -> Result<ProducerIdBlock, Refusal> {
-    match frontend.raft.propose(&Command::ProducerIds).await? {
+    match frontend.broker.raft.propose(&Command::ProducerIds).await? {
         Answer::ProducerIds(block) => Ok(block?),
         other => Err(Refusal::unexpected(&other)),
     }
