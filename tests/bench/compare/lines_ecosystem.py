@@ -33,7 +33,7 @@ ALONE = {"kafka": KafkaAlone, "walrus": WalrusAlone}
 def program():
     made = brokers.CACHE / "measure"
     subprocess.run(["go", "build", "-mod=readonly", "-o", str(made), "./measure"], check=True,
-                   cwd=brokers.HERE.parents[1] / "interop" / "clients" / "go")
+                   cwd=brokers.HERE.parent / "interop" / "clients" / "go")
     return made
 
 

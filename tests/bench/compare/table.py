@@ -1,7 +1,7 @@
-"""Makes the tables of BENCHMARKS.md from the raw figures in results/, and from nothing else.
+"""Makes the tables of docs/performance.md from the raw figures in results/, and from nothing else.
 
 Every row is the median over the rounds with the least and the greatest beside it. The same files
-give the same text, so `run 1 --check` and its like can hold BENCHMARKS.md against them.
+give the same text, so `run 1 --check` and its like can hold docs/performance.md against them.
 Which rows there are is told by the files `rows*.py`.
 """
 
@@ -11,7 +11,7 @@ import statistics
 
 HERE = pathlib.Path(__file__).resolve().parent
 RESULTS = HERE / "results"
-BENCHMARKS = HERE.parents[2] / "BENCHMARKS.md"
+BENCHMARKS = HERE.parents[2] / "docs/performance.md"
 KAFKA, FLUSHED, WALRUS = "kafka", "kafka-flushed", "walrus"
 KAFKA_TLS, WALRUS_TLS = "kafka-tls", "walrus-tls"
 KRABKA, WALRUS_TWICE = "krabka", "walrus-twice"
@@ -212,7 +212,7 @@ def section(page, text):
 
 
 def write(page):
-    """Puts the table into BENCHMARKS.md, between its markers."""
+    """Puts the table into docs/performance.md, between its markers."""
     text = table(page)
     if text is None:
         return
@@ -228,7 +228,7 @@ def write(page):
 
 
 def check(page):
-    """Why BENCHMARKS.md is not what the raw figures give; None if it is."""
+    """Why docs/performance.md is not what the raw figures give; None if it is."""
     text = table(page)
     told = BENCHMARKS.read_text() if BENCHMARKS.exists() else ""
     found = ""

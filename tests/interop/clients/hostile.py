@@ -16,7 +16,7 @@ import sys
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "bench" / "compare"))
+sys.path.insert(0, str(HERE.parents[1] / "harness"))
 sys.dont_write_bytecode = True
 
 import probe  # noqa: E402

@@ -12,7 +12,7 @@ import sys
 import time
 import traceback
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "bench" / "compare"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "harness"))
 import probe  # noqa: E402
 
 PARTITIONS = 3

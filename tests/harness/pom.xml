@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- Apache Kafka as the peer of the comparison, whole from Maven Central by coordinates.
-     `tests/bench/compare/run` copies these jars into tests/bench/compare/cache, which git ignores. -->
+     brokers.py copies these jars into tests/harness/cache, which git ignores. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">

@@ -21,7 +21,7 @@ import base64
 import probe
 
 HERE = pathlib.Path(__file__).resolve().parent
-ROOT = HERE.parents[2]
+ROOT = HERE.parents[1]
 CACHE = HERE / "cache"
 
 JVM_FLAGS = [
