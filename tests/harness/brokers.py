@@ -1,28 +1,38 @@
-"""Starts and stops the brokers under comparison: Kafka from Maven's jars, Walrus from this tree.
-Three of a kind as one cluster are `cluster.py`'s.
+"""Starts and stops brokers for all Python suites: Walrus from this tree, Kafka from Maven's jars.
+`cluster.py` makes a cluster of several.
 
 Each broker is one process on loopback with a data folder of its own, ended by its process id and
 by nothing else. Kafka runs as its own scripts would run it: KRaft, 1 GiB heap, G1.
 """
 
+import base64
 import contextlib
+import functools
 import itertools
 import json
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import subprocess
 import time
+import urllib.request
 import uuid
-import base64
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Self, TypeVar
 
 import probe
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 CACHE = HERE / "cache"
+
+#: How the variables begin that name an object store, its credentials or its CA.
+STORE_VARIABLES = ("AWS_", "S3_", "GOOGLE_", "AZURE_", "AZURITE_", "SSL_CERT_")
+PROXY_VARIABLES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
+
+T = TypeVar("T")
+Word = str | pathlib.Path
 
 JVM_FLAGS = [
     "-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
@@ -33,7 +43,7 @@ JVM_FLAGS = [
 SERVER_PROPERTIES = """\
 process.roles=broker,controller
 node.id={number}
-{quorum}
+controller.quorum.{quorum}
 controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}
 advertised.listeners=PLAINTEXT://127.0.0.1:{client},CONTROLLER://127.0.0.1:{controller}
@@ -52,7 +62,7 @@ log.segment.delete.delay.ms=1000
 """
 
 
-def kafka_version():
+def kafka_version() -> str:
     text = (HERE / "pom.xml").read_text()
     return text.split("<kafka.version>")[1].split("<")[0]
 
@@ -63,7 +73,7 @@ PORTS = range(22_000, 32_000)
 _port_numbers = itertools.count(os.getpid() * 331)
 
 
-def free_port():
+def free_port() -> int:
     """A port that this process has not given out before."""
     for _ in PORTS:
         port = PORTS[next(_port_numbers) % len(PORTS)]
@@ -73,7 +83,7 @@ def free_port():
     raise RuntimeError(f"no port of {PORTS} is free")
 
 
-def kafka_jars():
+def kafka_jars() -> pathlib.Path:
     """The folder with Kafka's jars; they are fetched once, by coordinates."""
     folder = CACHE / f"kafka-{kafka_version()}"
     if (folder / "complete").exists():
@@ -90,16 +100,17 @@ def kafka_jars():
     return folder
 
 
-def kafka_cluster_id():
+def kafka_cluster_id() -> str:
     text = base64.urlsafe_b64encode(uuid.uuid4().bytes).rstrip(b"=").decode()
     return text.replace("-", "A")  # An id may not begin with a dash.
 
 
-def cargo_program(package, *flags):
+@functools.cache
+def cargo_program(package: str, *flags: str) -> pathlib.Path:
     """Builds a program of this workspace in release mode and says where it is; an environment
     variable of its name (WALRUSD, WALRUS_LOAD) names another."""
     if given := os.environ.get(package.upper().replace("-", "_")):
-        return pathlib.Path(given)
+        return pathlib.Path(given).absolute()
     subprocess.run(["cargo", "build", "--release", "-q", "-p", package, *flags], cwd=ROOT, check=True)
     metadata = subprocess.run(
         ["cargo", "metadata", "--no-deps", "--format-version", "1"],
@@ -107,52 +118,101 @@ def cargo_program(package, *flags):
     return pathlib.Path(json.loads(metadata)["target_directory"]) / "release" / package
 
 
-class Broker:
-    """One broker process and its data folder."""
+def walrusctl_program() -> pathlib.Path:
+    """The one that WALRUSCTL names, else the one beside WALRUSD, else a release build."""
+    if "WALRUSD" in os.environ and "WALRUSCTL" not in os.environ:
+        if (beside := cargo_program("walrusd").with_name("walrusctl")).exists():
+            return beside
+    return cargo_program("walrusctl")
 
+
+def environment(*without: str) -> dict[str, str]:
+    """That of this process without proxies, object stores and variables with these prefixes."""
+    return {name: value for name, value in os.environ.items()
+            if name.upper() not in PROXY_VARIABLES and not name.startswith(STORE_VARIABLES + without)}
+
+
+def walrusctl(*words: Word, given: str = "", check: bool = True) -> subprocess.CompletedProcess[str]:
+    """Runs it with `given` as its input, and without the caller's endpoints and credentials."""
+    done = subprocess.run([walrusctl_program(), *words], input=given, capture_output=True, text=True,
+                          timeout=300, env=environment("WALRUS"))
+    if check and done.returncode:
+        raise AssertionError(f"walrusctl {' '.join(map(str, words))}: {done.stderr or done.stdout}")
+    return done
+
+
+def until(what: str, look: Callable[[], T], timeout_s: float = 90) -> T:
+    """Waits for a true result, and returns it."""
+    deadline = time.monotonic() + timeout_s
+    while not (found := look()):
+        if time.monotonic() > deadline:
+            raise AssertionError(f"not within {timeout_s:.0f} s: {what}")
+        time.sleep(0.05)
+    return found
+
+
+class Broker:
+    """One broker process and its data folder. Attributes may be changed before a start."""
+
+    name: str
     #: Topic configs that belong to this way of running it.
-    topic_configs = ()
+    topic_configs: Sequence[str] = ()
     #: Copies of each partition.
     copies = 1
     #: Its id.
     number = 1
+    #: Text for its configuration file: YAML for Walrus, properties for Kafka.
+    settings = ""
+    #: The first nodes of its cluster; none if it is alone.
+    founders: Sequence["Broker"] = ()
 
-    def __init__(self, folder):
-        self.folder = pathlib.Path(folder)
+    def __init__(self, folder: Word, settings: str = "", env: Mapping[str, str] | None = None) -> None:
+        self.folder = pathlib.Path(folder).absolute()
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.process = None
-        self.started_at = None
+        self.settings += settings
+        self.env = {**environment(), **(env or {})}
+        self.client_port, self.raft_port, self.admin_port = free_port(), free_port(), free_port()
+        self.process: subprocess.Popen[bytes] | None = None
         self.prepare()
 
-    def prepare(self):
+    def prepare(self) -> None:
+        """Where a subclass sets its ports, flags and settings."""
+
+    def configure(self) -> None:
+        """Writes the files that a start needs."""
         raise NotImplementedError
 
-    def command(self):
+    def command(self) -> list[str]:
         raise NotImplementedError
 
     @property
-    def bootstrap(self):
+    def peer(self) -> str:
+        return f"127.0.0.1:{self.raft_port}"
+
+    @property
+    def bootstrap(self) -> str:
         return f"127.0.0.1:{self.client_port}"
 
     @property
-    def pid(self):
+    def pid(self) -> int:
+        assert self.process, "the broker is not started"
         return self.process.pid
 
     @property
-    def pids(self):
+    def pids(self) -> list[int]:
         """Of all processes that serve."""
         return [self.pid]
 
-    def start(self):
-        log = open(self.folder / "broker.log", "ab")
-        self.started_at = time.monotonic()
-        self.process = subprocess.Popen(
-            self.command(), stdout=log, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
-            cwd=self.folder)
-        log.close()
+    def start(self) -> Self:
+        self.configure()
+        command = self.command()
+        self.started_at, self.is_ending = time.monotonic(), False
+        with open(self.folder / "broker.log", "ab") as log:
+            self.process = subprocess.Popen(
+                command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=self.folder, env=self.env)
         return self
 
-    def ready(self, topic=None, partitions=0, timeout_s=120.0):
+    def ready(self, topic: str | None = None, partitions: int = 0, timeout_s: float = 120) -> float:
         """Waits until it serves; returns the seconds since `start`."""
         try:
             probe.wait_ready(self.bootstrap, topic, partitions, timeout_s, self.running)
@@ -160,12 +220,21 @@ class Broker:
             raise RuntimeError(f"{self.name}: {error}\n{self.log_tail()}") from None
         return time.monotonic() - self.started_at
 
-    def running(self):
+    def running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def stop(self, timeout_s=60.0):
+    def signal(self, number: int) -> None:
+        os.kill(self.pid, number)
+
+    def terminate(self) -> None:
+        """Asks it to end, and does not wait for that."""
+        self.is_ending = True
+        if self.process:
+            self.process.terminate()
+
+    def stop(self, timeout_s: float = 60) -> None:
         """Asks it to end, and makes it end if it does not."""
-        if self.running():
+        if self.process:
             self.process.terminate()
             try:
                 self.process.wait(timeout_s)
@@ -173,50 +242,52 @@ class Broker:
                 self.kill()
         self.process = None
 
-    def kill(self):
+    def kill(self) -> None:
         """kill -9: no goodbye, no flush."""
-        if self.running():
-            os.kill(self.process.pid, signal.SIGKILL)
+        if self.process:
+            self.process.kill()
             self.process.wait()
         self.process = None
 
-    def log_tail(self, lines=15):
-        text = (self.folder / "broker.log").read_text(errors="replace").splitlines()
-        return "\n".join("    " + line for line in text[-lines:])
+    def log(self) -> str:
+        path = self.folder / "broker.log"
+        return path.read_text(errors="replace") if path.exists() else ""
+
+    def log_tail(self, lines: int = 15) -> str:
+        return "\n".join("    " + line for line in self.log().splitlines()[-lines:])
 
 
 class Kafka(Broker):
     """Kafka as it comes: acks=all is answered out of the page cache."""
 
     name = "kafka"
-    label = "Kafka, as it comes"
+    cluster_id = ""
 
-    def prepare(self):
-        self.client_port, self.controller_port = free_port(), free_port()
-        quorum = f"controller.quorum.bootstrap.servers=127.0.0.1:{self.controller_port}"
-        self.format(kafka_cluster_id(), quorum, "--standalone")
+    @property
+    def config(self) -> pathlib.Path:
+        return self.folder / "server.properties"
 
-    def format(self, cluster_id, quorum, *how):
-        """Writes its settings and makes its data folder."""
-        self.config = self.folder / "server.properties"
+    def configure(self) -> None:
+        voters = ",".join(f"{node.number}@{node.peer}" for node in self.founders)
+        quorum = f"voters={voters}" if voters else f"bootstrap.servers={self.peer}"
         self.config.write_text(SERVER_PROPERTIES.format(
             number=self.number, quorum=quorum, copies=self.copies, client=self.client_port,
-            controller=self.controller_port, data=self.folder / "data"))
-        self.jars = kafka_jars()
-        subprocess.run(
-            self.java("kafka.tools.StorageTool", "format", "-t", cluster_id, "-c",
-                      str(self.config), *how),
-            check=True, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
+            controller=self.raft_port, data=self.folder / "data") + self.settings)
+        if not (self.folder / "data").exists():
+            subprocess.run(
+                self.java("kafka.tools.StorageTool", "format", "-t", self.cluster_id or kafka_cluster_id(),
+                          "-c", str(self.config), *([] if voters else ["--standalone"])),
+                check=True, stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL)
 
-    def java(self, main, *arguments, flags=()):
+    def java(self, main: str, *arguments: str, flags: Sequence[str] = ()) -> list[str]:
         return ["java", *flags, f"-Dlog4j2.configurationFile={HERE / 'log4j2.xml'}",
-                "-cp", f"{self.jars}/*", main, *arguments]
+                "-cp", f"{kafka_jars()}/*", main, *arguments]
 
-    def command(self):
+    def command(self) -> list[str]:
         return self.java("kafka.Kafka", str(self.config), flags=JVM_FLAGS)
 
     @staticmethod
-    def version():
+    def version() -> str:
         return f"Kafka {kafka_version()}"
 
 
@@ -224,7 +295,6 @@ class KafkaFlushed(Kafka):
     """Kafka that flushes every batch before it answers, as Walrus does."""
 
     name = "kafka-flushed"
-    label = "Kafka, flush.messages=1"
     topic_configs = ("flush.messages=1",)
 
 
@@ -232,28 +302,47 @@ class Walrus(Broker):
     """Walrus from this tree: a flush before every ack."""
 
     name = "walrus"
-    label = "Walrus"
-    program = None
+    #: Another walrusd than that of `cargo_program`.
+    program: pathlib.Path | None = None
+    flags: Sequence[Word] = ()
 
-    def prepare(self):
-        Walrus.built()
-        self.client_port, self.raft_port, self.admin_port = free_port(), free_port(), free_port()
+    @property
+    def admin(self) -> str:
+        return f"127.0.0.1:{self.admin_port}"
+
+    def configure(self) -> None:
+        if self.settings:
+            (self.folder / "walrus.yaml").write_text(self.settings)
+
+    def command(self) -> list[str]:
+        words = [self.program or cargo_program("walrusd"), "--node-id", self.number,
+                 "--data-dir", self.folder / "data", "--raft-port", self.raft_port,
+                 "--client-port", self.client_port, "--admin-port", self.admin_port, *self.flags]
+        if self.settings:
+            words += ["--config", self.folder / "walrus.yaml"]
+        if self in self.founders:
+            words += ["--peers", ",".join(node.peer for node in self.founders)]
+        elif self.founders:
+            words += ["--join", self.founders[0].peer]
+        return [str(word) for word in words]
+
+    def ask(self, path: str, body: object = None) -> Any:
+        """One request to its admin port."""
+        request = urllib.request.Request(f"http://{self.admin}{path}")
+        if body is not None:
+            request.data = json.dumps(body).encode()
+            request.add_header("Content-Type", "application/json")
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(request, timeout=30) as answer:
+            text = answer.read().decode()
+        return json.loads(text) if path.startswith("/v1/") else text
 
     @staticmethod
-    def built():
-        """The program; it is built once."""
-        if Walrus.program is None:
-            Walrus.program = cargo_program("walrusd")
-        return Walrus.program
-
-    def command(self):
-        return [str(Walrus.program), "--node-id", str(self.number), "--data-dir", str(self.folder / "data"),
-                "--raft-port", str(self.raft_port), "--client-port", str(self.client_port),
-                "--admin-port", str(self.admin_port)]
-
-    @staticmethod
-    def version():
-        """The last commit that changed what is built."""
+    def version() -> str:
+        """The last commit that changed what is built, or what the program in WALRUSD says."""
+        if "WALRUSD" in os.environ:
+            said = subprocess.check_output([cargo_program("walrusd"), "--version"], text=True)
+            return said.splitlines()[0].replace("walrusd", "Walrus")
         commit = subprocess.run(
             ["git", "log", "-1", "--format=%h", "--", "*.rs", "Cargo.toml", "Cargo.lock"],
             cwd=ROOT, capture_output=True, text=True).stdout.strip()

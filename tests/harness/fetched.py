@@ -2,6 +2,9 @@
 
 import shutil
 import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
 SETUP_TIMEOUT_S = 600
 
@@ -10,13 +13,13 @@ class Skip(Exception):
     """This cannot run here, and why."""
 
 
-def need(*programs):
+def need(*programs: str) -> None:
     for program in programs:
         if not shutil.which(program):
             raise Skip(f"no {program} on the PATH")
 
 
-def setup(command, **more):
+def setup(command: list[str], **more: Any) -> None:
     """Runs a step of preparation; a registry that cannot be reached is a reason to skip, one that
     has something else than what is pinned is not."""
     try:
@@ -31,7 +34,7 @@ def setup(command, **more):
         raise Skip(f"{command[0].rpartition('/')[2]} failed: {last[0]}")
 
 
-def once(folder, inputs, make):
+def once(folder: Path, inputs: list[Path], make: Callable[[Path], None]) -> Path:
     """Makes `folder` unless it was made from the same inputs already."""
     stamp = folder / "made-from"
     text = "\n".join(path.read_text() for path in inputs)

@@ -2,6 +2,8 @@
 rules decide what they may do. Whoever comes by the first port may do everything.
 """
 
+import brokers
+
 #: Added to Kafka's settings; of two lines with the same key the last one counts.
 KAFKA = """\
 listeners=PLAINTEXT://127.0.0.1:{open},{others}
@@ -16,8 +18,10 @@ super.users=User:ANONYMOUS;User:admin
 MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule"
 
 
-def add_to(kafka):
-    """Changes the settings of a Kafka node that has not started: `login_port` is the new one."""
-    others = f"USERS://127.0.0.1:{kafka.login_port},CONTROLLER://127.0.0.1:{kafka.controller_port}"
-    with kafka.config.open("a") as settings:
-        settings.write(KAFKA.format(open=kafka.client_port, others=others, module=MODULE))
+class Kafka(brokers.Kafka):
+    """Clients log in at `login_port`."""
+
+    def prepare(self) -> None:
+        self.login_port = brokers.free_port()
+        others = f"USERS://127.0.0.1:{self.login_port},CONTROLLER://{self.peer}"
+        self.settings += KAFKA.format(open=self.client_port, others=others, module=MODULE)

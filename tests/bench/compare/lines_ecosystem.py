@@ -13,17 +13,14 @@ BOTH = ("kafka", "walrus")
 class KafkaAlone(brokers.Kafka):
     """Its cleaner looks for work every 100 ms, not every 15 s."""
 
-    def format(self, *how):
-        super().format(*how)
-        with open(self.config, "a") as settings:
-            settings.write("log.cleaner.backoff.ms=100\n")
+    settings = "log.cleaner.backoff.ms=100\n"
 
 
 class WalrusAlone(brokers.Walrus):
     """It looks for work every 100 ms, not every 10 s."""
 
-    def command(self):
-        return ["env", "WALRUS_MONITOR_CHECK_MS=100", *super().command()]
+    def prepare(self):
+        self.env["WALRUS_MONITOR_CHECK_MS"] = "100"
 
 
 ALONE = {"kafka": KafkaAlone, "walrus": WalrusAlone}

@@ -5,7 +5,6 @@ import selectors
 import socket
 import ssl
 import struct
-import subprocess
 import time
 
 import brokers
@@ -20,10 +19,9 @@ REQUEST = struct.pack(">ihhih", 10, 18, 0, 1, -1)
 class Encrypted:
     """The load goes to a second port, which has TLS. The first one says when the broker is ready."""
 
-    def make_certificates(self):
+    def prepare(self):
         self.certs, self.tls_port = self.folder / "certs", brokers.free_port()
-        subprocess.run([brokers.cargo_program("walrusctl"), "tls", "init", self.certs], check=True,
-                       capture_output=True)
+        brokers.walrusctl("tls", "init", self.certs)
         self.load_flags = ["-b", f"127.0.0.1:{self.tls_port}", "-X", "security.protocol=ssl",
                            "-X", f"ssl.ca.location={self.certs / 'ca.pem'}"]
 
@@ -33,13 +31,9 @@ class WalrusTls(Encrypted, brokers.Walrus):
 
     def prepare(self):
         super().prepare()
-        self.make_certificates()
-        (self.folder / "walrus.yaml").write_text(
-            f"client: {{connections-max: {2 * STORM}, connections-per-ip-max: {2 * STORM}}}\n")
-
-    def command(self):
-        return [*super().command(), "--config", "walrus.yaml", "--tls-dir", "certs", "--tls",
-                "optional", "--listener", f"secure=127.0.0.1:{self.tls_port},tls=required"]
+        self.settings = f"client: {{connections-max: {2 * STORM}, connections-per-ip-max: {2 * STORM}}}\n"
+        self.flags = ["--tls-dir", self.certs, "--tls", "optional",
+                      "--listener", f"secure=127.0.0.1:{self.tls_port},tls=required"]
 
 
 class KafkaTls(Encrypted, brokers.Kafka):
@@ -47,17 +41,15 @@ class KafkaTls(Encrypted, brokers.Kafka):
 
     def prepare(self):
         super().prepare()
-        self.make_certificates()
         both = self.certs / "both.pem"
         both.write_text("".join((self.certs / f"server.{end}").read_text() for end in ("key", "pem")))
         ports = {"PLAINTEXT": self.client_port, "SSL": self.tls_port,
-                 "CONTROLLER": self.controller_port}
+                 "CONTROLLER": self.raft_port}
         listeners = ",".join(f"{name}://127.0.0.1:{port}" for name, port in ports.items())
-        with self.config.open("a") as settings:
-            settings.write(
-                f"listeners={listeners}\nadvertised.listeners={listeners}\n"
-                "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\n"
-                f"ssl.keystore.type=PEM\nssl.keystore.location={both}\n")
+        self.settings = (
+            f"listeners={listeners}\nadvertised.listeners={listeners}\n"
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\n"
+            f"ssl.keystore.type=PEM\nssl.keystore.location={both}\n")
 
 
 def connect_all(broker, count, group="X25519"):

@@ -1,92 +1,27 @@
-"""The storage engine beside Kafka, beside Krabka, and beside itself without direct writes.
-
-Krabka is measured where `KRABKA` names a folder with `crabka-broker` and `crabka-format`.
-"""
+"""The storage engine beside Kafka, and beside itself without direct writes."""
 
 import os
 import pathlib
-import subprocess
 import time
-import uuid
 
 import cluster
 import lines
-from brokers import Broker, Kafka, Walrus
+from brokers import Kafka, Walrus
 from table import CPU, KAFKA, KRABKA, RATE, RESULTS, WALRUS, WALRUS_TWICE, Page, at
 
-PROGRAMS = pathlib.Path(os.environ["KRABKA"]) if "KRABKA" in os.environ else None
-PEERS = (KAFKA, *([KRABKA] if PROGRAMS else []), WALRUS_TWICE, WALRUS)
+PEERS = (KAFKA, WALRUS_TWICE, WALRUS)
 
 
-class Twice:
+class WalrusTwice(Walrus):
     """Every batch goes through the write-ahead log."""
 
-    def command(self):
-        settings = self.folder / "walrus.yaml"
-        settings.write_text("storage: { direct-writes: false }\n")
-        return [*super().command(), "--config", str(settings)]
-
-
-class WalrusTwice(Twice, Walrus):
     name = WALRUS_TWICE
+    settings = "storage: { direct-writes: false }\n"
 
 
 class WalrusTwiceCluster(cluster.WalrusCluster):
     name = WALRUS_TWICE
-    node_class = type("TwiceNode", (Twice, cluster.WalrusNode), {})
-
-
-class KrabkaNode(cluster.Node, Broker):
-    """One Krabka, which flushes nothing before it acknowledges."""
-
-    name = KRABKA
-
-    def prepare(self):
-        self.client_port, self.controller_port, self.metrics_port = (
-            self.cluster.ports.take() for _ in range(3))
-        self.directory = uuid.uuid4()
-        self.voter = f"{self.number}@127.0.0.1:{self.controller_port}"
-
-    def common(self):
-        return ["--log-dir", str(self.folder / "data"), "--cluster-id", str(self.cluster.id)]
-
-    def format(self, nodes):
-        voters = ",".join(f"{node.voter}:{node.directory}" for node in nodes)
-        subprocess.run(
-            [PROGRAMS / "crabka-format", *self.common(), "--node-id", str(self.number),
-             "--directory-id", str(self.directory), "--initial-controllers", voters],
-            check=True, capture_output=True)
-        (self.folder / "broker.toml").write_text("\n".join([
-            f"broker_id = {self.number}", f'log_dir = "{self.folder / "data"}"',
-            'inter_broker_listener_name = "plain"',
-            f"controller_quorum_voters = {[node.voter for node in nodes]}",
-            "[[listeners]]", 'name = "plain"', 'protocol = "Plaintext"',
-            f'bind_addr = "{self.bootstrap}"', f'advertised = "{self.bootstrap}"']))
-
-    def command(self):
-        return ["env", f"CONTROLLER_AT=127.0.0.1:{self.controller_port}", "RUST_LOG=warn",
-                str(PROGRAMS / "crabka-broker"), *self.common(), "--broker-id", str(self.number),
-                "--config-file", str(self.folder / "broker.toml"),
-                "--metrics-listen-addr", f"127.0.0.1:{self.metrics_port}"]
-
-
-class KrabkaCluster(cluster.Cluster):
-    name = KRABKA
-    node_class = KrabkaNode
-
-    def prepare(self):
-        self.id = uuid.uuid4()
-        self.nodes = {number: self.nodes[number] for number in range(1, self.copies + 1)}
-        for node in self.nodes.values():
-            node.format(list(self.nodes.values()))
-
-    @staticmethod
-    def version():
-        return "Krabka 745b610"
-
-
-class KrabkaAlone(KrabkaCluster):
-    copies, topic_configs = 1, ()
+    node_class = WalrusTwice
 
 
 def device_bytes(folder):
@@ -121,9 +56,9 @@ LOADS = {
     "batches-64k": ("1 KiB, batches of 64 KiB", lines.KIB, 64 * lines.KIB),
 }
 LINES = {name: (throughput(*sizes), PEERS) for name, (_, *sizes) in LOADS.items()}
-ALONE = {kind.name: kind for kind in (Kafka, KrabkaAlone, WalrusTwice, Walrus)}
+ALONE = {kind.name: kind for kind in (Kafka, WalrusTwice, Walrus)}
 THREE = {kind.name: kind for kind in (
-    cluster.KafkaCluster, KrabkaCluster, WalrusTwiceCluster, cluster.WalrusCluster)}
+    cluster.KafkaCluster, WalrusTwiceCluster, cluster.WalrusCluster)}
 
 
 def page(name, title, goals):

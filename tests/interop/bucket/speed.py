@@ -6,7 +6,8 @@ import subprocess
 import time
 
 import brokers
-from nodes import Nodes, until
+from brokers import until
+from nodes import Nodes
 
 ROUNDS = 3
 SETTINGS = "bucket: { cache-bytes: 256MiB, snapshot-ms: 2000 }\nsegments: { check-ms: 1000 }\n"
@@ -45,7 +46,7 @@ def restore(nodes, url):
     """Loses the node. Returns the time from the restore to the first record."""
     until("a current snapshot", lambda: not nodes.status()["nodes"][0]["view"].get("snapshot_lag_ms", 1))
     nodes.kill()
-    nodes.start("--await-restore")
+    nodes.start("--await-restore").ready()
     began = time.monotonic()
     nodes.ctl(f"cluster restore {url} --take-over --yes")
     assert nodes.run("consume wide --count 1 --format json").stdout
@@ -53,7 +54,7 @@ def restore(nodes, url):
 
 
 def measure(folder, url, env):
-    with Nodes(folder / "nodes", 1, env, SETTINGS) as nodes:
+    with Nodes(folder / "nodes", SETTINGS, env, count=1) as nodes:
         nodes.ctl(f"bucket add {url}")
         nodes.ctl("topic create steady --partitions 6 --set remote.log.copy.disable=true")
         quiet, busy = [], []
@@ -66,7 +67,7 @@ def measure(folder, url, env):
         show("p99 of 5,000 records/s", quiet, "ms")
         show("... during uploads", busy, "ms")
 
-    with Nodes(folder / "nodes", 1, env, SETTINGS) as nodes:
+    with Nodes(folder / "nodes", SETTINGS, env, count=1) as nodes:
         url += "-restored"
         nodes.ctl(f"bucket add {url}")
         nodes.ctl("topic create wide --partitions 1000")

@@ -19,7 +19,7 @@ import time
 
 import brokers
 import fetched
-from nodes import until
+from brokers import until
 
 HERE = pathlib.Path(__file__).resolve().parent
 BUCKET = "backups"

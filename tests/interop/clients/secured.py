@@ -57,12 +57,8 @@ def blocks(text):
 
 def programs(folder):
     """A folder with walrusd and walrusctl, as a reader has built them."""
-    walrusd = brokers.cargo_program("walrusd").resolve()
-    walrusctl = walrusd.with_name("walrusctl")
-    if not walrusctl.exists():
-        walrusctl = brokers.cargo_program("walrusctl").resolve()
     folder.mkdir()
-    for program in (walrusd, walrusctl):
+    for program in (brokers.cargo_program("walrusd"), brokers.walrusctl_program()):
         (folder / program.name).symlink_to(program)
     return folder
 
@@ -82,10 +78,7 @@ def fetch(command):
 def free_ports(first):
     if first:
         return [str(first + at) for at in range(len(PORTS))]
-    found = set()
-    while len(found) < len(PORTS):
-        found.add(str(brokers.free_port()))
-    return sorted(found)
+    return [str(brokers.free_port()) for _ in PORTS]
 
 
 def say(name, verdict, why=""):
@@ -114,7 +107,7 @@ def follow(folder, python, first_port):
     if not names:
         return say("the page", "fail", "it has no block `sh secured`")
     path = f"{programs(folder / 'bin')}:{pathlib.Path(python).parent}:{os.environ['PATH']}"
-    clean = {name: value for name, value in os.environ.items() if not name.startswith("WALRUS")}
+    clean = brokers.environment("WALRUS")
     clean["WALRUS_ENDPOINTS"] = f"127.0.0.1:{new['7071']}"
     began = time.time()
     with open("said", "wb") as said:

@@ -9,7 +9,6 @@ import argparse
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
 import threading
@@ -18,12 +17,14 @@ import time
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "harness"))
 sys.dont_write_bytecode = True
 
+import brokers  # noqa: E402
 import secured  # noqa: E402
+from cluster import WalrusCluster  # noqa: E402
 
 SECTION = "Secure a running cluster"
-NODES = (1, 2, 3)
 LIMIT_S = 60
 
 
@@ -31,64 +32,39 @@ def steps():
     """The flags of both restarts, as the page has them, for the folder `certs`."""
     text = secured.PAGE.read_text().split(f"## {SECTION}\n")[1].split("\n## ")[0]
     lines = [line.split() for line in text.splitlines() if line.strip().startswith("walrusd ")]
-    return [["certs" if word == "node1" else word for word in line[1:]] for line in lines]
+    return [["../certs" if word == "node1" else word for word in line[1:]] for line in lines]
 
 
-class Cluster:
-    """Three nodes, each a process that is restarted with other flags."""
+class Cluster(WalrusCluster):
+    """Three nodes that are restarted with other flags."""
 
-    def __init__(self, ports):
-        self.clients, self.peers, self.admins = ports[:3], ports[3:6], ports[6:9]
-        self.bootstrap = ",".join(f"127.0.0.1:{port}" for port in self.clients)
-        self.programs = secured.programs(pathlib.Path("bin"))
-        self.processes = {}
+    def __init__(self, folder, ports):
+        super().__init__(folder)
         self.login = []
-
-    def start(self, node, flags):
-        at = node - 1
-        peers = ",".join(f"127.0.0.1:{port}" for port in self.peers)
-        command = [self.programs / "walrusd", "--node-id", str(node), "--data-dir", "data",
-                   "--client-port", self.clients[at], "--raft-port", self.peers[at],
-                   "--admin-port", self.admins[at], "--peers", peers, *flags]
-        with open(f"node{node}.log", "ab") as log:
-            self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log,
-                                                    stdin=subprocess.DEVNULL, env=self.env())
-        return self
-
-    def env(self):
-        clean = {name: value for name, value in os.environ.items() if not name.startswith("WALRUS")}
-        return clean | {"WALRUS_ENDPOINTS": ",".join(f"127.0.0.1:{port}" for port in self.admins)}
+        for at, node in enumerate(self.founders):
+            node.client_port, node.raft_port, node.admin_port = map(int, ports[at::3])
+            node.env = brokers.environment("WALRUS")
 
     def ctl(self, *arguments):
-        done = subprocess.run([self.programs / "walrusctl", *self.login, *arguments], env=self.env(),
-                              capture_output=True, text=True, timeout=2 * LIMIT_S)
-        if done.returncode != 0:
-            raise RuntimeError(f"walrusctl {' '.join(arguments)}: {done.stdout}{done.stderr}")
-        return done.stdout
+        endpoints = [f"--endpoint={node.admin}" for node in self.founders]
+        return brokers.walrusctl(*endpoints, *self.login, *arguments).stdout
 
     def healthy(self):
         """Waits until all nodes serve. A node that starts may still be missing from an answer."""
-        end = time.monotonic() + LIMIT_S
-        while f"{len(NODES)} nodes" not in self.ctl("cluster", "health", "--wait", "--timeout", "1m"):
-            if time.monotonic() > end:
-                raise RuntimeError("the nodes do not find each other")
-            time.sleep(0.2)
+        brokers.until("the nodes find each other",
+                      lambda: "3 nodes" in self.ctl("cluster", "health", "--wait", "--timeout", "1m"))
 
     def restart(self, flags):
         """One node after the other, as the page says."""
-        for node in NODES:
-            self.processes[node].terminate()
-            self.processes[node].wait(LIMIT_S)
-            self.start(node, flags)
+        for node in self.founders:
+            node.terminate()
+            node.process.wait(LIMIT_S)
+            node.flags = flags
+            node.start()
             self.healthy()
 
     def logs(self):
-        return "".join(pathlib.Path(f"node{node}.log").read_text(errors="replace") for node in NODES)
-
-    def stop(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
+        return "".join(node.log() for node in self.founders)
 
 
 class Load:
@@ -154,9 +130,7 @@ def say(name, wrong, why=""):
 
 def secure(cluster):
     accept_both, require = steps()
-    for node in NODES:
-        cluster.start(node, [])
-    cluster.healthy()
+    cluster.start().healthy()
     cluster.ctl("topic", "create", "orders", "--partitions", "3")
     open_settings = {"bootstrap.servers": cluster.bootstrap, "log_level": 0}
     load = Load("open", open_settings).begun()
@@ -191,14 +165,14 @@ def main():
     args = parser.parse_args()
     folder = tempfile.mkdtemp(prefix="walrus-securing-")
     os.chdir(folder)
-    cluster = Cluster(secured.free_ports(args.first_port))
+    cluster = Cluster(folder, secured.free_ports(args.first_port))
     try:
         secure(cluster)
     except Exception as error:
         say("every step works", f"{type(error).__name__}: {error}".replace("\n", " "))
         print(cluster.logs()[-2000:], file=sys.stderr)
     finally:
-        cluster.stop()
+        cluster.kill()
         os.chdir("/")
         shutil.rmtree(folder, ignore_errors=True)
 

@@ -8,14 +8,13 @@ import base64
 import functools
 import hashlib
 import hmac
-import pathlib
 import struct
-import time
 
 import brokers
 import cases
 import logins
 import probe
+from brokers import until
 
 PATIENCE_S = 60
 SCRAM_SHA_256 = 1
@@ -38,32 +37,16 @@ security:
 """
 
 
-class Guarded:
-    """What both kinds have."""
+class Kafka(logins.Kafka):
+    settings = KAFKA_SETTINGS
+
+
+class Walrus(brokers.Walrus):
+    settings = WALRUS_SETTINGS
 
     def prepare(self):
-        super().prepare()
         self.login_port = brokers.free_port()
-
-    @property
-    def login(self):
-        return f"127.0.0.1:{self.login_port}"
-
-
-class Kafka(Guarded, brokers.Kafka):
-    def prepare(self):
-        super().prepare()
-        with self.config.open("a") as settings:
-            settings.write(KAFKA_SETTINGS)
-        logins.add_to(self)
-
-
-class Walrus(Guarded, brokers.Walrus):
-    def command(self):
-        settings = pathlib.Path(self.folder / "settings.yaml")
-        settings.write_text(WALRUS_SETTINGS)
-        return [*super().command(), "--config", str(settings),
-                "--listener", f"users={self.login},tls=off,login=scram"]
+        self.flags = ["--listener", f"users=127.0.0.1:{self.login_port},tls=off,login=scram"]
 
 
 class Client(probe.Connection):
@@ -123,16 +106,6 @@ def versions(broker, messages):
     return {messages.api(each["ApiKey"]): each["MaxVersion"] for each in answer["ApiKeys"]}
 
 
-def until(holds, what):
-    """Asks again until there is an answer."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (found := holds()):
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"not after {PATIENCE_S} s: {what}")
-        time.sleep(0.05)
-    return found
-
-
 class Scene:
     """A broker with all that the cases speak of: things, users and rules."""
 
@@ -141,7 +114,7 @@ class Scene:
         self.admin = Client(broker.bootstrap, messages, known_versions)
         for topic in cases.TOPICS:
             self.create(topic)
-        self.topic_id = until(lambda: self.find("thing"), "there is a topic")
+        self.topic_id = until("there is a topic", lambda: self.find("thing"))
         self.coordinate()
         self.make_users()
         self.make_rules()
@@ -161,9 +134,9 @@ class Scene:
 
     def remove(self, topic):
         """Takes away what a user was allowed to create, once it is there."""
-        until(lambda: self.find(topic), f"{topic} is created")
+        until(f"{topic} is created", lambda: self.find(topic))
         self.admin.ask("DeleteTopics", {"topics": [{"name": topic}], "timeoutMs": 5000})
-        until(lambda: not self.find(topic), f"{topic} is deleted")
+        until(f"{topic} is deleted", lambda: not self.find(topic))
 
     def coordinate(self):
         """A group with an offset, and a transactional id."""
@@ -176,11 +149,11 @@ class Scene:
             return answer["Topics"][0]["Partitions"][0]["ErrorCode"] == 0
 
         self.admin.ask("FindCoordinator", {"keyType": 0, "coordinatorKeys": ["thing"]})
-        until(committed, "there is a group")
+        until("there is a group", committed)
         begin = {"transactionalId": "thing", "transactionTimeoutMs": 60000}
         self.admin.ask("FindCoordinator", {"keyType": 1, "coordinatorKeys": ["thing"]})
-        until(lambda: self.admin.ask("InitProducerId", begin)["ErrorCode"] == 0,
-              "there is a transactional id")
+        until("there is a transactional id",
+              lambda: self.admin.ask("InitProducerId", begin)["ErrorCode"] == 0)
 
     def make_users(self):
         answer = self.admin.ask("AlterUserScramCredentials", {"upsertions": [
@@ -193,7 +166,7 @@ class Scene:
             answer = self.admin.ask("DescribeUserScramCredentials", {"users": None})
             return len(answer["Results"]) == len(cases.USERS)
 
-        until(known, "the broker knows all users")
+        until("the broker knows all users", known)
 
     def make_rules(self):
         for at in range(0, len(cases.RULES), RULES_AT_ONCE):
@@ -212,10 +185,10 @@ class Scene:
             found = self.admin.ask("DescribeAcls", everyone)["Resources"]
             return sum(len(resource["Acls"]) for resource in found) == len(cases.RULES)
 
-        until(known, f"the broker knows all {len(cases.RULES)} rules")
+        until(f"the broker knows all {len(cases.RULES)} rules", known)
 
     def log_in(self, user):
-        return Client(self.broker.login, self.messages, self.versions, user)
+        return Client(f"127.0.0.1:{self.broker.login_port}", self.messages, self.versions, user)
 
     def answers(self, requests):
         """What each user is told for each request."""

@@ -1,7 +1,5 @@
 """A walrusd with TLS and logins, and its administrator."""
 
-import os
-import pathlib
 import ssl
 import subprocess
 import time
@@ -18,13 +16,6 @@ START_TIMEOUT_S = 60
 SETTINGS = "groups: {initial-delay-ms: 0}\n"
 
 
-def walrusctl_program():
-    """Beside walrusd, unless WALRUSCTL names it."""
-    if "WALRUSCTL" in os.environ or "WALRUSD" not in os.environ:
-        return brokers.cargo_program("walrusctl")
-    return pathlib.Path(os.environ["WALRUSD"]).with_name("walrusctl")
-
-
 def run(*command):
     done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL,
                           timeout=30)
@@ -39,22 +30,20 @@ class Secured(brokers.Walrus):
 
     def __init__(self, folder, first_port=None, more_settings=""):
         self.first_port = first_port
-        self.more_settings = more_settings
-        super().__init__(folder)
+        super().__init__(folder, SETTINGS + more_settings)
 
     def prepare(self):
-        super().prepare()
         if self.first_port:
             self.client_port, self.raft_port, self.admin_port = (
                 self.first_port + further for further in range(3))
-        self.walrusctl = walrusctl_program()
         self.certs, self.strange = self.folder / "certs", self.folder / "strange"
         for folder in (self.certs, self.strange):
-            run(self.walrusctl, "tls", "init", folder)
+            brokers.walrusctl("tls", "init", folder)
         self.forget_other_name()
         self.provider = Provider(self.certs)
-        (self.folder / "walrus.yaml").write_text(
-            SETTINGS + self.provider.settings() + self.more_settings)
+        self.settings += self.provider.settings()
+        self.flags = ["--client-advertise", self.bootstrap, "--tls-dir", self.certs,
+                      "--login", "scram,plain,oauthbearer"]
 
     def forget_other_name(self):
         """`tls init` names every address of loopback; takes a certificate for one name instead,
@@ -67,11 +56,6 @@ class Secured(brokers.Walrus):
             "-CAkey", certs / "ca.key", "-keyout", certs / "server.key",
             "-out", certs / "server.pem")
 
-    def command(self):
-        return [*super().command(), "--config", str(self.folder / "walrus.yaml"),
-                "--client-advertise", f"{NAME}:{self.client_port}",
-                "--tls-dir", str(self.certs), "--login", "scram,plain,oauthbearer"]
-
     @property
     def bootstrap(self):
         return f"{NAME}:{self.client_port}"
@@ -80,8 +64,9 @@ class Secured(brokers.Walrus):
         """What its admin port answers its administrator."""
         context = ssl.create_default_context(cafile=self.certs / "ca.pem")
         context.load_cert_chain(self.certs / "admin.pem", self.certs / "admin.key")
-        with urllib.request.urlopen(f"https://{NAME}:{self.admin_port}{path}", context=context,
-                                    timeout=10) as answer:
+        direct = urllib.request.build_opener(
+            urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        with direct.open(f"https://{NAME}:{self.admin_port}{path}", timeout=10) as answer:
             return answer.read().decode()
 
     def ready(self):
@@ -95,8 +80,8 @@ class Secured(brokers.Walrus):
                 time.sleep(0.05)
 
     def ctl(self, *words):
-        return run(self.walrusctl, "--endpoint", f"{NAME}:{self.admin_port}",
-                   "--tls-dir", self.certs, *words)
+        return brokers.walrusctl("--endpoint", f"{NAME}:{self.admin_port}",
+                                 "--tls-dir", self.certs, *words).stdout
 
     def user(self, name, password):
         file = self.folder / f"{name}.password"
@@ -105,5 +90,5 @@ class Secured(brokers.Walrus):
 
     def certificate(self, name, certs, *flags):
         """Certificate and key of a client."""
-        run(self.walrusctl, "--tls-dir", certs, "tls", "issue", "client", name, *flags)
+        brokers.walrusctl("--tls-dir", certs, "tls", "issue", "client", name, *flags)
         return certs / f"{name}.pem", certs / f"{name}.key"

@@ -6,7 +6,6 @@ StandardAuthorizer. Each node has one more port, without login, at which the sui
 up.
 """
 
-import pathlib
 import subprocess
 
 import brokers
@@ -21,55 +20,37 @@ security:
 """
 
 
-class WalrusNode(cluster.WalrusNode):
-    def prepare(self):
-        super().prepare()
-        self.login_port, self.client_port = self.client_port, self.cluster.ports.take()
+class WalrusNode(brokers.Walrus):
+    settings = SETTINGS
 
-    def command(self):
-        words = super().command()
-        words[words.index("--client-port") + 1] = str(self.login_port)
-        return [*words, "--tls-dir", str(self.cluster.certificates), "--login", "scram",
-                "--config", str(self.cluster.settings),
-                "--listener", f"open={self.bootstrap},tls=off,login=none"]
+    def prepare(self):
+        self.login_port, self.open_port = self.client_port, brokers.free_port()
+        self.flags = ["--tls-dir", self.folder.parent / "certs", "--login", "scram",
+                      "--listener", f"open={self.bootstrap},tls=off,login=none"]
+
+    @property
+    def bootstrap(self):
+        return f"127.0.0.1:{self.open_port}"
 
 
 class Walrus(cluster.WalrusCluster):
     node_class = WalrusNode
 
     def prepare(self):
-        self.certificates = pathlib.Path(self.folder, "certs")
-        self.settings = pathlib.Path(self.folder, "settings.yaml")
-        self.settings.write_text(SETTINGS)
-        self.ctl("tls", "init", str(self.certificates))
-
-    @staticmethod
-    def ctl(*words, **more):
-        subprocess.run([str(brokers.cargo_program("walrusctl")), *words], check=True,
-                       capture_output=True, text=True, **more)
+        self.certificates = self.folder / "certs"
+        brokers.walrusctl("tls", "init", self.certificates)
 
     def make_admin(self):
-        self.ctl("--tls-dir", str(self.certificates),
-                 "--endpoint", f"127.0.0.1:{self.nodes[1].admin_port}",
-                 "user", "create", ADMIN, "--password-file", "-", input=PASSWORD)
+        brokers.walrusctl("--tls-dir", self.certificates, "--endpoint", self.nodes[1].admin,
+                          "user", "create", ADMIN, "--password-file", "-", given=PASSWORD)
 
     def transport(self):
         return ("security.protocol=SASL_SSL\nssl.truststore.type=PEM\n"
                 f"ssl.truststore.location={self.certificates / 'ca.pem'}\n")
 
 
-class KafkaNode(cluster.KafkaNode):
-    def prepare(self):
-        super().prepare()
-        self.login_port = self.cluster.ports.take()
-
-    def format_in(self, cluster_id):
-        super().format_in(cluster_id)
-        logins.add_to(self)
-
-
 class Kafka(cluster.KafkaCluster):
-    node_class = KafkaNode
+    node_class = logins.Kafka
 
     def make_admin(self):
         node = self.nodes[1]
