@@ -213,6 +213,7 @@ def raft(bench):
     names = [f"{bench.topic}-{number}" for number in range(CHANGERS)]
     bench.load("create-topic", "-t", bench.topic, "--topics", CHANGERS, "-p", 1,
                "--replication-factor", cluster.copies)
+    time.sleep(bench.quicker(10, 0))  # A new Walrus fills its write-ahead log with zeros.
     at = cluster.nodes[cluster.controller()]
     seconds = bench.quicker(5, 1)
     began, stop = time.monotonic(), threading.Event()

@@ -1,66 +1,74 @@
-"""The rows of the table of one node beside one node: which figure of which line, and its goal."""
+"""The tables of docs/performance.md: which figure of which line each row shows."""
 
-from table import CPU, FLUSHED, KAFKA, LATENCY, RATE, RESULTS, SECONDS, Page, at, mib, ms
+from table import FLUSHED, KAFKA, KAFKA_TLS, WALRUS, WALRUS_TLS, WALRUS_TWICE, Row, Table
 
-ROWS = [
-    ("Throughput, 1 KiB, 6 partitions, acks=all", "throughput-1k", at("records_per_s"),
-     "records/s", RATE, [("ratio", KAFKA, ">=", 2.0), ("ratio", FLUSHED, ">=", 8.0)]),
-    ("… broker CPU", "throughput-1k", at("broker_cpu_s_per_million"),
-     "s per million", CPU, [("ratio", KAFKA, "<=", 0.4)]),
-    ("… greatest RSS under that load", "throughput-1k", mib("broker", "rss_peak_kib"),
-     "MiB", RATE, [("bound", None, "<=", 150)]),
-    ("Throughput, 100 B, 6 partitions, acks=all", "throughput-100", at("records_per_s"),
-     "records/s", RATE, [("ratio", KAFKA, ">=", 0.95)]),
-    ("… broker CPU", "throughput-100", at("broker_cpu_s_per_million"),
-     "s per million", CPU, [("ratio", KAFKA, "<=", 0.5)]),
-    ("One 1 KiB record in flight, acks=all, p50", "roundtrip", ms("latency", "p50_us"),
-     "ms", LATENCY, [("ratio", KAFKA, "<=", 1.2)]),
-    ("… p99", "roundtrip", ms("latency", "p99_us"),
-     "ms", LATENCY, [("ratio", FLUSHED, "<=", 0.2)]),
-    ("Steady 5,000 records/s, p50", "steady-5000", ms("latency", "p50_us"), "ms", LATENCY, []),
-    ("… p99", "steady-5000", ms("latency", "p99_us"),
-     "ms", LATENCY, [("ratio", KAFKA, "<=", 1.0), ("ratio", FLUSHED, "<=", 0.2)]),
-    ("… p99.9", "steady-5000", ms("latency", "p99_9_us"), "ms", LATENCY, []),
-    ("Consume 2 GB from the start, warm", "consume-2gb", at("warm", "mb_per_s"),
-     "MB/s", RATE, [("ratio", KAFKA, ">=", 0.95)]),
-    ("… broker CPU", "consume-2gb", at("warm", "broker_cpu_s_per_million"),
-     "s per million", CPU, [("ratio", KAFKA, "<=", 1.2)]),
-    ("… first read after a restart, time", "consume-2gb", at("after_restart", "seconds"),
-     "s", SECONDS, [("ratio", KAFKA, "<=", 1.5)]),
-    ("Consume a sealed segment of 1 GiB, batches of 16 KiB, cold", "consume-cold", at("mb_per_s"),
-     "MB/s", RATE, [("ratio", KAFKA, ">=", 1.0)]),
-    ("… broker CPU", "consume-cold", at("broker_cpu_s_per_million"), "s per million", CPU, []),
-    ("Longest pause of a consumer, no roll", "rolls", ms("without", "longest_pause_us"),
-     "ms", LATENCY, []),
-    ("… a roll every 1,000 records", "rolls", ms("with", "longest_pause_us"),
-     "ms", LATENCY, [("ratio", KAFKA, "<=", 1.0), ("bound", None, "<=", 100)]),
-    ("Ready, empty folder", "ready-empty", at("ready_s"),
-     "s", SECONDS, [("bound", None, "<=", 0.1)]),
-    ("… RSS idle", "ready-empty", mib("idle_rss_kib"),
-     "MiB", RATE, [("bound", None, "<=", 30)]),
-    ("Ready after kill -9 with a full WAL ring", "ready-after-kill", at("ready_s"),
-     "s", SECONDS, [("bound", None, "<=", 0.6)]),
-    ("Ready after kill -9, 5,000 partitions with data", "ready-5000", at("ready_s"),
-     "s", SECONDS, [("bound", None, "<=", 1.0)]),
-    ("… idle CPU before it", "ready-5000", at("idle_cpu_percent"),
-     "%", CPU, [("bound", None, "<=", 1.0)]),
-    ("… RSS idle before it", "ready-5000", mib("idle_rss_kib"),
-     "MiB", RATE, [("bound", None, "<=", 100)]),
-    ("Sticky batches over 1 partition", "sticky-1", at("records_per_s"), "records/s", RATE, []),
-    ("… over 100", "sticky-100", at("records_per_s"),
-     "records/s", RATE, [("own", "sticky-1", ">=", 0.75)]),
-    ("… over 1,000", "sticky-1000", at("records_per_s"),
-     "records/s", RATE, [("own", "sticky-1", ">=", 0.75)]),
-    ("… over 5,000", "sticky-5000", at("records_per_s"),
-     "records/s", RATE, [("own", "sticky-1", ">=", 0.75)]),
-    ("… first record to each of 5,000", "sticky-5000", at("first_records_s"), "s", SECONDS, []),
-    ("Every record to another partition, 1,000", "every-record-1000", at("records_per_s"),
-     "records/s", RATE, [("ratio", KAFKA, ">=", 4.0)]),
-    ("… of 5,000", "every-record-5000", at("records_per_s"),
-     "records/s", RATE, [("bound", None, ">", 0)]),
+RATE, CPU = "records_per_s", "broker_cpu_s_per_million"
+P50, P99 = ("latency.p50_us", 2, 1000), ("latency.p99_us", 1, 1000)
+
+
+def produce(nodes: int) -> list[Row]:
+    return [
+        Row("1 KiB records/s", f"{nodes}/throughput-1k", RATE),
+        Row("… CPU, s per million", f"{nodes}/throughput-1k", CPU, 2),
+        Row("… peak RSS, MiB", f"{nodes}/throughput-1k", "broker.rss_peak_kib", 0, 1024),
+        Row("100 B records/s", f"{nodes}/throughput-100", RATE),
+        Row("One record in flight, p50, ms", f"{nodes}/roundtrip", *P50),
+        Row("… p99, ms", f"{nodes}/roundtrip", *P99),
+        Row("Steady 5,000 records/s, p50, ms", f"{nodes}/steady-5000", *P50),
+        Row("… p99, ms", f"{nodes}/steady-5000", *P99),
+    ]
+
+
+TABLES = {
+    "three": Table((WALRUS, KAFKA, FLUSHED), produce(3)),
+    "failover": Table((WALRUS, KAFKA), [
+        Row("No fault, ms", "3/failover-control", "pause_others_ms"),
+        Row("`kill -9` of a leader, ms", "3/failover-kill", "pause_led_ms"),
+        Row("… that is also the controller, ms", "3/failover-controller", "pause_led_ms"),
+        Row("SIGTERM of a leader, ms", "3/failover-term", "pause_led_ms"),
+        Row("SIGSTOP of a leader until 2 s after others lead, ms", "3/failover-stop", "pause_led_ms"),
+    ]),
+    "one": Table((WALRUS, KAFKA, FLUSHED), [
+        *produce(1),
+        Row("Batches of 128 KiB over 5,000 partitions, records/s", "1/sticky-5000", RATE),
+        Row("Fetch 2 GB, warm, MB/s", "1/consume-2gb", "warm.mb_per_s"),
+        Row("Fetch 1 GiB in batches of 16 KiB, cold, MB/s", "1/consume-cold", "mb_per_s"),
+        Row("Ready after `kill -9` with 5,000 partitions, s", "1/ready-5000", "ready_s", 1),
+    ]),
+    "storage": Table((WALRUS, WALRUS_TWICE, KAFKA), [
+        Row("Batches of 1 MB", "storage/records-1k", "device_bytes_per_byte", 2),
+        Row("Batches of 64 KiB", "storage/batches-64k", "device_bytes_per_byte", 2),
+    ]),
+    "groups": Table((WALRUS, KAFKA), [
+        Row("Offset commits/s, one consumer", "groups/commits-1", "commits_per_s"),
+        Row("… 64 consumers in 64 groups", "groups/commits-64", "commits_per_s"),
+        Row("`kill -9` of a coordinator, until commits resume, ms", "groups/coordinator-kill", "commit_ms"),
+        Row("1,000 members join, classic protocol, s", "ecosystem/members-classic", "stable_s", 1),
+        Row("… consumer protocol, s", "ecosystem/members-consumer", "stable_s", 1),
+        Row("Transactions/s, one producer, one partition", "ecosystem/transactions-1x1", "commits_per_s"),
+        Row("… 100 producers, 50 partitions each", "ecosystem/transactions-100x50", "commits_per_s"),
+        Row("Metadata commands/s, 32 clients", "3/raft", "commands_per_s"),
+    ]),
+    "compaction": Table((WALRUS, KAFKA), [
+        Row("Size before, divided by the time, MB/s", "compaction/keys-1m", "mb_per_s"),
+        Row("Peak RSS, MiB", "compaction/keys-1m", "rss_peak_kib", 0, 1024),
+        Row("p99 of another topic's producer, times its quiet value", "compaction/keys-1m", "p99_times_quiet", 2),
+    ]),
+    "tls": Table((WALRUS_TLS, KAFKA_TLS), [
+        Row("1 KiB records/s", "tls/throughput-1k", RATE),
+        Row("… CPU, s per million", "tls/throughput-1k", CPU, 2),
+        Row("Full handshakes with X25519, per s and core", "tls/connections", "handshakes_per_cpu_s"),
+    ]),
+}
+
+#: The lines whose results are recorded, each with the brokers that the page shows.
+SHOWN = {row.line: table.brokers for table in TABLES.values() for row in table.rows}
+
+#: What `run ab` compares. Larger is better.
+AB = [
+    Row("produce, one node, records/s", "1/throughput-1k", RATE),
+    Row("fetch, one node, MB/s", "1/consume-2gb", "warm.mb_per_s"),
+    Row("produce, three nodes, records/s", "3/throughput-1k", RATE),
+    Row("offset commits/s", "groups/commits-64", "commits_per_s"),
+    Row("metadata commands/s", "3/raft", "commands_per_s"),
 ]
-
-PAGE = Page("1", "One node beside Kafka", RESULTS / "1", ROWS, [
-    "Walrus flushes before every ack; Kafka as it comes does not.",
-    "Medians over the rounds, least and greatest in brackets.",
-])

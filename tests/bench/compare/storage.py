@@ -7,7 +7,7 @@ import time
 import cluster
 import lines
 from brokers import Kafka, Walrus
-from table import CPU, KAFKA, KRABKA, RATE, RESULTS, WALRUS, WALRUS_TWICE, Page, at
+from table import KAFKA, WALRUS, WALRUS_TWICE
 
 PEERS = (KAFKA, WALRUS_TWICE, WALRUS)
 
@@ -49,37 +49,11 @@ def throughput(record_bytes, batch_bytes):
     return line
 
 
-#: name: (title, bytes of a record, bytes of a batch)
-LOADS = {
-    "records-1k": ("1 KiB, batches of 1 MB", lines.KIB, lines.BATCH_BYTES),
-    "records-100": ("100 B, batches of 1 MB", 100, lines.BATCH_BYTES),
-    "batches-64k": ("1 KiB, batches of 64 KiB", lines.KIB, 64 * lines.KIB),
+LINES = {
+    "records-1k": (throughput(lines.KIB, lines.BATCH_BYTES), PEERS),
+    "records-100": (throughput(100, lines.BATCH_BYTES), PEERS),
+    "batches-64k": (throughput(lines.KIB, 64 * lines.KIB), PEERS),
 }
-LINES = {name: (throughput(*sizes), PEERS) for name, (_, *sizes) in LOADS.items()}
 ALONE = {kind.name: kind for kind in (Kafka, WalrusTwice, Walrus)}
 THREE = {kind.name: kind for kind in (
     cluster.KafkaCluster, WalrusTwiceCluster, cluster.WalrusCluster)}
-
-
-def page(name, title, goals):
-    """`goals` has the least throughput and the most CPU, as factors of a peer, by line."""
-    rows = []
-    for line, (what, *_) in LOADS.items():
-        of_line = goals.get(line, {}).items()
-        rows += [
-            (what, line, at("records_per_s"), "records/s", RATE,
-             [("ratio", peer, ">=", least) for peer, (least, _) in of_line]),
-            ("… broker CPU", line, at("broker_cpu_s_per_million"), "s per million", CPU,
-             [("ratio", peer, "<=", most) for peer, (_, most) in of_line]),
-            ("… written to the device", line, at("device_bytes_per_byte"), "per byte stored", CPU,
-             [("bound", None, "<=", 1.1)]),
-        ]
-    return Page(name, title, RESULTS / name, rows,
-                ["Medians over the rounds, least and greatest in brackets."],
-                brokers=(WALRUS, WALRUS_TWICE, KAFKA, KRABKA))
-
-
-PAGE = page("storage", "Storage, one node", {
-    "records-1k": {KAFKA: (2.0, 0.4), KRABKA: (1.2, 1.0)}, "records-100": {KRABKA: (1.1, 1.0)}})
-PAGE_3 = page("storage-3", "Storage, three nodes", {
-    "records-1k": {KAFKA: (3.0, 0.3), KRABKA: (1.8, 1.0)}, "records-100": {KRABKA: (1.4, 1.0)}})
