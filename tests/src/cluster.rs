@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::client;
+use walrus_types::limits::VOTERS_MAX;
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeClusterRequest, MetadataRequest, TopicName, metadata_request::MetadataRequestTopic,
@@ -25,9 +26,6 @@ use crate::{
 /// What must come is waited for so long; the limit is only there so that a broken cluster ends
 /// the test.
 const PATIENCE: Duration = Duration::from_secs(60);
-
-/// As many nodes as this vote on metadata.
-const VOTERS_MAX: usize = 5;
 
 /// The nodes, numbered from 1.
 #[derive(Debug)]

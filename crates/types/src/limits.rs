@@ -71,3 +71,6 @@ pub const FETCH_SESSIONS_MAX: usize = 1_000;
 
 /// Partitions in all fetch sessions of a node together.
 pub const FETCH_SESSION_PARTITIONS_MAX: usize = 1_000_000;
+
+/// The largest number of voters. More of them make a commit slower and the cluster no safer.
+pub const VOTERS_MAX: usize = 5;

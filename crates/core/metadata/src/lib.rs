@@ -28,6 +28,7 @@ mod node;
 mod operation;
 mod partition;
 mod queries;
+pub mod quorum;
 mod reply;
 mod segment;
 mod snapshot;

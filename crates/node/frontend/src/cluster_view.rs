@@ -25,7 +25,7 @@ pub struct Endpoint {
 ///   second to find them.
 /// - Clients of an additional listener get the addresses for its name. Nodes without that listener
 ///   are left out, because the client may not reach their other addresses.
-pub fn endpoints(
+pub(crate) fn endpoints(
     metadata: &Metadata,
     own: Endpoint,
     listener: Option<&str>,
@@ -47,7 +47,7 @@ pub fn endpoints(
 }
 
 /// The address of a node for clients of a listener; `None` is the default listener.
-pub fn address(node: &Node, listener: Option<&str>) -> Option<Address> {
+pub(crate) fn address(node: &Node, listener: Option<&str>) -> Option<Address> {
     match listener {
         None => Some(node.addresses.client.clone()),
         Some(name) => node.listener(name),
@@ -55,7 +55,7 @@ pub fn address(node: &Node, listener: Option<&str>) -> Option<Address> {
 }
 
 /// Other active nodes without this listener, with their broker epochs.
-pub fn without_listener(
+pub(crate) fn without_listener(
     metadata: &Metadata,
     own: NodeId,
     listener: &str,
@@ -70,7 +70,7 @@ pub fn without_listener(
 /// The controller id in responses: the leader of the metadata quorum. While there is none, or it is
 /// fenced, it is this node, because every node accepts the requests that clients send to a
 /// controller.
-pub fn controller(metadata: &Metadata, leader: Option<StorageId>, own: NodeId) -> NodeId {
+pub(crate) fn controller(metadata: &Metadata, leader: Option<StorageId>, own: NodeId) -> NodeId {
     let serves = |id: &NodeId| metadata.node(*id).is_some_and(|node| node.state.serves());
     leader.and_then(|leader| metadata.node_of(leader)).filter(serves).unwrap_or(own)
 }

@@ -4,7 +4,6 @@
 
 use std::{
     net::IpAddr,
-    ops::Deref,
     sync::{Arc, OnceLock, Weak},
     time::Duration,
 };

@@ -7,26 +7,26 @@
 //!
 //! Start with `connection.rs`, which reads requests, and [`Frontend`], their shared state.
 
-pub mod access;
+mod access;
 pub mod api;
 pub mod audit;
-pub mod cluster_view;
-pub mod codes;
+mod cluster_view;
+mod codes;
 pub mod connection;
 mod coordinator;
-pub mod deleted_topics;
+mod deleted_topics;
 mod frontend;
 pub mod groups;
-pub mod log_limit;
+mod log_limit;
 pub mod login;
-pub mod missing_listeners;
+mod missing_listeners;
 pub mod net;
-pub mod pattern;
-pub mod producer_ids;
+mod pattern;
+mod producer_ids;
 pub mod shards;
 pub mod text;
-pub mod throttle;
+mod throttle;
 pub mod transactions;
-pub mod unsupported_requests;
+mod unsupported_requests;
 
 pub use frontend::{Frontend, ServesOperators};

@@ -27,7 +27,7 @@ const CLASSES: &[(&str, &[&str])] = &[
 /// An expression in the syntax of RE2, as Kafka takes it. Classes have only ASCII characters, as
 /// the names of topics do.
 #[derive(Debug, Clone)]
-pub struct Pattern(Regex);
+pub(crate) struct Pattern(Regex);
 
 /// Why an expression is not valid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -41,7 +41,7 @@ pub enum PatternError {
 impl Pattern {
     /// # Errors
     /// [`PatternError`].
-    pub fn new(pattern: &str) -> Result<Self, PatternError> {
+    pub(crate) fn new(pattern: &str) -> Result<Self, PatternError> {
         if pattern.len() > PATTERN_BYTES_MAX {
             return Err(PatternError::TooLong);
         }
@@ -52,7 +52,7 @@ impl Pattern {
         whole.map(Self).map_err(|why| PatternError::Invalid(pattern.to_owned(), why))
     }
 
-    pub fn matches(&self, name: &str) -> bool {
+    pub(crate) fn matches(&self, name: &str) -> bool {
         self.0.is_match(name)
     }
 }

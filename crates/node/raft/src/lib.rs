@@ -38,7 +38,7 @@ pub use config::RaftConfig;
 pub use file::FileError;
 pub use identity::{Identity, IdentityError};
 pub use log::{LogInconsistency, LogOpenError};
-pub use membership::{MembershipError, QuorumMember, VOTERS_MAX};
+pub use membership::{MembershipError, QuorumMember};
 pub use node::{MetadataNode, OpenError, Opened, Start};
 pub use propose::ProposeError;
 pub use quorum::Quorum;

@@ -13,6 +13,7 @@ use openraft::{
     errors::{ChangeMembershipError, ClientWriteError, RaftError},
 };
 use tokio::time::{Instant, sleep};
+use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
     machine::Machine,
@@ -21,9 +22,6 @@ use crate::{
     quorum::Quorum,
     types::{RaftId, RaftPeer, TypeConfig},
 };
-
-/// The largest number of voters. More of them make a commit slower and the cluster no safer.
-pub const VOTERS_MAX: usize = 5;
 
 /// A member of the metadata quorum, as this node knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use walrus_kafka_client::{
     Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError, Security,
 };
 use walrus_playbook::spec::{Commands, Existing, Kafka, Local, Playbook, Target, Topic};
-use walrus_types::NodeId;
+use walrus_types::{NodeId, limits::VOTERS_MAX};
 
 use crate::{
     admin,
@@ -148,7 +148,6 @@ async fn start(local: &Local, folder: &Path, ports: Ports, needs: Needs) -> Resu
 
 /// Waits until all nodes have joined the cluster, and all voters are known.
 pub(crate) async fn joined(admin: &Client, nodes: usize) -> Result<(), Error> {
-    const VOTERS_MAX: usize = 5;
     const POLL_EVERY: Duration = Duration::from_millis(100);
     let began = std::time::Instant::now();
     loop {

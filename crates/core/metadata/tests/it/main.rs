@@ -7,6 +7,8 @@ mod features;
 #[cfg(test)]
 mod queries;
 #[cfg(test)]
+mod quorum;
+#[cfg(test)]
 mod random;
 #[cfg(test)]
 mod released;

@@ -7,6 +7,7 @@ use std::fmt;
 
 use walrus_types::{
     NodeId,
+    limits::VOTERS_MAX,
     time::{Span, Utc},
 };
 
@@ -23,8 +24,6 @@ use crate::{
 /// Certificates that are valid for more days are no finding.
 const CERTIFICATE_DAYS_MIN: u64 = 30;
 
-/// The metadata quorum has this many voters at most. Further nodes are observers.
-const VOTERS_MAX: u64 = 5;
 const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
 
 /// All findings of a cluster.
@@ -89,7 +88,7 @@ fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
         NodeState::Active | NodeState::Removed => {}
     }
     let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
-    if learns && node.state == NodeState::Active && voters < VOTERS_MAX {
+    if learns && node.state == NodeState::Active && voters < VOTERS_MAX as u64 {
         let what = format!("{id} is not yet a voter of the metadata quorum");
         let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
         found.push(warning("awaits_vote", id, what).next(next));

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Runs until the broker stops.
-pub async fn run(broker: Arc<Broker>) {
+pub(crate) async fn run(broker: Arc<Broker>) {
     let mut views = broker.raft.watch();
     let mut seen = views.borrow_and_update().clone();
     look_at_nodes(&broker, &seen);
@@ -256,7 +256,7 @@ fn prune(broker: &Arc<Broker>, segments: Vec<(SegmentId, Gone)>) {
 }
 
 /// Retries to delete files that could not be deleted before. Blocks on the disk.
-pub fn remove_leftovers(broker: &Broker) {
+pub(crate) fn remove_leftovers(broker: &Broker) {
     for Leftover { what, why, .. } in broker.store.stats().deletions.leftovers {
         // Read again for each file: newer metadata may need the segment.
         let metadata = broker.metadata();
@@ -288,7 +288,7 @@ fn is_wanted(broker: &Broker, metadata: &Metadata, id: SegmentId) -> bool {
 }
 
 /// Deletes files that the metadata does not know. Blocks on the disk.
-pub fn sweep(broker: &Broker) {
+pub(crate) fn sweep(broker: &Broker) {
     let topics = match broker.store.topics_on_disk() {
         Ok(topics) => topics,
         Err(why) => {

@@ -30,7 +30,7 @@ const IDLE_MS: u64 = 5_000;
 
 /// Requested rolls, and the last check.
 #[derive(Debug, Default)]
-pub struct Balance {
+pub(crate) struct Balance {
     ordered: BTreeMap<TopicPartition, Ordered>,
     /// Metadata index and time of the last check.
     looked: Option<(u64, UptimeMs)>,
@@ -45,14 +45,14 @@ struct Ordered {
 
 impl Balance {
     /// Whether a check may find something new: the metadata changed, or time has passed.
-    pub fn is_due(&self, metadata: &Metadata, now: UptimeMs) -> bool {
+    pub(crate) fn is_due(&self, metadata: &Metadata, now: UptimeMs) -> bool {
         let idle = |(applied, at)| applied == metadata.applied() && now.since(at) < IDLE_MS;
         !self.looked.is_some_and(idle)
     }
 
     /// The rolls to request now, by leader. Reads every partition. `unsequenced` are those with
     /// producers without idempotence.
-    pub fn look(
+    pub(crate) fn look(
         &mut self,
         metadata: &Metadata,
         nodes: &Nodes,
@@ -139,12 +139,12 @@ impl Balance {
     }
 
     /// Something other than the metadata changed that matters for leaders.
-    pub const fn look_again(&mut self) {
+    pub(crate) const fn look_again(&mut self) {
         self.looked = None;
     }
 
     /// A request did not reach the leader and may be sent again.
-    pub fn lost(&mut self, orders: &Orders) {
+    pub(crate) fn lost(&mut self, orders: &Orders) {
         for order in &orders.0 {
             self.ordered.remove(&order.partition);
         }
@@ -161,7 +161,7 @@ const fn reason(cause: Cause) -> Reason {
 }
 
 /// Converts the reason of a request; reasons that no request has become `Balance`.
-pub const fn roll_reason(reason: Reason) -> RollReason {
+pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
     match reason {
         Reason::Config | Reason::Widen | Reason::Narrow => RollReason::Reshape,
         Reason::Drain => RollReason::Drain,

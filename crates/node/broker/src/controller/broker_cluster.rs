@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 use tracing::{debug, info};
 use walrus_controller::{liveness::Heartbeat, seal::Report};
-use walrus_metadata::{Address, Command, Metadata, Reply, Topic};
+use walrus_metadata::{Address, Command, Metadata, Reply, Topic, quorum::MembershipChange};
 use walrus_raft::{Lane, LeaderAndTerm, MembershipError, ProposeError, RaftId};
 use walrus_replication::{Held, ReplicaId, UptimeMs};
 use walrus_types::{NodeId, SegmentId, StorageId, TimestampMs};
@@ -16,7 +16,7 @@ use crate::{
     Broker,
     controller::{
         balance::roll_reason,
-        cluster::{Cluster, Copying, Fencing, MembershipChange},
+        cluster::{Cluster, Copying, Fencing},
         heartbeat, messages,
         messages::{BeatReply, BeatRequest, Orders},
         term,
@@ -273,9 +273,9 @@ impl Cluster for BrokerCluster {
     async fn change_membership(&self, change: MembershipChange) -> Result<(), MembershipError> {
         let group = self.0.raft.quorum();
         match change {
-            MembershipChange::Promote(member) => group.promote(member).await,
-            MembershipChange::Expel(member) => group.remove(member).await,
-            MembershipChange::HandOver(to) => group.transfer(to).await,
+            MembershipChange::Promote(member) => group.promote(member.into()).await,
+            MembershipChange::Expel(member) => group.remove(member.into()).await,
+            MembershipChange::HandOver(to) => group.transfer(to.into()).await,
         }
     }
 }

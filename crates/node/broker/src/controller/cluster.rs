@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use walrus_controller::seal::Report;
-use walrus_metadata::{Address, Command, Metadata, Reply, Topic};
+use walrus_metadata::{Address, Command, Metadata, Reply, Topic, quorum::MembershipChange};
 use walrus_raft::{LeaderAndTerm, MembershipError, ProposeError, RaftId};
 use walrus_replication::{Held, ReplicaId, UptimeMs, Writer};
 use walrus_types::{NodeId, Offset, SegmentId, TimestampMs};
@@ -40,17 +40,6 @@ pub struct Fencing {
     pub index: u64,
     /// The segments whose log end the replica reports.
     pub segments: Vec<SegmentId>,
-}
-
-/// A change of the metadata quorum.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MembershipChange {
-    /// A learner becomes a voter.
-    Promote(RaftId),
-    /// A removed broker leaves the quorum.
-    Expel(RaftId),
-    /// Another voter becomes leader, because this broker was removed.
-    HandOver(RaftId),
 }
 
 pub trait Cluster: Send + Sync + 'static {

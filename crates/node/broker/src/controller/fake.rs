@@ -13,7 +13,9 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use walrus_controller::{liveness::Answer, placement::LeaderPolicy, seal::Report};
-use walrus_metadata::{Address, Command, Digest, Metadata, Reply, Roll, SegmentKey, Topic};
+use walrus_metadata::{
+    Address, Command, Digest, Metadata, Reply, Roll, SegmentKey, Topic, quorum::MembershipChange,
+};
 use walrus_raft::{LeaderAndTerm, MembershipError, ProposeError, RaftId};
 use walrus_replication::{Held, ReplicaId, UptimeMs, isr::Published};
 pub(crate) use walrus_testing::metadata::*;
@@ -21,7 +23,7 @@ use walrus_types::{NodeId, Offset, SegmentId, TimestampMs};
 
 use crate::{
     controller::{
-        cluster::{Cluster, Copying, Fencing, MembershipChange},
+        cluster::{Cluster, Copying, Fencing},
         messages::{BeatReply, Orders},
     },
     nodes::TopicTerms,

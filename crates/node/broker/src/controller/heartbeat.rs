@@ -22,7 +22,7 @@ const BEAT_MAX: Duration = Duration::from_millis(300);
 const BEAT_AGAIN: Duration = Duration::from_millis(20);
 
 /// Sends heartbeats while it is polled. A single broker has no need for them.
-pub async fn run<C: Cluster>(cluster: Arc<C>) {
+pub(crate) async fn run<C: Cluster>(cluster: Arc<C>) {
     let (mut views, mut leadership) = (cluster.views(), cluster.leadership());
     // The borrowed view is dropped at once: it would block the next version.
     while views.wait_for(|metadata| !is_alone(metadata)).await.is_ok() {

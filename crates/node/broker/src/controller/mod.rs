@@ -14,20 +14,19 @@
 //! [`cluster`] is what the controller needs from outside. [`state`] receives heartbeats and has what
 //! the controller last reported. [`messages`] are those between brokers and the controller.
 
-pub mod apply_metadata;
-pub mod balance;
+pub(crate) mod apply_metadata;
+pub(crate) mod balance;
 pub mod broker_cluster;
-pub mod cluster;
+pub(crate) mod cluster;
 #[cfg(test)]
 pub(crate) mod fake;
-pub mod heartbeat;
+pub(crate) mod heartbeat;
 pub mod messages;
 pub mod monitor;
-pub mod quorum;
 pub mod repair;
-pub mod rolls;
+pub(crate) mod rolls;
 mod seal;
-pub mod state;
-pub mod term;
+pub(crate) mod state;
+pub(crate) mod term;
 
 pub use state::ControllerState;

@@ -14,7 +14,7 @@ use crate::nodes::{TopicTerms, assigned, placement, salt};
 
 /// Why a decision cannot be proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NoRoll {
+pub(crate) enum NoRoll {
     /// The segment is already sealed, or the topic was deleted.
     Over,
     /// No broker can store the next segment.
@@ -30,13 +30,13 @@ fn still_open(metadata: &Metadata, id: SegmentId) -> Option<(&Arc<Topic>, &Arc<P
 
 /// Order of the work: internal topics first, then the partitions with the most data in their last
 /// sealed segment.
-pub fn hotness(topic: &Topic, partition: &Partition) -> u64 {
+pub(crate) fn hotness(topic: &Topic, partition: &Partition) -> u64 {
     let written = || partition.sealed().last().map_or(0, |(_, sealed)| sealed.bytes);
     if topic.name.starts_with("__") { u64::MAX } else { written() }
 }
 
 /// A segment that a fenced broker left open, as input for the seal.
-pub fn unsealed_segment(
+pub(crate) fn unsealed_segment(
     id: TopicPartition,
     partition: &Partition,
     topic: &Topic,
@@ -54,13 +54,13 @@ pub fn unsealed_segment(
 
 /// An operator's unsafe seal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ByHand {
+pub(crate) struct ByHand {
     /// The greatest offset that any client or broker is known to have seen.
     pub seen: Option<Offset>,
 }
 
 /// Places the next segment of a sealed one, and counts it in `nodes`.
-pub fn forced(
+pub(crate) fn forced(
     metadata: &Metadata,
     nodes: &mut Nodes,
     decision: &SealDecision,
@@ -124,7 +124,11 @@ fn roll(
 }
 
 /// The outcome of a seal by the metadata; `None` while the segment is open.
-pub fn outcome(metadata: &Metadata, id: SegmentId, decided: Option<&Roll>) -> Option<Outcome> {
+pub(crate) fn outcome(
+    metadata: &Metadata,
+    id: SegmentId,
+    decided: Option<&Roll>,
+) -> Option<Outcome> {
     if still_open(metadata, id).is_some() {
         return None;
     }

@@ -23,7 +23,9 @@ use tokio::{
 };
 use tracing::{debug, error, info, warn};
 use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
-use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
+use walrus_metadata::{
+    Address, Command, Leader, Metadata, NodeState, Reply, quorum, quorum::MembershipChange,
+};
 use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
 use walrus_replication::UptimeMs;
 use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
@@ -31,10 +33,10 @@ use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
 use crate::{
     controller::{
         balance::Balance,
-        cluster::{Cluster, MembershipChange},
+        cluster::Cluster,
         messages::Orders,
-        quorum,
-        repair::{self, Repair},
+        repair,
+        repair::Repair,
         rolls,
         seal::{Seal, whole},
         state::ControllerState,
@@ -81,7 +83,7 @@ const MEMBERSHIP_MAX: Duration = Duration::from_secs(10);
 type Seen = (NodeId, BrokerEpoch, NodeState, StorageId);
 
 /// Runs the controller while this broker leads the metadata quorum.
-pub async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>) {
+pub(crate) async fn run<C: Cluster>(cluster: Arc<C>, state: Arc<ControllerState>) {
     let mut leadership = cluster.leadership();
     let mut before = None;
     while let Some(term) = elected(&*cluster, &state, &mut leadership, &mut before).await {
@@ -495,7 +497,13 @@ impl<C: Cluster> ControllerTerm<C> {
     /// Changes the metadata quorum if necessary, one change at a time.
     fn look_at_members(&mut self, now: UptimeMs) {
         self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
-        let (members, me) = (self.cluster.members(), self.cluster.me());
+        let members = self.cluster.members().into_iter().map(|one| quorum::Member {
+            node: one.peer.node,
+            id: one.id.into(),
+            votes: one.votes,
+            lag_entries: one.lag_entries,
+        });
+        let (members, me) = (members.collect::<Vec<_>>(), self.cluster.me());
         let hears = |node| self.state.hears(node, now);
         let Some(change) = quorum::next_change(&members, me.storage, &self.metadata(), hears)
         else {

@@ -53,7 +53,7 @@ use super::{
 };
 
 /// The bytes before the batch.
-pub const APPEND_HEAD_BYTES: usize = 76;
+pub(crate) const APPEND_HEAD_BYTES: usize = 76;
 /// A position; nearly all answers are one.
 const POSITION_BYTES: usize = 29 + 24;
 
@@ -247,7 +247,7 @@ fn encode_refusal(refusal: &Refusal, out: &mut BytesMut) {
 }
 
 /// Decodes all answers of a frame, in order. If one is malformed, none is returned.
-pub fn decode_answers(mut body: &[u8]) -> Result<Vec<AnswerMessage>, Malformed> {
+pub(crate) fn decode_answers(mut body: &[u8]) -> Result<Vec<AnswerMessage>, Malformed> {
     let mut answers = Vec::with_capacity(body.len() / POSITION_BYTES);
     while !body.is_empty() {
         answers.push(AnswerMessage::decode(&mut body)?);

@@ -24,19 +24,19 @@ use walrus_wire::frame::{LENGTH_BYTES, Measure};
 use crate::frames::{Frame, FrameError, FrameReader};
 
 /// The largest frame: a snapshot of the largest metadata.
-pub const FRAME_BYTES_MAX: usize = 256 << 20;
+pub(crate) const FRAME_BYTES_MAX: usize = 256 << 20;
 /// The largest frame before the handshake is complete.
-pub const GREETING_BYTES_MAX: usize = 4 << 10;
+pub(crate) const GREETING_BYTES_MAX: usize = 4 << 10;
 /// The largest frame on the append lane: the largest batch with its header.
-pub const APPEND_FRAME_BYTES_MAX: usize = BATCH_BYTES_MAX + (4 << 10);
+pub(crate) const APPEND_FRAME_BYTES_MAX: usize = BATCH_BYTES_MAX + (4 << 10);
 /// Memory for all received frames until they are handled.
-pub const INCOMING_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
+pub(crate) const INCOMING_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 /// Kind, number and subject.
 const HEAD_BYTES: usize = 1 + 8 + 1;
 /// Length, kind, number and subject.
 const PREFIX_BYTES: usize = LENGTH_BYTES + HEAD_BYTES;
 /// The largest header of a push, before its body.
-pub const PUSH_HEAD_BYTES_MAX: usize = 80;
+pub(crate) const PUSH_HEAD_BYTES_MAX: usize = 80;
 /// An idle connection is closed after this time and reopened when needed. A failed host is detected
 /// much earlier: see [`prepare`].
 const SILENCE_MAX: Duration = Duration::from_secs(24 * 3600);
@@ -49,9 +49,9 @@ const UNCONFIRMED_MAX: Duration = Duration::from_secs(4);
 /// A peer that reads nothing for this time is gone.
 const WRITE_STALL_MAX: Duration = Duration::from_secs(30);
 /// Frames that wait to be written on one connection.
-pub const QUEUE_MAX: usize = 1024;
+pub(crate) const QUEUE_MAX: usize = 1024;
 /// Frames that are written together.
-pub const TOGETHER_MAX: usize = 256;
+pub(crate) const TOGETHER_MAX: usize = 256;
 /// Buffers per system call; Linux allows 1024.
 const PIECES_MAX: usize = 256;
 
@@ -142,7 +142,7 @@ impl Subject {
 
 /// A received frame.
 #[derive(Debug)]
-pub struct Incoming {
+pub(crate) struct Incoming {
     pub kind: Kind,
     /// The number of the request; a response repeats it.
     pub number: u64,
@@ -219,7 +219,7 @@ impl Outgoing {
 
 /// Configures a connection between brokers: no delay for small writes, and quick detection of a
 /// failed host.
-pub fn prepare(stream: &TcpStream) -> io::Result<()> {
+pub(crate) fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let probes = TcpKeepalive::new().with_time(PROBE_AFTER).with_interval(PROBE_AFTER);
     let socket = SockRef::from(stream);
@@ -229,7 +229,7 @@ pub fn prepare(stream: &TcpStream) -> io::Result<()> {
 
 /// The receiving side of a connection.
 #[derive(Debug)]
-pub struct PeerReader {
+pub(crate) struct PeerReader {
     frames: FrameReader,
     bytes_max: usize,
 }
@@ -237,13 +237,13 @@ pub struct PeerReader {
 impl PeerReader {
     /// Starts with the limit for handshake frames. All connections share `budget`: see
     /// [`INCOMING_BYTES_MAX`].
-    pub fn new(half: impl Into<ReadHalf>, budget: Arc<Semaphore>) -> Self {
+    pub(crate) fn new(half: impl Into<ReadHalf>, budget: Arc<Semaphore>) -> Self {
         let frames = FrameReader::new(half, budget, SILENCE_MAX);
         Self { frames, bytes_max: GREETING_BYTES_MAX }
     }
 
     /// The handshake is complete: frames may now be as long as the lane needs.
-    pub fn greeted(&mut self, lane: Lane) {
+    pub(crate) fn greeted(&mut self, lane: Lane) {
         self.bytes_max = match lane {
             Lane::Control | Lane::Bulk | Lane::Copy | Lane::Request => FRAME_BYTES_MAX,
             Lane::Append => APPEND_FRAME_BYTES_MAX,
@@ -254,7 +254,7 @@ impl PeerReader {
     ///
     /// # Errors
     /// [`FrameError`]: the connection must be closed.
-    pub async fn next(&mut self) -> Result<Option<Incoming>, FrameError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<Incoming>, FrameError> {
         let bytes_max = self.bytes_max;
         let next = self.frames.next(|bytes| measure(bytes, bytes_max)).await?;
         let Some(Frame { bytes: mut body, charge }) = next else { return Ok(None) };
@@ -282,7 +282,10 @@ fn measure(bytes: &[u8], bytes_max: usize) -> Result<Measure, FrameError> {
 ///
 /// # Errors
 /// The socket failed, or `TimedOut` when the peer reads nothing.
-pub async fn write_all(mut half: WriteHalf, mut queue: mpsc::Receiver<Outgoing>) -> io::Result<()> {
+pub(crate) async fn write_all(
+    mut half: WriteHalf,
+    mut queue: mpsc::Receiver<Outgoing>,
+) -> io::Result<()> {
     let mut frames = Vec::new();
     while queue.recv_many(&mut frames, TOGETHER_MAX).await > 0 {
         write_frames(&mut half, &mut frames, |_bytes| {}).await?;
@@ -295,7 +298,7 @@ pub async fn write_all(mut half: WriteHalf, mut queue: mpsc::Receiver<Outgoing>)
 ///
 /// # Errors
 /// Like [`write_all`]. After an error or a cancellation the connection must be closed.
-pub async fn write_frames(
+pub(crate) async fn write_frames(
     half: &mut WriteHalf,
     frames: &mut Vec<Outgoing>,
     mut left: impl FnMut(usize),

@@ -10,7 +10,7 @@ use walrus_raft::Lane;
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
 /// The version of the peer protocol.
-pub const PROTOCOL: u16 = 2;
+pub(crate) const PROTOCOL: u16 = 2;
 
 /// How a broker identifies itself to others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,9 +126,9 @@ impl Hello {
 }
 
 /// The response to a hello.
-pub type Welcome = Result<PeerIdentity, HelloRefusal>;
+pub(crate) type Welcome = Result<PeerIdentity, HelloRefusal>;
 
-pub fn encode_welcome(welcome: &Welcome) -> Bytes {
+pub(crate) fn encode_welcome(welcome: &Welcome) -> Bytes {
     let bytes = match welcome {
         Ok(here) => postcard::to_stdvec(&(welcome, here.knows())),
         Err(_) => postcard::to_stdvec(welcome),
@@ -136,7 +136,7 @@ pub fn encode_welcome(welcome: &Welcome) -> Bytes {
     Bytes::from(bytes.expect("a welcome has only plain data"))
 }
 
-pub fn decode_welcome(bytes: &[u8]) -> Result<Welcome, postcard::Error> {
+pub(crate) fn decode_welcome(bytes: &[u8]) -> Result<Welcome, postcard::Error> {
     match postcard::take_from_bytes::<Welcome>(bytes)? {
         (Ok(there), rest) => there.with_rest(rest).map(Ok),
         (refused @ Err(_), _) => Ok(refused),

@@ -17,11 +17,11 @@
 //! `link.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
 //! framing. `replication_stream.rs` sends the messages of `append.rs` in order.
 
-pub mod append;
+pub(crate) mod append;
 mod error;
-pub mod frame;
-pub mod hello;
-pub mod link;
+pub(crate) mod frame;
+pub(crate) mod hello;
+pub(crate) mod link;
 mod misdirected_clients;
 pub mod replication_stream;
 pub mod server;

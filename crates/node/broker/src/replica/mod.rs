@@ -34,7 +34,7 @@ mod repair;
 mod revision;
 mod scrub;
 mod segment;
-pub mod table;
+pub(crate) mod table;
 
 use std::{
     collections::BTreeMap,

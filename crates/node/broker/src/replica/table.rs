@@ -324,7 +324,7 @@ fn read_state(segment: &Segment, end: Offset) -> Option<ProducerTable> {
 ///
 /// # Errors
 /// The disk cannot be read.
-pub fn feed(
+pub(crate) fn feed(
     table: &mut ProducerTable,
     segment: &Segment,
     end: Offset,

@@ -19,7 +19,7 @@ use walrus_config::{Config, Rules};
 use walrus_security::{CLUSTER, Operation, Requester, ResourceType, Rights, Security, user};
 use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 
-pub use self::needs::{Needs, needs};
+pub(crate) use self::needs::{Needs, needs};
 use crate::{
     audit::{Audit, Event},
     codes::Refusal,
@@ -324,7 +324,7 @@ impl Checked {
 }
 
 /// The principal of a client that has not logged in.
-pub fn anonymous() -> Arc<str> {
+pub(crate) fn anonymous() -> Arc<str> {
     user("ANONYMOUS").into()
 }
 

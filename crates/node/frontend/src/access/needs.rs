@@ -9,7 +9,7 @@ use walrus_wire::Api;
 /// The operations that a request needs, by what it names. `None`: it names no such resource, or
 /// everybody may do it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Needs {
+pub(crate) struct Needs {
     /// For each topic.
     pub topic: Option<Operation>,
     /// For each group.
@@ -24,7 +24,7 @@ pub struct Needs {
 
 impl Needs {
     /// Whether the right to the cluster decides alone.
-    pub const fn is_only_cluster(self) -> bool {
+    pub(crate) const fn is_only_cluster(self) -> bool {
         matches!(
             self,
             Self { cluster: Some(_), topic: None, group: None, transactional_id: None, .. }
@@ -48,7 +48,7 @@ const fn cluster(operation: Operation) -> Needs {
 }
 
 /// What `api` needs.
-pub const fn needs(api: Api) -> Needs {
+pub(crate) const fn needs(api: Api) -> Needs {
     match api {
         Api::Produce => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
         Api::Fetch | Api::DescribeProducers => topic(O::Read),

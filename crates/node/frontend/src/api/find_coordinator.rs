@@ -37,7 +37,7 @@ const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 
 /// Returns the coordinators of the given groups or transactional ids.
-pub fn begin(
+pub(crate) fn begin(
     frontend: &Arc<Frontend>,
     client: &Client,
     head: Head,

@@ -45,7 +45,7 @@ pub enum Tries {
 
 /// The input of [`wait_time`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Situation {
+pub(crate) struct Situation {
     /// Whether the response contains a partition or group that a failed node led.
     pub names_lost: bool,
     /// How often the client asks.
@@ -59,7 +59,7 @@ pub struct Situation {
 }
 
 /// How long the response waits for the next change of the metadata; `None`: it is sent now.
-pub fn wait_time(facts: Situation) -> Option<Duration> {
+pub(crate) fn wait_time(facts: Situation) -> Option<Duration> {
     let held_max = match facts.tries {
         Tries::Unlimited => HELD_MAX,
         Tries::Few => HELD_FOR_FEW_TRIES_MAX,

@@ -22,7 +22,7 @@ use crate::{api::quirks::Library, codes::Refusal, frontend::Frontend, net::repli
 const UNDEFINED: (i32, i64) = (-1, -1);
 
 /// Returns the end offsets.
-pub async fn begin(
+pub(crate) async fn begin(
     frontend: &Arc<Frontend>,
     head: Head,
     request: OffsetForLeaderEpochRequest,

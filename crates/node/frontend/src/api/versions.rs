@@ -29,13 +29,13 @@ const SOFTWARE_SINCE: i16 = 3;
 /// The first version with features.
 const FEATURES_SINCE: i16 = 3;
 /// Kafka's features by which clients choose a protocol, with their level and what brings them.
-pub const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
+pub(crate) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
     ("transaction.version", 2, Feature::Transactions),
     ("group.version", 1, Feature::ConsumerGroups),
 ];
 
 /// Returns the supported versions and stores the client's software name.
-pub fn begin(
+pub(crate) fn begin(
     frontend: &Frontend,
     client: &Client,
     client_id: Option<&str>,

@@ -17,7 +17,7 @@ use crate::{
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
 /// The connection after its handshake, and who the client is so far. `None` if it was refused.
-pub async fn begin(
+pub(crate) async fn begin(
     frontend: &Arc<Frontend>,
     listener: ListenerId,
     stream: TcpStream,

@@ -19,7 +19,7 @@ const HELD_MAX: Duration = Duration::from_secs(5);
 
 /// The response that a connection holds back, if there is one.
 #[derive(Default)]
-pub struct HeldReply {
+pub(crate) struct HeldReply {
     held: Option<(Frames, Instant)>,
     has_acks_zero: bool,
 }
@@ -27,17 +27,17 @@ pub struct HeldReply {
 impl HeldReply {
     /// How long the held response waits for the first byte of another request. `None`: no response
     /// is held.
-    pub fn wait(&self) -> Option<Duration> {
+    pub(crate) fn wait(&self) -> Option<Duration> {
         self.held.as_ref().map(|_| if self.has_acks_zero { QUIET } else { Duration::ZERO })
     }
 
     /// Ends the holding.
-    pub fn release(&mut self) -> Option<Reply> {
+    pub(crate) fn release(&mut self) -> Option<Reply> {
         self.held.take().map(|(frames, _)| Reply::Ready(frames))
     }
 
     /// Takes the reply to the next request, and returns the replies to queue now, in order.
-    pub fn pass(&mut self, reply: Reply) -> impl Iterator<Item = Reply> + use<> {
+    pub(crate) fn pass(&mut self, reply: Reply) -> impl Iterator<Item = Reply> + use<> {
         let is_silent = matches!(reply, Reply::Silent);
         self.has_acks_zero |= is_silent;
         let stays = self.held.as_ref().is_some_and(|(_, end)| is_silent && Instant::now() < *end);

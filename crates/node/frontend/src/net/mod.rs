@@ -4,11 +4,11 @@
 //! [`client`] describes the sender of a request, [`local_endpoint`] the listener that it uses, and
 //! [`replies`] sends responses in the order of the requests; [`held_reply`] delays one of them.
 
-pub mod client;
+pub(crate) mod client;
 pub mod clients;
-pub mod encryption;
+pub(crate) mod encryption;
 mod handshakes;
-pub mod held_reply;
+pub(crate) mod held_reply;
 pub mod listener;
 pub mod local_endpoint;
-pub mod replies;
+pub(crate) mod replies;

@@ -81,7 +81,7 @@ const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// The socket failed, or the client read nothing for a minute (`TimedOut`).
-pub async fn write_in_order(
+pub(crate) async fn write_in_order(
     half: WriteHalf,
     mut queue: mpsc::Receiver<Reply>,
     connection: Arc<Connection>,

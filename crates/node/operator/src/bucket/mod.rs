@@ -17,5 +17,5 @@ mod restore;
 pub mod start;
 pub mod status;
 mod survey;
-pub mod tasks;
+pub(crate) mod tasks;
 mod verify;

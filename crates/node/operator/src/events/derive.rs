@@ -60,7 +60,7 @@ pub(super) fn between(
                 let (Some(was), Some(is)) = (old.topic(id), new.topic(id)) else { continue };
                 settings(
                     seen,
-                    &*is.name,
+                    &is.name,
                     None,
                     Some(&*is.name),
                     was.configs(),

@@ -115,7 +115,7 @@ impl NodeStatuses {
 }
 
 /// Counts the replicas of all segments. `min_insync` returns a topic's `min.insync.replicas`.
-pub fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> Census {
+pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> Census {
     let mut census = Census::default();
     let states = NodeStatuses::take(metadata);
     for topic in metadata.topics() {
@@ -255,7 +255,7 @@ fn count(
 }
 
 /// Bytes of sealed segments that have to be copied before `id` can be removed.
-pub fn needed_bytes(metadata: &Metadata, id: NodeId) -> u64 {
+pub(crate) fn needed_bytes(metadata: &Metadata, id: NodeId) -> u64 {
     let states = NodeStatuses::take(metadata);
     let mut bytes = 0_u64;
     for (partition, chain) in metadata.partitions() {
@@ -271,7 +271,7 @@ pub fn needed_bytes(metadata: &Metadata, id: NodeId) -> u64 {
 }
 
 /// Drops the replicas of a node that sealed segments do not need; `limit` at most.
-pub fn spare(metadata: &Metadata, id: NodeId, limit: usize) -> Vec<SetReplicas> {
+pub(crate) fn spare(metadata: &Metadata, id: NodeId, limit: usize) -> Vec<SetReplicas> {
     let states = NodeStatuses::take(metadata);
     let mut sets = Vec::new();
     for (partition, chain) in metadata.partitions() {

@@ -27,7 +27,7 @@ const REQUEST_AGAIN_MS: u64 = 2_000;
 type Requested = BTreeMap<OperationId, UptimeMs>;
 
 /// Carries out running operations while this node is the controller, until the broker stops.
-pub async fn run(operator: Arc<Operator>) {
+pub(crate) async fn run(operator: Arc<Operator>) {
     tokio::select! {
         () = drive(&operator) => {}
         () = operator.broker.draining() => {}

@@ -13,17 +13,17 @@
 //! alone, so a new controller continues with the same step. [`node_change`] has the effects of
 //! drains, undrains and removals. The other modules carry the decisions out.
 
-pub mod census;
+pub(crate) mod census;
 pub mod documents;
-pub mod drive;
-pub mod node_change;
-pub mod plan;
-pub mod plans;
-pub mod progress;
+pub(crate) mod drive;
+pub(crate) mod node_change;
+pub(crate) mod plan;
+pub(crate) mod plans;
+pub(crate) mod progress;
 pub mod refusal;
 pub mod removal;
 pub mod requests;
-pub mod rolling;
+pub(crate) mod rolling;
 mod state;
 
 use std::sync::Arc;

@@ -26,7 +26,7 @@ pub struct Facts<'a> {
 
 /// The effects of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Plan {
+pub(crate) struct Plan {
     pub changes: bool,
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
@@ -37,7 +37,7 @@ pub struct Plan {
 ///
 /// # Errors
 /// The node does not exist.
-pub fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
+pub(crate) fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
     let node = facts.metadata.node(id).ok_or_else(|| no_such_node(id))?;
     let mut plan = Plan::default();
     match change {
@@ -48,13 +48,13 @@ pub fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiErr
     Ok(plan)
 }
 
-pub fn no_such_node(id: NodeId) -> ApiError {
+pub(crate) fn no_such_node(id: NodeId) -> ApiError {
     let error = ApiError::new(Code::NotFound, format!("there is no node {id} in this cluster"));
     error.hint("walrusctl node list")
 }
 
 /// The reason why the `open` segments of a node cannot move to other nodes, if there is one.
-pub fn nowhere_to_go(facts: Facts<'_>, id: NodeId, open: u64) -> Option<ApiError> {
+pub(crate) fn nowhere_to_go(facts: Facts<'_>, id: NodeId, open: u64) -> Option<ApiError> {
     if active_beside(facts.metadata, id) > 0 {
         return None;
     }
@@ -65,7 +65,7 @@ pub fn nowhere_to_go(facts: Facts<'_>, id: NodeId, open: u64) -> Option<ApiError
 }
 
 /// Topics with a greater replication factor than there are active nodes without `id`.
-pub fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
+pub(crate) fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
     let others = active_beside(metadata, id);
     u64::try_from(topics_wanting_more(metadata, others)).unwrap_or(u64::MAX)
 }

@@ -28,7 +28,7 @@ const LAG_MAX: u64 = 1_000;
 
 /// The state that a plan is based on.
 #[derive(Debug, Clone, Copy)]
-pub struct Known<'a> {
+pub(crate) struct Known<'a> {
     pub facts: Facts<'a>,
     /// Client connections to the node that is changed, if known.
     pub clients: Option<u64>,
@@ -38,7 +38,7 @@ pub struct Known<'a> {
 
 /// A plan without its id and times.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Judged {
+pub(crate) struct Judged {
     pub changes: bool,
     pub effects: Vec<String>,
     /// Effects that an operator may not want.
@@ -56,7 +56,7 @@ pub struct Judged {
 impl Judged {
     /// Whether an operator who agreed to `work` and its `warnings` has agreed to this too. A
     /// warning that has gone, as when a new node becomes a voter, needs no new agreement.
-    pub fn is_covered_by(&self, work: &Work, warnings: &[String]) -> bool {
+    pub(crate) fn is_covered_by(&self, work: &Work, warnings: &[String]) -> bool {
         // Partitions that were rolled meanwhile have a new epoch and are skipped.
         let is_same = matches!(work, Work::Rollover(_)) || self.work.as_ref() == Some(work);
         is_same && self.warnings.iter().all(|warning| warnings.contains(warning))
@@ -67,7 +67,7 @@ impl Judged {
 ///
 /// # Errors
 /// The node, topic or partition does not exist.
-pub fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiError> {
+pub(crate) fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiError> {
     let voters = known.facts.members.iter().filter(|member| member.votes).count();
     let mut judged = match wanted {
         Wanted::Drain { node } => drain(known, *node)?,
@@ -299,7 +299,7 @@ fn transfer(facts: Facts<'_>, to: NodeId) -> Result<Judged, ApiError> {
 ///
 /// # Errors
 /// It cannot.
-pub fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a QuorumMember, ApiError> {
+pub(crate) fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a QuorumMember, ApiError> {
     let node = facts.metadata.node(to);
     let member = facts.members.iter().find(|member| {
         member.peer.node == to && node.is_none_or(|node| RaftId::from(node.storage) == member.id)

@@ -16,7 +16,7 @@ const TRANSFER_MAX_MS: u64 = 20_000;
 
 /// The progress of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Progress {
+pub(crate) struct Progress {
     /// Steps that are done, out of `total`.
     pub done: u64,
     /// Segments, or 1 for an operation of one step.
@@ -30,7 +30,7 @@ pub struct Progress {
 
 /// The next step of the controller.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Next {
+pub(crate) enum Next {
     /// None: nodes do the work.
     Wait,
     /// End the operation.
@@ -50,7 +50,7 @@ pub enum Next {
 }
 
 /// The progress of a running operation at `now`.
-pub fn progress(operation: &Operation, facts: Facts<'_>, now: TimestampMs) -> Progress {
+pub(crate) fn progress(operation: &Operation, facts: Facts<'_>, now: TimestampMs) -> Progress {
     match &operation.work {
         Work::Drain(node) => drain(operation, facts, *node),
         // It is done when it starts.

@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(50);
 const BEGIN_MAX: usize = 64;
 
 /// Rolls partitions when they are due, until the broker stops.
-pub async fn run(operator: Arc<Operator>) {
+pub(crate) async fn run(operator: Arc<Operator>) {
     tokio::select! {
         () = roll(&operator) => {}
         () = operator.broker.draining() => {}

@@ -3,9 +3,8 @@
 use std::time::{Duration, Instant};
 
 use walrus_metadata::Reply;
-use walrus_raft::{
-    MembershipError, ProposeError, QuorumMember, RaftConfig, VOTE_LEASE, VOTERS_MAX,
-};
+use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, VOTE_LEASE};
+use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
     hub::{Quorum, id},

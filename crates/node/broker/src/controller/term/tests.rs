@@ -276,7 +276,7 @@ async fn a_learner_that_is_heard_is_given_a_vote_one_at_a_time() {
     controller.tick();
     controller.tick();
     settle(&mut controller).await;
-    let promoted = MembershipChange::Promote(RaftId::from(fake::member(2).storage));
+    let promoted = MembershipChange::Promote(fake::member(2).storage);
     assert_eq!(cluster.log.lock().membership_changes, [promoted]);
 }
 

@@ -7,7 +7,7 @@
 mod compacted;
 mod gather;
 mod labels;
-pub mod sessions;
+pub(crate) mod sessions;
 
 use std::{sync::Arc, time::Instant};
 
@@ -37,7 +37,7 @@ use crate::{
 pub(super) const TOPIC_IDS_SINCE: i16 = 13;
 
 /// Responds when `min_bytes` are available or `max_wait_ms` is over.
-pub fn begin(
+pub(crate) fn begin(
     frontend: &Arc<Frontend>,
     client: &Client,
     head: Head,

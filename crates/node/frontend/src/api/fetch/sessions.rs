@@ -24,7 +24,7 @@ pub enum TopicKey {
 }
 
 /// A partition as a Fetch request names it.
-pub type Key = (TopicKey, i32);
+pub(crate) type Key = (TopicKey, i32);
 
 /// The request for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,20 +11,20 @@ use walrus_wire::kafka_protocol::{messages::TopicName, protocol::StrBytes};
 use crate::{codes::Refusal, groups::Unready};
 
 /// The result of a request about a group, from its coordinator or from before it.
-pub type Refused = Result<(), Refusal>;
+pub(crate) type Refused = Result<(), Refusal>;
 
 /// The error code of a result; 0 without an error.
-pub fn code(outcome: &Refused) -> i16 {
+pub(crate) fn code(outcome: &Refused) -> i16 {
     outcome.as_ref().err().map_or(0, |refusal| refusal.code.code())
 }
 
 /// A text in a response.
-pub fn text(text: String) -> StrBytes {
+pub(crate) fn text(text: String) -> StrBytes {
     StrBytes::from_string(text)
 }
 
 /// Copies a text of a request, so that storing it does not keep the request's buffer in memory.
-pub fn kept(text: &StrBytes) -> String {
+pub(crate) fn kept(text: &StrBytes) -> String {
     text.as_str().to_owned()
 }
 
@@ -33,7 +33,7 @@ pub(super) fn kept_if(text: Option<&StrBytes>) -> Option<String> {
 }
 
 /// The coordinator returned the result of another request. This is a bug in Walrus.
-pub fn unexpected() -> Refusal {
+pub(crate) fn unexpected() -> Refusal {
     Refusal::from(&GroupError::NotAvailable)
 }
 
@@ -43,7 +43,7 @@ pub(super) fn told<T>(answer: Result<Result<T, GroupError>, Unready>) -> Result<
 }
 
 /// The numbers of partitions by their topics.
-pub fn by_topic(partitions: &BTreeSet<TopicPartition>) -> BTreeMap<TopicId, Vec<i32>> {
+pub(crate) fn by_topic(partitions: &BTreeSet<TopicPartition>) -> BTreeMap<TopicId, Vec<i32>> {
     let mut topics: BTreeMap<TopicId, Vec<i32>> = BTreeMap::new();
     for TopicPartition { topic, partition } in partitions {
         topics.entry(*topic).or_default().push(partition.0);

@@ -3,7 +3,7 @@
 mod commit;
 mod consumer_describe;
 mod consumer_heartbeat;
-pub mod convert;
+pub(crate) mod convert;
 mod delete;
 mod describe;
 mod fetch;

@@ -28,7 +28,7 @@ use walrus_wire::kafka_protocol::{
     },
 };
 
-pub use self::search::SEARCHES_MAX;
+pub(crate) use self::search::SEARCHES_MAX;
 use self::search::{FoundOffset, Log};
 use super::{Head, fetch::READ_COMMITTED};
 use crate::{codes::Refusal, frontend::Frontend, net::replies::Reply};
@@ -64,7 +64,7 @@ enum OffsetQuery {
 }
 
 /// Looks up all partitions. Later requests of the connection are processed meanwhile.
-pub fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) -> Reply {
+pub(crate) fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) -> Reply {
     let frontend = Arc::clone(frontend);
     Reply::later(async move {
         let mut topics = Vec::with_capacity(request.topics.len());

@@ -19,7 +19,7 @@ use walrus_types::{Offset, TimestampMs, TopicPartition, batch, batch::BatchHeade
 use walrus_wire::records::{Record, Records, RecordsError};
 
 /// Most searches at once on a node, because each may hold a decompressed batch in memory.
-pub const SEARCHES_MAX: usize = 4;
+pub(crate) const SEARCHES_MAX: usize = 4;
 /// Bytes per read while all batches are searched.
 const CHUNK_BYTES: usize = 1 << 20;
 /// Most bytes of the decompressed records of a batch. For a larger batch the first offset is

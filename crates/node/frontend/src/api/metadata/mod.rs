@@ -3,7 +3,7 @@
 //!
 //! `view.rs` describes a topic.
 
-pub mod view;
+pub(crate) mod view;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,7 +44,7 @@ const CLUSTER_OPERATIONS_IN: std::ops::RangeInclusive<i16> = 8..=10;
 
 /// All operations on a cluster, which Kafka returns without an authorizer: one bit for each
 /// `AclOperation` by its code (5 Create, 7 Alter to 12 IdempotentWrite).
-pub const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
+pub(crate) const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 
 /// One topic of a request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,7 +71,7 @@ struct MetadataQuery {
 
 /// Responds from this node's copy of the metadata. If a leader has just failed, the response waits
 /// for a moment; later requests of the connection are processed meanwhile.
-pub async fn begin(
+pub(crate) async fn begin(
     frontend: &Arc<Frontend>,
     client: &Client,
     head: Head,
@@ -119,7 +119,11 @@ pub async fn begin(
 }
 
 /// The state of the cluster for a client that connected to `local`.
-pub fn view_for(frontend: &Frontend, metadata: Arc<Metadata>, local: LocalEndpoint) -> ClusterView {
+pub(crate) fn view_for(
+    frontend: &Frontend,
+    metadata: Arc<Metadata>,
+    local: LocalEndpoint,
+) -> ClusterView {
     ClusterView {
         metadata,
         lost: frontend.failed_nodes(),

@@ -27,7 +27,7 @@ const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
 
 /// The state of the cluster, as this node sees it.
 #[derive(Debug)]
-pub struct ClusterView {
+pub(crate) struct ClusterView {
     pub metadata: Arc<Metadata>,
     /// Nodes that failed a moment ago.
     pub lost: Vec<NodeId>,
@@ -46,7 +46,7 @@ impl ClusterView {
 }
 
 /// An existing topic.
-pub fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
+pub(crate) fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
     let partitions = topic.partitions().iter();
     let partitions = partitions.map(|(index, chain)| {
         let id = TopicPartition { topic: topic.id, partition: *index };
@@ -60,7 +60,11 @@ pub fn show(seen: &ClusterView, topic: &Topic) -> MetadataResponseTopic {
 }
 
 /// A topic with an error.
-pub fn refused(name: Option<TopicName>, id: Uuid, refusal: &Refusal) -> MetadataResponseTopic {
+pub(crate) fn refused(
+    name: Option<TopicName>,
+    id: Uuid,
+    refusal: &Refusal,
+) -> MetadataResponseTopic {
     let is_internal = name.as_ref().is_some_and(|name| topics::is_internal(name));
     MetadataResponseTopic::default()
         .with_error_code(refusal.code.code())
@@ -70,7 +74,7 @@ pub fn refused(name: Option<TopicName>, id: Uuid, refusal: &Refusal) -> Metadata
 }
 
 /// Sets the operations on existing topics that the client may do.
-pub fn tell_operations(access: &Access, topics: &mut [MetadataResponseTopic]) {
+pub(crate) fn tell_operations(access: &Access, topics: &mut [MetadataResponseTopic]) {
     for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
         let name = topic.name.as_ref().map_or("", |name| name.as_str());
         topic.topic_authorized_operations =

@@ -34,7 +34,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-pub use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
+pub(crate) use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
 use super::{Head, topics};
 use crate::{
     codes::Refusal,
@@ -67,7 +67,7 @@ struct PartitionAppend {
 }
 
 /// Appends the batches. The response is sent when they are acknowledged as `acks` requires.
-pub async fn begin(
+pub(crate) async fn begin(
     frontend: &Arc<Frontend>,
     client: &Client,
     head: Head,

@@ -31,7 +31,7 @@ const MEMBERS_PER_COMMAND_MAX: usize = 40_000;
 
 /// A topic that was created, or was only validated.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Created {
+pub(crate) struct Created {
     /// Nil if it was only validated.
     pub id: TopicId,
     pub planned: PlannedTopic,
@@ -41,7 +41,7 @@ pub struct Created {
 
 /// Creates topics with the cluster's defaults, for clients that use a missing topic. Returns
 /// results in the order of `names`.
-pub async fn create_with_defaults(
+pub(crate) async fn create_with_defaults(
     broker: &Broker,
     names: &[TopicName],
 ) -> Vec<Result<TopicId, Refusal>> {
@@ -62,7 +62,7 @@ pub async fn create_with_defaults(
 ///
 /// # Errors
 /// The topic could not be created.
-pub async fn find_or_create(
+pub(crate) async fn find_or_create(
     broker: &Broker,
     name: &str,
     partitions: i32,
@@ -89,7 +89,7 @@ pub async fn find_or_create(
 
 /// Checks the topics of a request and creates the valid ones. Returns results in the order of
 /// `topics`.
-pub async fn create(
+pub(crate) async fn create(
     broker: &Broker,
     topics: &[CreatableTopic],
     validate_only: bool,

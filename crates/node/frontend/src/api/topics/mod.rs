@@ -6,18 +6,18 @@
 
 mod add_partitions;
 mod create;
-pub mod creation;
+pub(crate) mod creation;
 mod delete;
 pub(super) mod delete_records;
 pub(super) mod describe_partitions;
 mod names;
-pub mod place;
-pub mod plan;
+pub(crate) mod place;
+pub(crate) mod plan;
 
 pub(crate) use self::{
     add_partitions::begin as add_partitions, create::begin as create, delete::begin as delete,
 };
-pub use self::{
+pub(crate) use self::{
     creation::{create_with_defaults, find_or_create},
     names::{check as check_name, is_internal},
     plan::{check_config, check_together},

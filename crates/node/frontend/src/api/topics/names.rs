@@ -10,7 +10,7 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 use crate::codes::Refusal;
 
 /// Whether the topic is internal, such as `__consumer_offsets`.
-pub fn is_internal(name: &str) -> bool {
+pub(crate) fn is_internal(name: &str) -> bool {
     INTERNAL_TOPICS.contains(&name)
 }
 
@@ -18,7 +18,7 @@ pub fn is_internal(name: &str) -> bool {
 ///
 /// # Errors
 /// `INVALID_TOPIC_EXCEPTION`.
-pub fn check(name: &str) -> Result<(), Refusal> {
+pub(crate) fn check(name: &str) -> Result<(), Refusal> {
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     let why = match name {
         "" => "the empty string is not allowed".to_owned(),

@@ -12,11 +12,11 @@ use crate::codes::Refusal;
 
 /// How often new partitions are placed again if a node joined or left before their command was
 /// applied. After that the client gets an error.
-pub const PLACEMENT_RETRIES_MAX: usize = 3;
+pub(crate) const PLACEMENT_RETRIES_MAX: usize = 3;
 
 /// New partitions of one topic.
 #[derive(Debug, Clone, Copy)]
-pub struct PartitionsToPlace<'a> {
+pub(crate) struct PartitionsToPlace<'a> {
     pub topic: TopicId,
     /// Number of existing partitions.
     pub has: usize,
@@ -31,7 +31,10 @@ pub struct PartitionsToPlace<'a> {
 }
 
 /// Places all new partitions.
-pub fn place(nodes: &Nodes, wanted: PartitionsToPlace<'_>) -> Result<Vec<Placement>, Refusal> {
+pub(crate) fn place(
+    nodes: &Nodes,
+    wanted: PartitionsToPlace<'_>,
+) -> Result<Vec<Placement>, Refusal> {
     let PartitionsToPlace { topic, has, more, target, min_insync, assigned } = wanted;
     let min_insync = usize::try_from(min_insync).unwrap_or(1);
     if !assigned.is_empty() {

@@ -22,11 +22,11 @@ use super::names::{self, Collisions};
 use crate::codes::Refusal;
 
 /// Most partitions that one request can create, as in Kafka.
-pub const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
+pub(crate) const PARTITIONS_PER_REQUEST_MAX: usize = 10_000;
 
 /// A valid new topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlannedTopic {
+pub(crate) struct PlannedTopic {
     pub name: String,
     pub partitions: usize,
     /// The replication factor, which may exceed the number of nodes.
@@ -191,12 +191,12 @@ pub(super) fn alive(metadata: &Metadata) -> impl Iterator<Item = NodeId> {
 }
 
 /// Converts broker ids.
-pub fn nodes_of(brokers: &[BrokerId]) -> Vec<NodeId> {
+pub(crate) fn nodes_of(brokers: &[BrokerId]) -> Vec<NodeId> {
     brokers.iter().map(|broker| NodeId(broker.0)).collect()
 }
 
 /// Checks manual assignments. Returns the number of replicas, which must be the same for all.
-pub fn check_assignments<'r>(
+pub(crate) fn check_assignments<'r>(
     lists: impl Iterator<Item = &'r [BrokerId]>,
     metadata: &Metadata,
 ) -> Result<u8, Refusal> {
@@ -248,7 +248,7 @@ fn check_configs(
 }
 
 /// Checks that all configs of a topic fit together. `defaults` are those of the node.
-pub fn check_together(
+pub(crate) fn check_together(
     metadata: &Metadata,
     defaults: &topic_config::TopicConfig,
     set: &BTreeMap<String, String>,
@@ -258,7 +258,11 @@ pub fn check_together(
 }
 
 /// Checks one topic config, and returns its value as it is stored.
-pub fn check_config(metadata: &Metadata, name: &str, value: &str) -> Result<String, Refusal> {
+pub(crate) fn check_config(
+    metadata: &Metadata,
+    name: &str,
+    value: &str,
+) -> Result<String, Refusal> {
     let value = topic_config::check(name, value).map_err(|refusal| Refusal::from(&refusal))?;
     let is_upgraded = metadata.features().allows(Feature::TopicConfigValues);
     if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded {
