@@ -12,12 +12,7 @@
 
 mod wal_model;
 
-use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
-    path::Path,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
 use wal_model::{Allowed, Model, body_of, head_of};
@@ -25,6 +20,7 @@ use walrus_storage::{
     disk::{Disk as _, SimDisk, SimFaults},
     wal::{AppendRefused, Entry, Wal, WalConfig, WalDriver, WalOpenError, WalStep},
 };
+use walrus_testing::seeds;
 use walrus_types::chance::Chance;
 
 const DIR: &str = "/node/wal";
@@ -293,28 +289,11 @@ impl Life {
     }
 }
 
-/// Whether a seed passes. The panic's message is on stderr.
-fn holds(seed: u64) -> bool {
-    catch_unwind(AssertUnwindSafe(|| Life::new(seed).run())).is_ok()
-}
-
 #[test]
 fn a_log_keeps_its_promises_on_a_disk_that_fails() {
-    if let Some(seed) = number("WALRUS_SIM_SEED") {
-        Life { loud: true, ..Life::new(seed) }.run();
-        return;
-    }
-    let budget = Duration::from_secs(number("WALRUS_SIM_SECONDS").unwrap_or(6));
-    let begun = Instant::now();
-    let first = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() << 24;
-    println!("first seed {first}");
-    let mut seeds = 0;
-    while seeds < 100 || begun.elapsed() < budget {
-        let seed = first + seeds;
-        assert!(holds(seed), "seed {seed} breaks a promise: run it with WALRUS_SIM_SEED={seed}");
-        seeds += 1;
-    }
-    println!("{seeds} seeds from {first}, {} s", begun.elapsed().as_secs());
+    seeds::each(500, |seed| {
+        Life { loud: seeds::given().is_some(), ..Life::new(seed) }.run();
+    });
 }
 
 /// Planted bugs, and the number of seeds within which each must be caught.
@@ -340,9 +319,7 @@ fn every_planted_bug_is_caught() {
 #[test]
 #[ignore = "run by every_planted_bug_is_caught, with a bug"]
 fn one_planted_bug_is_caught() {
-    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
-    let caught = (1..=seeds_max).find(|seed| !holds(*seed));
-    println!("{bug} caught by seed {}", caught.unwrap());
+    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| Life::new(seed).run());
 }
 
 /// Seeds that have found a bug.
@@ -350,10 +327,7 @@ fn one_planted_bug_is_caught() {
 fn seeds_that_have_found_a_bug_pass() {
     let found_later = [30_119_697_915_577_606, 30_120_096_206_767_901];
     for seed in [1, 14, 28, 47, 316, 1137, 1269, 1323].into_iter().chain(found_later) {
-        assert!(holds(seed), "seed {seed}");
+        println!("seed {seed}");
+        Life::new(seed).run();
     }
-}
-
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().map(|value| value.parse().unwrap())
 }

@@ -13,11 +13,12 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use rand::RngExt as _;
 use serde_json::Value;
 use walrus_load::topic::{self, Topics};
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings,
+    fault::seeded,
     files::the_same_on_all,
     load::{self, Load, PARTITIONS, read, until},
     raw::RawClient,
@@ -333,18 +334,9 @@ fn rounds() -> Result<u32> {
     }
 }
 
-fn seed() -> Result<u64> {
-    match std::env::var("WALRUS_CLUSTER_SEED") {
-        Ok(seed) => seed.parse().context("WALRUS_CLUSTER_SEED must be a number"),
-        Err(_) => Ok(rand::random()),
-    }
-}
-
 #[test]
 fn what_was_acked_survives_kill_9_of_a_random_node_at_a_random_moment() -> Result<()> {
-    let (rounds, seed) = (rounds()?, seed()?);
-    println!("seed {seed} (WALRUS_CLUSTER_SEED={seed} repeats the pattern), {rounds} rounds");
-    let mut random = StdRng::seed_from_u64(seed);
+    let (rounds, mut random) = (rounds()?, seeded());
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
     let load = load(&cluster, "random")?;

@@ -6,25 +6,18 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use rand::RngExt as _;
 use walrus_load::{
     topic::{self, Topics},
     verify::{History, VerifyProducer, VerifySettings, read_back},
 };
-use walrus_tests::{Node, NodeSettings};
+use walrus_tests::{Node, NodeSettings, fault::seeded};
 
 /// The issue's number of rounds; the long run sets more.
 fn rounds() -> Result<u32> {
     match std::env::var("WALRUS_CRASH_ROUNDS") {
         Ok(rounds) => rounds.parse().context("WALRUS_CRASH_ROUNDS must be a number"),
         Err(_) => Ok(20),
-    }
-}
-
-fn seed() -> Result<u64> {
-    match std::env::var("WALRUS_CRASH_SEED") {
-        Ok(seed) => seed.parse().context("WALRUS_CRASH_SEED must be a number"),
-        Err(_) => Ok(rand::random()),
     }
 }
 
@@ -40,11 +33,7 @@ fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
 
 #[test]
 fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
-    let (rounds, seed) = (rounds()?, seed()?);
-    println!(
-        "seed {seed} (WALRUS_CRASH_SEED={seed} repeats the pattern of kills), {rounds} rounds"
-    );
-    let mut random = StdRng::seed_from_u64(seed);
+    let (rounds, mut random) = (rounds()?, seeded());
     let folder = tempfile::tempdir()?;
     // Small segments: kills fall into rolls, too.
     let settings = NodeSettings::default()
@@ -96,14 +85,14 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     until("an ack after the last restart", || producer.acked() > before)?;
     let (history, large) = (producer.stop()?, large.stop()?);
     let large = read_back(&node.cluster(), &large_topics, &large, Duration::from_secs(60))?;
-    assert!(large.is_clean() && direct_bytes > 0, "seed {seed}: {direct_bytes} direct, {large:#?}");
+    assert!(large.is_clean() && direct_bytes > 0, "{direct_bytes} direct, {large:#?}");
     let verdict = read_back(&node.cluster(), &topics, &history, Duration::from_secs(60))?;
     println!(
         "{killed} kills, {counted} counted, at least {in_flight_least} requests in flight; {} acked, \
          {} unknown, {} read",
         verdict.acked, verdict.unknown, verdict.records_read
     );
-    assert!(verdict.is_clean(), "seed {seed}: {verdict:#?}");
+    assert!(verdict.is_clean(), "{verdict:#?}");
     assert!(verdict.acked > 0 && verdict.records_read >= verdict.acked);
     Ok(())
 }

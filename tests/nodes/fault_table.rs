@@ -95,7 +95,7 @@ fn rounds() -> Result<u32> {
 
 #[test]
 fn nothing_that_happens_to_processes_costs_a_record() -> Result<()> {
-    let mut random = seeded()?;
+    let mut random = seeded();
     let folder = folder()?;
     // Segments are rolled often: what happens falls into rolls, too.
     let settings = NodeSettings::default()

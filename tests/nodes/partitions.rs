@@ -37,7 +37,7 @@ struct World {
 
 impl World {
     fn new() -> Result<Self> {
-        let random = seeded()?;
+        let random = seeded();
         let folder = folder()?;
         let lab = Lab::raise(&["node1", "node2", "node3"])?;
         // Segments are rolled often: what happens falls into rolls, too.

@@ -26,7 +26,7 @@ fn ahead(cluster: &Cluster, id: i32) -> Result<f64> {
 
 #[test]
 fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
-    seeded()?;
+    seeded();
     let folder = folder()?;
     let clocks = Clocks::build(folder.path())?;
     for id in 1..=3 {

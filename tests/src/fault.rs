@@ -37,16 +37,7 @@ impl Victim {
     }
 }
 
-/// The choices of a run: from `WALRUS_TESTS_SEED`, which repeats them, else new ones. Tells which.
-///
-/// # Errors
-/// When the variable is no number.
-#[expect(clippy::print_stdout, reason = "a run tells how to repeat it")]
-pub fn seeded() -> Result<StdRng> {
-    let seed: u64 = match std::env::var("WALRUS_TESTS_SEED") {
-        Ok(seed) => seed.parse().context("WALRUS_TESTS_SEED must be a number")?,
-        Err(_) => rand::random(),
-    };
-    println!("seed {seed} (WALRUS_TESTS_SEED={seed} repeats its choices)");
-    Ok(StdRng::seed_from_u64(seed))
+/// The choices of a run.
+pub fn seeded() -> StdRng {
+    StdRng::seed_from_u64(walrus_testing::seeds::one())
 }

@@ -264,7 +264,11 @@ fn play(events: Vec<Event>, theme: Theme, is_replay: bool) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(400)
+    })]
 
     #[test]
     fn whatever_happens_there_is_a_whole_picture(

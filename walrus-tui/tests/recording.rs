@@ -385,7 +385,11 @@ fn a_file_that_is_there_is_left_alone() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(200))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(200)
+    })]
 
     #[test]
     fn whatever_bytes_a_file_has_it_is_read_to_an_end_and_shown(

@@ -92,7 +92,11 @@ fn happen(snapshot: &mut Snapshot, simulated: &mut Simulated, what: Happens) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(200))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(200)
+    })]
 
     #[test]
     fn whatever_a_cluster_does_its_records_tell_the_same(

@@ -195,7 +195,11 @@ fn steps() -> impl Strategy<Value = Vec<(&'static str, bool)>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(60))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(60)
+    })]
 
     #[test]
     fn a_way_that_is_gone_elsewhere_ends_where_it_does_when_it_is_gone_at_once(

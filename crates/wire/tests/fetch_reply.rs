@@ -13,16 +13,10 @@ use kafka_protocol::{
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use uuid::Uuid;
+use walrus_testing::seeds;
 use walrus_wire::fetch::{
     Aborted, EpochEnd, FetchReply, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint,
 };
-
-fn seed() -> u64 {
-    std::env::var("WALRUS_TEST_SEED").map_or_else(
-        |_unset| rand::rng().random(),
-        |text| text.parse().expect("WALRUS_TEST_SEED is a number"),
-    )
-}
 
 fn text(rng: &mut StdRng, max: usize) -> StrBytes {
     "abcdefghijklmnopqrstuvwxyz".repeat(12)[..rng.random_range(0..max)].to_owned().into()
@@ -134,8 +128,7 @@ fn theirs(version: i16, fetched: &Fetched) -> FetchResponse {
 
 #[test]
 fn our_replies_are_what_kafka_protocol_would_have_written() {
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for version in 4..=18 {
         for round in 0..200 {

@@ -11,6 +11,7 @@ use kafka_protocol::{
     },
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use walrus_testing::seeds;
 use walrus_types::{
     Epoch, Offset, TimestampMs,
     batch::{self, BatchHeader, HEADER_BYTES},
@@ -20,13 +21,6 @@ use walrus_wire::records::{
 };
 
 const MIB: usize = 1 << 20;
-
-fn seed() -> u64 {
-    std::env::var("WALRUS_TEST_SEED").map_or_else(
-        |_unset| rand::rng().random(),
-        |text| text.parse().expect("WALRUS_TEST_SEED is a number"),
-    )
-}
 
 fn part(rng: &mut StdRng) -> Option<Vec<u8>> {
     let bytes = rng.random_range(0..300);
@@ -94,8 +88,7 @@ fn compressed(batch: &[u8], codec: i16) -> Vec<u8> {
 
 #[test]
 fn kafka_protocol_reads_what_we_write() {
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for _ in 0..200 {
         let samples = samples(&mut rng);
@@ -148,8 +141,7 @@ fn we_read_what_kafka_protocol_writes() {
 
 #[test]
 fn every_codec_reads_the_same_and_takes_its_offsets_from_the_header() {
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for codec in 0..=4 {
         let samples = samples(&mut rng);
@@ -277,12 +269,10 @@ fn deltas_saturate_and_offsets_stay_in_the_batch() {
 
 #[test]
 fn damaged_batches_never_panic_or_exceed_the_limit() {
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
-    let end = std::time::Instant::now() + std::time::Duration::from_secs(1);
     let (mut whole, mut damaged) = (0_u32, 0_u32);
-    while std::time::Instant::now() < end {
+    for _ in 0..10_000 {
         let codec = rng.random_range(0..=4);
         let mut batch = compressed(&ours(&samples(&mut rng)), codec);
         for _ in 0..rng.random_range(0..4) {

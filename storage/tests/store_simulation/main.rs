@@ -4,7 +4,7 @@
 //! operations in their order, and the prefix must have every operation whose `done` was called.
 //! `model.rs` is that state, `world.rs` takes the steps and compares.
 //!
-//! `WALRUS_SIM_SECONDS` (8) sets how long to run, `WALRUS_SIM_SEED` runs one seed,
+//! `WALRUS_SIM_SECONDS` adds random seeds, `WALRUS_SIM_SEED` runs one seed,
 //! `WALRUS_SIM_TRACE` prints every step.
 
 #![expect(clippy::print_stdout, reason = "prints the failing seed")]
@@ -12,8 +12,7 @@
 mod model;
 mod world;
 
-use std::time::{Duration, Instant};
-
+use walrus_testing::seeds;
 use world::World;
 
 /// The number of steps of one seed.
@@ -21,28 +20,9 @@ const STEPS: u32 = 600;
 
 #[test]
 fn confirmed_operations_survive_and_nothing_else_is_read() {
-    if let Some(seed) = env_number("WALRUS_SIM_SEED") {
-        run(seed);
-        return;
-    }
-    let seconds = env_number("WALRUS_SIM_SECONDS").unwrap_or(8);
-    let begun = Instant::now();
-    let first = 1 + u64::from(std::process::id()) * 1_000_000;
-    let mut seeds = 0;
-    let mut crashes = 0;
-    while begun.elapsed() < Duration::from_secs(seconds) {
-        crashes += run(first + seeds);
-        seeds += 1;
-    }
-    println!("seeds {first} to {}: {seeds} worlds, {crashes} restarts", first + seeds - 1);
-}
-
-/// These seeds run every time.
-#[test]
-fn the_first_seeds_pass() {
-    for seed in 1..=20 {
-        run(seed);
-    }
+    let mut restarts = 0;
+    seeds::each(100, |seed| restarts += run(seed));
+    println!("{restarts} restarts");
 }
 
 /// Seeds that have found a bug.
@@ -51,6 +31,7 @@ const ONCE_FAILED: [u64; 2] = [25_209_127_624, 11_092_001_971];
 #[test]
 fn seeds_that_have_found_a_bug_pass() {
     for seed in ONCE_FAILED {
+        println!("seed {seed}");
         run(seed);
     }
 }
@@ -78,34 +59,19 @@ fn every_planted_bug_is_caught() {
 #[test]
 #[ignore = "run by every_planted_bug_is_caught, with a bug"]
 fn one_planted_bug_is_caught() {
-    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
-    let caught = (1..=seeds_max).find(|seed| std::panic::catch_unwind(|| run(*seed)).is_err());
-    println!("{bug} caught by seed {}", caught.expect("caught"));
+    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
 }
 
-/// Runs one seed, and prints it if it fails.
+/// Returns the number of restarts.
 fn run(seed: u64) -> u64 {
-    struct Named(u64);
-    impl Drop for Named {
-        fn drop(&mut self) {
-            if std::thread::panicking() {
-                println!("failed: WALRUS_SIM_SEED={}", self.0);
-            }
-        }
-    }
-    let named = Named(seed);
     if std::env::var_os("WALRUS_SIM_TRACE").is_some() {
         println!("seed {seed}");
     }
-    let mut world = World::new(named.0);
+    let mut world = World::new(seed);
     for _ in 0..STEPS {
         if !world.step() {
             break;
         }
     }
     world.end()
-}
-
-fn env_number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().and_then(|text| text.parse().ok())
 }

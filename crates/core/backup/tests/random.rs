@@ -287,7 +287,7 @@ fn run(seed: u64) -> Reached {
 
 #[test]
 fn no_deletion_takes_what_a_restore_within_the_window_needs() {
-    seeds::run(2, run, &["uploaded twice", "object deleted", "cut before a gap", "followed"]);
+    seeds::run(200, run, &["uploaded twice", "object deleted", "cut before a gap", "followed"]);
 }
 
 #[cfg(feature = "planted")]

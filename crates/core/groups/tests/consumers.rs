@@ -193,7 +193,7 @@ fn run(seed: u64) -> Reached {
 
 #[test]
 fn no_two_members_read_one_partition_and_each_gets_its_share() {
-    seeds::run(2, run, &["joined", "left", "moved", "refused", "lost"]);
+    seeds::run(200, run, &["joined", "left", "moved", "refused", "lost"]);
 }
 
 #[cfg(feature = "planted")]

@@ -1,48 +1,20 @@
-//! Seeds as tests: the same first worlds each time, then others for a while, and every planted bug.
+//! Seeds as tests: the same first worlds each time, and every planted bug.
 //!
-//! `WALRUS_SIM_SECONDS` is how long to continue with other seeds, on two threads.
-
-use std::{
-    sync::atomic::{AtomicU64, Ordering},
-    thread,
-    time::{Duration, Instant},
-};
+//! `WALRUS_SIM_SECONDS` is how long to continue with other seeds.
 
 use walrus_sim::{Counts, run};
+use walrus_testing::seeds;
 
 /// The same worlds each time, and a check that every kind of event happened in them.
 #[test]
 fn the_first_seeds_hold_and_cover_every_event() {
     let mut counts = Counts::default();
-    for seed in 1..=60 {
+    seeds::each(60, |seed| {
         counts.add(&run(seed, false).unwrap_or_else(|failure| panic!("{failure}")));
-    }
-    println!("seeds 1 to 60: {counts}");
-    assert_eq!(counts.missing(), Vec::<&str>::new(), "not reached");
-}
-
-#[test]
-fn every_invariant_holds_for_random_seeds() {
-    let seconds = std::env::var("WALRUS_SIM_SECONDS").ok().and_then(|text| text.parse().ok());
-    let (begun, limit) = (Instant::now(), Duration::from_secs(seconds.unwrap_or(10)));
-    let first = 1000 + u64::from(std::process::id()) * 1_000_000;
-    let next = AtomicU64::new(first);
-    let search = || {
-        let mut counts = Counts::default();
-        while begun.elapsed() < limit {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            counts.add(&run(seed, false).unwrap_or_else(|failure| panic!("{failure}")));
-        }
-        counts
-    };
-    let counts = thread::scope(|scope| {
-        let other = scope.spawn(search);
-        let mut counts = search();
-        counts.add(&other.join().expect("its failure is printed above"));
-        counts
     });
-    let end = next.into_inner();
-    println!("seeds {first} to {}: {} worlds, {counts}", end - 1, end - first);
+    println!("{counts}");
+    let missing = counts.missing();
+    assert!(seeds::given().is_some() || missing.is_empty(), "not reached: {missing:?}");
 }
 
 const ONCE_FAILED: [u64; 7] =

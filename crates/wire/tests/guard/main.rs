@@ -25,6 +25,7 @@ use peak_alloc::PeakAlloc;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use sample::Style;
 use shape::Shape;
+use walrus_testing::seeds;
 use walrus_wire::{
     Api,
     guard::{self, ALLOCATION_FLOOR, AMPLIFICATION_MAX},
@@ -38,14 +39,6 @@ static MEMORY: PeakAlloc = PeakAlloc;
 fn alone() -> MutexGuard<'static, ()> {
     static ALONE: Mutex<()> = Mutex::new(());
     ALONE.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// A seed to run with: `WALRUS_TEST_SEED`, or one by the clock. Printed by whoever uses it.
-fn seed() -> u64 {
-    std::env::var("WALRUS_TEST_SEED").map_or_else(
-        |_unset| rand::rng().random(),
-        |text| text.parse().expect("WALRUS_TEST_SEED is a number"),
-    )
 }
 
 /// Keys of which the crate decodes requests up to an earlier version than its `valid_versions`
@@ -81,8 +74,7 @@ fn decode(key: ApiKey, version: i16, body: &[u8]) -> (usize, Option<usize>) {
 #[test]
 fn the_decoder_reads_every_request_of_the_schemas_completely() {
     let _alone = alone();
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for (shape, key, version) in all() {
         for round in 0..60 {
@@ -110,8 +102,7 @@ fn the_decoder_reads_every_request_of_the_schemas_completely() {
 #[test]
 fn response_lengths_are_checked_against_the_remaining_bytes() {
     let _alone = alone();
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     for shape in responses::RESPONSES {
         let key = ApiKey::try_from(shape.key).expect("every shape has a decoder");
@@ -144,8 +135,7 @@ fn response_lengths_are_checked_against_the_remaining_bytes() {
 #[test]
 fn a_damaged_request_is_refused_or_decoded_in_bounded_memory() {
     let _alone = alone();
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     let (mut accepted, mut refused) = (0_u32, 0_u32);
     for (shape, key, version) in all() {
@@ -202,8 +192,7 @@ fn damage(body: &mut Vec<u8>, rng: &mut StdRng) {
 #[test]
 fn the_densest_requests_stay_below_the_documented_memory_factor() {
     let _alone = alone();
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
     let mut worst = (0, "", 0);
     for (shape, key, version) in all() {
@@ -309,12 +298,10 @@ fn null_is_refused_where_the_version_does_not_allow_it() {
 #[test]
 fn random_frames_are_refused_or_decoded_in_bounded_memory() {
     let _alone = alone();
-    let seed = seed();
-    println!("WALRUS_TEST_SEED={seed}");
+    let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
-    let end = std::time::Instant::now() + std::time::Duration::from_secs(1);
     let mut decoded = 0_u32;
-    while std::time::Instant::now() < end {
+    for _ in 0..10_000 {
         let frame = random_frame(&mut rng);
         MEMORY.reset_peak_usage();
         let before = MEMORY.current_usage();

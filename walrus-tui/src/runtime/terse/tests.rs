@@ -100,7 +100,11 @@ fn shown(cell: &vt100::Cell) -> (String, String, String, Modifier) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(600))]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(600)
+    })]
 
     #[test]
     fn a_terminal_shows_what_was_drawn_whatever_stood_there(

@@ -25,7 +25,7 @@ fn run(seed: u64) -> Reached {
 #[test]
 fn a_compacted_partition_always_has_the_newest_value_of_every_key() {
     seeds::run(
-        3,
+        200,
         run,
         &["replaced", "joined", "stopped", "spilled", "tombstone removed", "stale run refused"],
     );

@@ -8,31 +8,19 @@
 //! `WALRUS_SIM_SECONDS` is how long to try seeds (10), `WALRUS_SIM_SEED` runs only one seed.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
-#![expect(clippy::print_stdout, reason = "seeds and the counts of events are printed")]
-#![expect(clippy::disallowed_methods, reason = "the time limit uses the real clock")]
 
 mod clients;
 mod reached;
 mod world;
 
-use std::time::{Duration, Instant};
-
 use reached::Reached;
+use walrus_testing::seeds;
 use world::World;
 
 const STEPS: usize = 3_000;
 
 fn run(seed: u64) -> Reached {
-    struct Named(u64);
-    impl Drop for Named {
-        fn drop(&mut self) {
-            if std::thread::panicking() {
-                println!("failed: WALRUS_SIM_SEED={}", self.0);
-            }
-        }
-    }
-    let named = Named(seed);
-    let mut world = World::new(named.0);
+    let mut world = World::new(seed);
     for _ in 0..STEPS {
         world.step();
     }
@@ -40,28 +28,13 @@ fn run(seed: u64) -> Reached {
     world.reached
 }
 
-fn number(name: &str) -> Option<u64> {
-    std::env::var(name).ok().and_then(|text| text.parse().ok())
-}
-
 #[test]
 fn each_partition_has_one_owner_and_commits_survive_faults() {
-    let seconds = number("WALRUS_SIM_SECONDS").unwrap_or(10);
-    let until = Instant::now() + Duration::from_secs(seconds);
-    let only = number("WALRUS_SIM_SEED");
-    let mut seed = only.unwrap_or(1);
     let mut reached = Reached::default();
-    println!("seeds from {seed} on, for {seconds} s");
-    loop {
-        reached.add(run(seed));
-        seed += 1;
-        if only.is_some() || Instant::now() >= until {
-            break;
-        }
-    }
-    println!("up to seed {}: {reached:?}", seed - 1);
+    seeds::each(200, |seed| reached.add(run(seed)));
+    println!("{reached:?}");
     // A test in which an event never happens does not test it.
-    if only.is_none() {
+    if seeds::given().is_none() {
         reached.assert_all();
     }
 }
@@ -85,12 +58,5 @@ fn every_planted_bug_is_caught() {
 #[test]
 #[ignore = "run by every_planted_bug_is_caught, with a bug"]
 fn one_planted_bug_is_caught() {
-    let (bug, seeds_max) = walrus_types::planted::bug_and_seeds();
-    let caught = (1..=seeds_max).find_map(|seed| {
-        let failed = std::panic::catch_unwind(|| run(seed)).err()?;
-        let what = failed.downcast_ref::<String>().cloned().unwrap_or_default();
-        Some((seed, what))
-    });
-    let (seed, what) = caught.expect("caught");
-    println!("{bug} caught by seed {seed}: {what}");
+    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
 }

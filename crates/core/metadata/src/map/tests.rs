@@ -60,7 +60,11 @@ fn check(map: &Map<u16, u8>, model: &BTreeMap<u16, u8>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn the_map_equals_a_btree_map_after_any_changes(steps in steps()) {

@@ -288,7 +288,11 @@ fn check_nodes(old: &Metadata, new: &Metadata) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn no_sequence_of_commands_breaks_a_chain(steps in prop::collection::vec(step(), 0..120)) {

@@ -9,13 +9,14 @@
 //! batch is there twice; each producer's batches are in order without a gap; the high watermark is
 //! what sorting gives; a proposal counts what the segment holds.
 //!
-//! A run prints its seed first. `SEED=17 cargo test -p walrus-replication --test random` plays one.
+//! `WALRUS_SIM_SEED=17 cargo test -p walrus-replication --test random` plays one seed.
 
 #![expect(clippy::unwrap_used, reason = "in a test a panic is the answer")]
 
 mod parts;
 mod world;
 
+use walrus_testing::seeds;
 use world::World;
 
 fn run(seed: u64) -> (usize, usize) {
@@ -29,16 +30,16 @@ fn run(seed: u64) -> (usize, usize) {
 
 #[test]
 fn acknowledged_batches_are_in_the_log_once_whatever_happens() {
-    let given = std::env::var("SEED").ok().map(|seed| seed.parse().expect("SEED is a number"));
-    let seeds = given.map_or(0..600, |seed| seed..seed + 1);
     let (mut acked, mut seals) = (0, 0);
-    for seed in seeds {
-        println!("seed {seed}");
+    seeds::each(600, |seed| {
         let (more_acked, more_seals) = run(seed);
         acked += more_acked;
         seals += more_seals;
-    }
+    });
     println!("{acked} batches acknowledged, {seals} seals");
     // A test that does nothing finds nothing.
-    assert!(given.is_some() || (acked > 20_000 && seals > 2_000), "{acked} acked, {seals} seals");
+    assert!(
+        seeds::given().is_some() || (acked > 20_000 && seals > 2_000),
+        "{acked} acked, {seals} seals"
+    );
 }

@@ -30,7 +30,7 @@ fn run(seed: u64) -> Reached {
 #[test]
 fn a_transaction_is_read_whole_or_not_at_all_and_none_stays_open() {
     let events = ["committed", "aborted", "unknown", "fenced", "timed out", "new producer id"];
-    seeds::run(3, run, &events);
+    seeds::run(200, run, &events);
 }
 
 #[cfg(feature = "planted")]

@@ -144,7 +144,11 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(2_000))]
+        #![proptest_config(ProptestConfig {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
+            failure_persistence: None,
+            ..ProptestConfig::with_cases(2_000)
+        })]
 
         /// Whatever comes, in whatever pieces, is read the same and kept to its own length.
         #[test]

@@ -375,8 +375,7 @@ mod tests {
 
     #[tokio::test]
     async fn frames_of_all_sizes_leave_whole_and_in_order_through_a_socket_that_takes_little() {
-        let seed = rand::random();
-        println!("seed {seed}");
+        let seed = walrus_testing::seeds::one();
         let random = &mut StdRng::seed_from_u64(seed);
         let (here, mut there) = pair().await;
         SockRef::from(&here).set_send_buffer_size(4 << 10).unwrap();

@@ -202,8 +202,7 @@ fn random_answer(random: &mut StdRng) -> AnswerMessage {
 
 #[test]
 fn everything_comes_back_as_it_went() {
-    let seed = rand::random();
-    println!("seed {seed}");
+    let seed = walrus_testing::seeds::one();
     let random = &mut StdRng::seed_from_u64(seed);
     for _ in 0..500 {
         let message = random_message(random);
@@ -220,8 +219,7 @@ fn everything_comes_back_as_it_went() {
 
 #[test]
 fn bytes_that_mean_nothing_are_read_or_refused_and_no_more() {
-    let seed = rand::random();
-    println!("seed {seed}");
+    let seed = walrus_testing::seeds::one();
     let random = &mut StdRng::seed_from_u64(seed);
     for _ in 0..5_000 {
         let mut bytes = match random.random_range(0..3) {

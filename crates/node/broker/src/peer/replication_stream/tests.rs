@@ -303,8 +303,7 @@ async fn a_killed_node_is_disconnected_and_connected_again_when_it_is_back() {
 
 #[tokio::test]
 async fn whatever_happens_a_connection_carries_a_beginning_of_what_it_took() {
-    let seed = rand::random();
-    println!("seed {seed}");
+    let seed = walrus_testing::seeds::one();
     let random = &mut StdRng::seed_from_u64(seed);
     let mut node = Node::start(0, 1).await;
     let port = node.port;
@@ -377,8 +376,7 @@ async fn a_large_batch_passes_whole_and_one_that_cannot_be_read_does_not_leave()
     let mut node = Node::start(0, 1).await;
     let mut leader = Leader::start(vec![peer(node.port)]);
     leader.is_connected().await;
-    let seed = rand::random();
-    println!("seed {seed}");
+    let seed = walrus_testing::seeds::one();
     let mut batch = vec![0_u8; 8 << 20];
     StdRng::seed_from_u64(seed).fill(&mut batch[..]);
     let large = message(1, batch);
@@ -461,8 +459,7 @@ async fn a_node_is_fed_for_as_long_as_it_is_a_peer_and_where_it_is() {
 async fn a_peer_that_comes_and_goes_at_once_is_told_in_turn_and_not_forgotten() {
     let node = Node::start(0, 0).await;
     let mut leader = Leader::start(vec![]);
-    let seed = rand::random();
-    println!("seed {seed}");
+    let seed = walrus_testing::seeds::one();
     let random = &mut StdRng::seed_from_u64(seed);
     for _ in 0..1_000 {
         let peers = if random.random() { vec![peer(node.port)] } else { vec![] };

@@ -189,7 +189,7 @@ impl Written {
 
 #[test]
 fn the_search_finds_the_same_record_as_a_full_scan() {
-    let seed = rand::random();
+    let seed = walrus_testing::seeds::one();
     let mut random = StdRng::seed_from_u64(seed);
     let folder = tempfile::tempdir().unwrap();
     let wal = WalConfig { file_bytes: 1 << 20, files: 4, ..WalConfig::small() };
