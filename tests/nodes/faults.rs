@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Node, NodeSettings, load::Load, raw::RawClient, text::TextClient};
+use walrus_tests::{Node, NodeSettings, left_out, load::Load, raw::RawClient, text::TextClient};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -172,8 +172,7 @@ fn a_failed_flush_is_never_acked_and_ends_the_node_with_the_reason() -> Result<(
         assert_eq!(client.ask(format!("PUT t {entry}").as_bytes())?, b"OK");
     }
     let Some(mut tracing) = fail_flushes(node.pid()?)? else {
-        println!("skipped: strace is not on this machine");
-        return Ok(());
+        return left_out::cannot_run("strace is not on this machine");
     };
     let answer = client.ask(b"PUT t unflushed");
     assert!(!answer.is_ok_and(|answer| answer == b"OK"), "a failed flush was acked");
@@ -200,8 +199,7 @@ fn nothing_is_stored_twice_when_flushes_fail_under_an_idempotent_producer() -> R
         load.until_more(2_000)?;
         // What was written is on the disk when its flush fails, so the next start finds it.
         let Some(mut tracing) = fail_flushes(node.pid()?)? else {
-            println!("skipped: strace is not on this machine");
-            return Ok(());
+            return left_out::cannot_run("strace is not on this machine");
         };
         let status = node.ended()?;
         tracing.wait()?;

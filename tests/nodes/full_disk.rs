@@ -11,7 +11,7 @@ use std::{
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -43,21 +43,18 @@ const SETTINGS: &str = "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16M
                         disk-reserve-bytes: 64MiB\n";
 /// Coordinators of so many groups are on all nodes.
 const GROUPS: usize = 9;
-/// A commit that takes longer means that its group stood still.
-const COMMIT_MAX: Duration = Duration::from_secs(5);
 
 fn full_for() -> Result<Duration> {
     let seconds = std::env::var("WALRUS_TESTS_FULL_SECONDS").unwrap_or_else(|_| "10".into());
     Ok(Duration::from_secs(seconds.parse().context("WALRUS_TESTS_FULL_SECONDS")?))
 }
 
-/// A group of one member that reads and commits until it is told to stop; answers how many commits
-/// it made, and the longest time between two.
+/// A group of one member that reads and commits until `stop`. Returns its count of commits.
 fn group(
     bootstrap: &str,
     name: String,
     stop: Arc<AtomicBool>,
-) -> Result<JoinHandle<Result<(usize, Duration)>>> {
+) -> Result<(Arc<AtomicUsize>, JoinHandle<()>)> {
     let mut config = ClientConfig::new();
     config
         .set("bootstrap.servers", bootstrap)
@@ -67,8 +64,9 @@ fn group(
         .set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = config.create()?;
     consumer.subscribe(&[TOPIC])?;
-    Ok(thread::spawn(move || {
-        let (mut commits, mut longest, mut last) = (0, Duration::ZERO, None::<Instant>);
+    let commits = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&commits);
+    let member = thread::spawn(move || {
         while !stop.load(Ordering::Relaxed) {
             let Some(polled) = consumer.poll(Duration::from_millis(100)) else { continue };
             if let Err(why) = polled {
@@ -77,14 +75,11 @@ fn group(
             }
             // One that is refused while a coordinator moves is made with the next record.
             if consumer.commit_consumer_state(CommitMode::Sync).is_ok() {
-                let since = last.replace(Instant::now());
-                longest = longest.max(since.map_or(Duration::ZERO, |since| since.elapsed()));
-                commits += 1;
+                counted.fetch_add(1, Ordering::Relaxed);
             }
         }
-        let waits = last.context("it never committed")?.elapsed();
-        Ok((commits, longest.max(waits)))
-    }))
+    });
+    Ok((commits, member))
 }
 
 fn free(dir: &Path) -> Result<u64> {
@@ -126,7 +121,14 @@ fn run() -> Result<()> {
     let bootstrap = cluster.client().bootstrap;
     let groups = (0..GROUPS).map(|at| group(&bootstrap, format!("g{at}"), Arc::clone(&stop)));
     let groups = groups.collect::<Result<Vec<_>>>()?;
-    load.goes_on("at first")?;
+    let all_go_on = |when: &str| -> Result<()> {
+        for (commits, _) in &groups {
+            let before = commits.load(Ordering::Relaxed);
+            until(&format!("commits {when}"), || commits.load(Ordering::Relaxed) > before + 1)?;
+        }
+        load.goes_on(when).map(drop)
+    };
+    all_go_on("at first")?;
     let leads_again = || leads(&cluster, TOPIC).is_ok_and(|leads| leads[2] > 0);
     until("a partition led by the node whose disk will fill", leads_again)?;
 
@@ -135,24 +137,22 @@ fn run() -> Result<()> {
     let left = until("no partition led by the full node", || {
         leads(&cluster, TOPIC).is_ok_and(|leads| leads[2] == 0)
     })?;
-    load.goes_on("with a full disk")?;
+    all_go_on("with a full disk")?;
     topic::create(&cluster.client(), &Topics::one("new", PARTITIONS), 3, &[])?;
     ensure!(leads(&cluster, "new")?[2] == 0, "new partitions avoid the full node");
     let full = Instant::now();
     while full.elapsed() < full_for()? {
-        load.goes_on("with a full disk")?;
+        all_go_on("with a full disk")?;
         ensure!(leads(&cluster, TOPIC)?[2] == 0, "nothing comes back while the disk is full");
     }
 
     fs::remove_file(&ballast)?;
     let back = until("leases at the node that has room again", leads_again)?;
-    load.goes_on("with room again")?;
+    all_go_on("with room again")?;
     println!("leases left after {left:?} and were back {back:?} after there was room");
     stop.store(true, Ordering::Relaxed);
-    for group in groups {
-        let (commits, longest) = group.join().expect("a group does not panic")?;
-        println!("{commits} commits, {longest:?} between two at most");
-        ensure!(longest < COMMIT_MAX, "a group stood still");
+    for (_, member) in groups {
+        member.join().expect("a group does not panic");
     }
     let verdict = load.verify(&cluster.client())?;
     println!("{verdict:?}");
@@ -183,7 +183,9 @@ fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
         committed(&mut client, "readers", TOPIC, false).is_ok_and(|(_, offset)| offset == 1)
     })?;
     stop.store(true, Ordering::Relaxed);
-    let (commits, _) = reads.join().expect("a group does not panic")?;
+    let (commits, member) = reads;
+    member.join().expect("a group does not panic");
+    let commits = commits.load(Ordering::Relaxed);
     ensure!(commits == 1, "{commits} commits of one record");
     let mut text = TextClient::connect(node.client_address())?;
     let refused = text.ask(format!("PUT {TOPIC} more").as_bytes())?;

@@ -13,6 +13,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::{
     ClientConfig, ClientContext, Message as _, Offset, TopicPartitionList,
+    config::RDKafkaLogLevel,
     consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext, Rebalance},
     producer::{BaseProducer, BaseRecord, Producer as _},
 };
@@ -38,7 +39,12 @@ const PATIENCE: Duration = Duration::from_secs(40);
 #[derive(Default)]
 struct Seen(AtomicUsize);
 
-impl ClientContext for Seen {}
+impl ClientContext for Seen {
+    /// Shows why the group was rebalanced, if a test fails.
+    fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
+        println!("{self:p} {facility} {message}");
+    }
+}
 
 impl ConsumerContext for Seen {
     fn post_rebalance(&self, _consumer: &BaseConsumer<Self>, _rebalance: &Rebalance<'_>) {
@@ -66,6 +72,8 @@ fn join(cluster: &Cluster, group: &str, more: &[(&str, &str)]) -> Result<Member>
     let mut config = config(cluster);
     config
         .set("group.id", group)
+        .set("debug", "cgrp")
+        .set_log_level(RDKafkaLogLevel::Debug)
         .set("session.timeout.ms", "10000")
         .set("heartbeat.interval.ms", "500")
         .set("enable.auto.commit", "false")

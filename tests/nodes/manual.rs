@@ -21,7 +21,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::{Addresses, Node, NodeSettings, folder, load::until, program};
+use walrus_tests::{Addresses, Node, NodeSettings, folder, left_out, load::until, program};
 
 /// Why a block is not run.
 const NOT_RUN: [(&str, &str); 11] = [
@@ -180,7 +180,7 @@ fn the_tour_of_each_page_works_as_it_is_written() -> Result<()> {
         for block in tour {
             let text = with_ports(&block.text, &ports);
             if let Some(missing) = missing(&text) {
-                println!("{page}: skipped a block: {missing} is not on this machine");
+                left_out::cannot_run(&format!("a block of {page} needs {missing}"))?;
                 continue;
             }
             let printed = run(&text, admin).with_context(|| page.clone())?;

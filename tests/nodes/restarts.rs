@@ -4,8 +4,7 @@
 use anyhow::{Context as _, Result, ensure};
 use walrus_load::topic;
 use walrus_tests::{
-    Cluster, NodeSettings, folder,
-    lab::leave_out,
+    Cluster, NodeSettings, folder, left_out,
     load::{Topics, whole},
     raw::RawClient,
 };
@@ -63,7 +62,7 @@ fn a_restarted_leader_answers_its_first_request() -> Result<()> {
 
     let late = |id| cluster.node(id).log().contains("fencing a broker");
     if cluster.node(2).log().contains(GAVE_UP) || cluster.ids().into_iter().any(late) {
-        return leave_out("a restarted leader", "on this machine a start took more than a lease");
+        return left_out::not_reached("on this machine a start took more than a lease");
     }
     let refused = answer.partitions.iter().filter(|one| one.error_code != 0);
     let refused: Vec<_> = refused.map(|one| (one.partition_index, one.error_code)).collect();

@@ -18,8 +18,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_tests::{
-    Cluster, NodeSettings, folder,
-    lab::leave_out,
+    Cluster, NodeSettings, folder, left_out,
     load::{Load, PARTITIONS, until},
 };
 
@@ -96,7 +95,7 @@ fn fences(cluster: &Cluster) -> usize {
 #[test]
 fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     if Command::new("strace").arg("-V").stdout(Stdio::null()).status().is_err() {
-        return leave_out("slow disks", "strace is not on this machine");
+        return left_out::cannot_run("strace is not on this machine");
     }
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -123,7 +122,7 @@ fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     let longest = probe.end()?;
     if took.is_err() && longest > QUICK_MAX {
         let why = format!("another program writes: this disk takes {longest:?} for a flush");
-        return leave_out("a disk that is slow alone", &why);
+        return left_out::not_reached(&why);
     }
     let took = took?;
     println!("leaders left node {victim} after {took:?}");
@@ -132,7 +131,7 @@ fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     // Flushes that queue up may take longer than a leader is given: then it is fenced already.
     if fences(&cluster) > 0 {
         println!("{:?}", load.verify(&cluster.client())?);
-        return Ok(());
+        return left_out::not_reached("the node was fenced before its disk hung");
     }
 
     let slow = Slow::begin(cluster.node(victim).pid()?, Duration::from_secs(600))?;

@@ -80,7 +80,7 @@ fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
     // Between the vitals before such a list and those after it: that node is waited for two seconds.
     let (mut gaps, mut before, began) = (Vec::new(), None, Instant::now());
     let mut is_missing = false;
-    while gaps.len() < 3 {
+    while gaps.iter().all(|gap: &i64| *gap >= 1_900) {
         let (name, told) = stream.next()?;
         if name == "clients" && told["missing"][0]["node"] == silent {
             is_missing = true;
@@ -90,9 +90,8 @@ fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
             // Those of one look say nothing.
             gaps.extend(before.map(|before| at - before).filter(|gap| *gap > 0));
         }
-        ensure!(began.elapsed() < PATIENCE, "it is never missed: {told}");
+        ensure!(began.elapsed() < PATIENCE, "vitals wait with the list: {gaps:?}");
     }
     cluster.node(silent).thaw()?;
-    assert!(gaps.iter().any(|gap| *gap < 1_900), "vitals waited with the list: {gaps:?}");
     Ok(())
 }

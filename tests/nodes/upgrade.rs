@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use walrus_tests::{
-    Addresses, Cluster, Node, NodeSettings, folder,
+    Addresses, Cluster, Node, NodeSettings, folder, left_out,
     load::{Load, until, whole},
     released,
 };
@@ -27,7 +27,7 @@ impl World {
     /// Three released nodes under load; `None` where they cannot run.
     fn begin(folder: &Path) -> Result<Option<Self>> {
         let Some(released) = released::walrusd(folder)? else {
-            println!("left out: the released walrusd does not run on this machine");
+            left_out::cannot_run("the released walrusd does not run on this machine")?;
             return Ok(None);
         };
         let settings = NodeSettings { walrusd: Some(released.clone()), ..NodeSettings::default() };

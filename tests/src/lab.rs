@@ -17,24 +17,24 @@
 use std::{
     ffi::OsStr,
     fs,
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
+    io::{self, BufRead as _, BufReader, Read as _},
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::Path,
     process::{self, Command, Stdio},
-    sync::atomic::{AtomicU32, Ordering},
     thread,
 };
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use crate::node::{Addresses, program};
+use crate::{
+    left_out,
+    node::{Addresses, program},
+};
 
 /// Set where a test's body runs.
 const INSIDE: &str = "WALRUS_TESTS_INSIDE";
 /// The way round: these tests are left out, and counted.
 const WITHOUT: &str = "WALRUS_TESTS_WITHOUT_NAMESPACES";
-/// A file that is given a line for each test that was left out.
-const LEFT_OUT: &str = "WALRUS_TESTS_LEFT_OUT";
 /// The number of the test's own machine.
 const OWN: u8 = 254;
 /// A number that no machine has.
@@ -58,7 +58,7 @@ pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()
         return Ok(());
     }
     if std::env::var_os(WITHOUT).is_some_and(|set| !set.is_empty()) {
-        return leave_out(test, &format!("{WITHOUT} is set"));
+        return left_out::cannot_run(&format!("{WITHOUT} is set"));
     }
     let mut command = Command::new("unshare");
     command
@@ -68,7 +68,7 @@ pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()
         .args([test, "--exact", "--include-ignored", "--nocapture", "--test-threads=1"])
         .env(INSIDE, "1");
     for name in programs {
-        command.env(name.to_uppercase(), program(name)?);
+        command.env(name.to_uppercase().replace('-', "_"), program(name)?);
     }
     let (output, from_both) = io::pipe()?;
     command.stdin(Stdio::piped()).stdout(from_both.try_clone()?).stderr(from_both);
@@ -105,22 +105,6 @@ fn end_with_whoever_began() {
         drop(io::stdin().read_to_end(&mut Vec::new()));
         process::exit(1);
     });
-}
-
-/// Says that a test was left out and why, past what captures a test's output.
-///
-/// # Errors
-/// When that cannot be written.
-pub fn leave_out(test: &str, why: &str) -> Result<()> {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let count = COUNT.fetch_add(1, Ordering::Relaxed) + 1;
-    let line = format!("left out: {test}, for {why}\n");
-    writeln!(io::stderr(), "{line}{count} left out so far in this program")?;
-    if let Some(path) = std::env::var_os(LEFT_OUT).filter(|path| !path.is_empty()) {
-        let mut file = fs::File::options().create(true).append(true).open(path)?;
-        file.write_all(line.as_bytes())?;
-    }
-    Ok(())
 }
 
 /// A machine of a lab.

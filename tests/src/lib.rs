@@ -17,6 +17,7 @@ pub mod encode;
 pub mod fault;
 pub mod files;
 pub mod lab;
+pub mod left_out;
 pub mod load;
 mod node;
 pub mod offsets;

@@ -214,6 +214,7 @@ impl Node {
             .args(listening("raft", peer))
             .args(listening("admin", admin))
             .args(&self.settings.flags)
+            .env("NO_PROXY", "*")
             .envs(self.settings.env.iter().cloned())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

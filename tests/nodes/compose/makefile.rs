@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
-use walrus_tests::{folder, lab::leave_out};
+use walrus_tests::folder;
 
 use super::ROOT;
 
@@ -40,19 +40,14 @@ esac
 struct Place(TempDir);
 
 impl Place {
-    /// `None` where there is no `make`.
-    fn new(test: &str) -> Result<Option<Self>> {
-        if Command::new("make").arg("--version").output().is_err() {
-            leave_out(test, "make is not on this machine")?;
-            return Ok(None);
-        }
+    fn new() -> Result<Self> {
         let place = Self(folder()?);
         for name in ["up", "silent"] {
             fs::create_dir(place.path(name))?;
         }
         fs::copy(Path::new(ROOT).join("Makefile"), place.path("Makefile"))?;
         fs::write(place.path("compose"), COMPOSE)?;
-        Ok(Some(place))
+        Ok(place)
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -108,10 +103,7 @@ fn assert_order(calls: &str, parts: &[&str]) {
 
 #[test]
 fn a_node_that_joined_starts_with_the_others_until_it_leaves() -> Result<()> {
-    let Some(place) = Place::new("a_node_that_joined_starts_with_the_others_until_it_leaves")?
-    else {
-        return Ok(());
-    };
+    let place = Place::new()?;
     fs::write(place.path(".env"), "WALRUS_HOST=10.0.0.5")?;
     let (three, four) = ("node1 node2 node3", "node1 node2 node3 node4");
     for (target, running) in [
@@ -135,8 +127,7 @@ fn a_node_that_joined_starts_with_the_others_until_it_leaves() -> Result<()> {
 
 #[test]
 fn a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve() -> Result<()> {
-    let test = "a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve";
-    let Some(place) = Place::new(test)? else { return Ok(()) };
+    let place = Place::new()?;
     let calls = place.make("cluster-up", &[])?;
     let ready = ["node1 walrusctl", "node2 walrusctl", "node3 walrusctl", "cluster health --wait"];
     assert_order(&calls, &ready);
@@ -157,9 +148,7 @@ fn a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve
 
 #[test]
 fn nodes_are_made_anew_one_by_one_while_others_serve() -> Result<()> {
-    let Some(place) = Place::new("nodes_are_made_anew_one_by_one_while_others_serve")? else {
-        return Ok(());
-    };
+    let place = Place::new()?;
     place.make("cluster-up", &[])?;
     place.make("cluster-hotjoin", &[])?;
     for (target, up) in
@@ -178,7 +167,7 @@ fn nodes_are_made_anew_one_by_one_while_others_serve() -> Result<()> {
 
 #[test]
 fn any_node_that_runs_is_asked() -> Result<()> {
-    let Some(place) = Place::new("any_node_that_runs_is_asked")? else { return Ok(()) };
+    let place = Place::new()?;
     let (output, _) = place.try_make("cluster-status", &[])?;
     let why = String::from_utf8_lossy(&output.stderr);
     ensure!(!output.status.success() && why.contains("next: make cluster-up"), "{why}");
@@ -190,9 +179,7 @@ fn any_node_that_runs_is_asked() -> Result<()> {
 
 #[test]
 fn the_host_name_of_a_start_is_kept_for_the_next_one() -> Result<()> {
-    let Some(place) = Place::new("the_host_name_of_a_start_is_kept_for_the_next_one")? else {
-        return Ok(());
-    };
+    let place = Place::new()?;
     fs::write(place.path(".env"), "OTHER=1\nWALRUS_HOST=old")?;
     for (env, kept) in [
         (&[("WALRUS_HOST", "kafka.example.org")][..], "kafka.example.org"),
@@ -207,7 +194,7 @@ fn the_host_name_of_a_start_is_kept_for_the_next_one() -> Result<()> {
 
 #[test]
 fn the_image_is_built_once() -> Result<()> {
-    let Some(place) = Place::new("the_image_is_built_once")? else { return Ok(()) };
+    let place = Place::new()?;
     let calls = place.make("cluster-bootstrap", &[])?;
     let builds: Vec<&str> = calls.lines().filter(|call| call.contains("build")).collect();
     assert_eq!(builds, ["build node1"]);

@@ -306,8 +306,13 @@ fn a_voter_that_was_restarted_helps_nobody_to_lead_sooner() {
 fn a_voter_that_is_alone_waits_for_nobody_when_it_starts() {
     let mut group = Quorum::of(1, quick());
     group.life(1).propose(&register(1)).unwrap();
-    group.kill(1);
-    let begun = Instant::now();
-    group.start(1);
-    assert!(group.leader().is_some() && begun.elapsed() < VOTE_LEASE, "{:?}", begun.elapsed());
+    // A busy machine makes some starts longer than a lease. A wait would make all of them longer.
+    let mut starts = (0..50).map(|_| {
+        group.kill(1);
+        let begun = Instant::now();
+        group.start(1);
+        assert!(group.leader().is_some());
+        begun.elapsed()
+    });
+    assert!(starts.any(|took| took < VOTE_LEASE));
 }

@@ -505,16 +505,16 @@ async fn each_broker_epoch_has_its_own_connection() {
 #[tokio::test]
 async fn a_node_that_is_heard_of_is_tried_at_once() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    drop(listener);
-    let mut leader = Leader::start(vec![peer(port)]);
-    // After this time the pause between two attempts is a whole second.
-    tokio::time::sleep(Duration::from_millis(1_500)).await;
-    let _node = Node::start(port, 0).await;
-    let begun = Instant::now();
-    leader.streams.reconnect(NodeId(MEMBER));
-    leader.is_connected().await;
-    assert!(begun.elapsed() < PAUSE_MAX / 4, "{:?}", begun.elapsed());
+    let leader = Leader::start(vec![peer(listener.local_addr().unwrap().port())]);
+    let attempts = async {
+        for _ in 0..100 {
+            while tokio::time::timeout(Duration::from_millis(5), listener.accept()).await.is_err() {
+                leader.streams.reconnect(NodeId(MEMBER));
+            }
+        }
+    };
+    // With their pauses, not even half of them would be made.
+    tokio::time::timeout(PAUSE_MAX * 30, attempts).await.unwrap();
 }
 
 #[tokio::test]
