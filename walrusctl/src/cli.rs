@@ -200,8 +200,8 @@ pub enum Command {
     },
     /// Write records to a topic, one for each line
     ///
-    /// Lines are written byte for byte, without their ends (LF or CRLF). Each record is written on
-    /// all in-sync replicas when the command ends with status 0.
+    /// Lines are written byte for byte, without their ends (LF or CRLF). The write quorum has each
+    /// record on disk when the command ends with status 0.
     #[command(after_help = "\
 Examples:
   echo hello | walrusctl produce greetings

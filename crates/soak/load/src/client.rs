@@ -22,7 +22,7 @@ pub enum Acks {
     /// The leader has written the record
     #[value(name = "1")]
     Leader,
-    /// All in-sync replicas have written the record
+    /// The write quorum has the record (Kafka: all in-sync replicas)
     All,
 }
 
