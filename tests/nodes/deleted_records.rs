@@ -71,7 +71,10 @@ fn fill_disk(node: &Node) -> Result<()> {
 fn files_with(dir: &Path, value: &str) -> Result<Vec<PathBuf>> {
     let mut grep = Command::new("grep");
     let found = grep.args(["-rlaF", value]).arg(dir).env("LC_ALL", "C").output()?;
-    // A file may be deleted while it is searched, which is an error too.
+    // The node renames and deletes files meanwhile. Then the search has not seen them all.
+    if String::from_utf8_lossy(&found.stderr).contains("No such file") && dir.is_dir() {
+        return files_with(dir, value);
+    }
     ensure!(found.stderr.is_empty(), "{found:?}");
     Ok(String::from_utf8(found.stdout)?.lines().map(PathBuf::from).collect())
 }
