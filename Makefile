@@ -4,7 +4,7 @@ COMPOSE ?= $(shell docker compose version >/dev/null 2>&1 && echo docker compose
 CARGO ?= cargo
 BROKERS ?= localhost:9091,localhost:9092,localhost:9093
 LOAD = $(CARGO) run --release --locked -q -p walrus-load -- -b $(BROKERS)
-TESTS = $(CARGO) test --locked -p walrus-tests
+TESTS = $(CARGO) test --locked -p walrus-tests --test nodes -- --include-ignored
 HISTORY ?= /tmp/walrus-stress.jsonl
 
 # Seconds that a node may take until it serves.
@@ -139,17 +139,17 @@ cluster-clean: ## Stop the nodes and delete their data
 cluster-test: cluster-test-logs cluster-test-rollover cluster-test-resilience cluster-test-recovery ## Test clusters
 
 cluster-test-logs: ## Entries and records, written at any node and read at any other
-	$(TESTS) --test nodes -- text:: text_cluster::
-	$(TESTS) --test nodes -- compose::
+	$(TESTS) text:: text_cluster::
+	$(TESTS) compose::
 
 cluster-test-rollover: ## Rolls under load
-	$(TESTS) --test nodes -- segments::
+	$(TESTS) segments::
 
 cluster-test-resilience: ## Nodes that are killed, frozen, cut off
-	$(TESTS) --test nodes -- cluster:: fault_table:: partitions:: wall_clock::
+	$(TESTS) cluster:: fault_table:: partitions:: wall_clock::
 
 cluster-test-recovery: ## kill -9 under load, again and again
-	$(TESTS) --test nodes -- crash::
+	$(TESTS) crash::
 
 # These two load the running cluster.
 cluster-test-stress: ## A minute of idempotent producing, all of it read back and held against its acks

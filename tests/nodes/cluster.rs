@@ -82,6 +82,7 @@ fn whole(cluster: &Cluster, topic: &str) -> Result<Duration> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn nodes_that_are_told_of_each_other_form_one_cluster_and_find_it_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = three(&folder)?;
@@ -122,6 +123,7 @@ fn a_cluster_of_one_is_joined_through_any_member() -> Result<()> {
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_node_without_its_folder_is_sent_away_with_both_storage_ids() -> Result<()> {
     let folder = folder()?;
     let mut cluster = three(&folder)?;
@@ -204,6 +206,7 @@ fn partitions_spread_over_the_nodes_and_assignments_are_kept() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn what_was_acked_is_read_back_from_three_nodes() -> Result<()> {
     let folder = folder()?;
     let cluster = rolling(&folder)?;
@@ -240,6 +243,7 @@ fn choose(cluster: &Cluster, topic: &str, victim: Victim) -> Result<i32> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -335,6 +339,7 @@ fn rounds() -> Result<u32> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn what_was_acked_survives_kill_9_of_a_random_node_at_a_random_moment() -> Result<()> {
     let (rounds, mut random) = (rounds()?, seeded());
     let folder = folder()?;
@@ -353,6 +358,7 @@ fn what_was_acked_survives_kill_9_of_a_random_node_at_a_random_moment() -> Resul
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_node_that_was_away_catches_up_and_then_stands_in_for_the_others() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -372,6 +378,7 @@ fn a_node_that_was_away_catches_up_and_then_stands_in_for_the_others() -> Result
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -396,6 +403,7 @@ fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_rolling_restart_costs_no_record() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -414,6 +422,7 @@ fn a_rolling_restart_costs_no_record() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_whole_cluster_that_was_killed_has_everything_when_it_is_back() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;

@@ -78,6 +78,7 @@ fn read_until(
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &configured(folder.path(), SETTINGS)?)?;
@@ -113,6 +114,7 @@ fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed()
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(folder.path(), configured(folder.path(), SETTINGS)?)?;

@@ -32,6 +32,7 @@ fn until(what: &str, mut is_there: impl FnMut() -> bool) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     let (rounds, mut random) = (rounds()?, seeded());
     let folder = tempfile::tempdir()?;

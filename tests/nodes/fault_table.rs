@@ -94,6 +94,7 @@ fn rounds() -> Result<u32> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn nothing_that_happens_to_processes_costs_a_record() -> Result<()> {
     let mut random = seeded();
     let folder = folder()?;

@@ -17,6 +17,7 @@ use walrus_tests::{
 const FETCHED: &str = "walrus_fetched_bytes_total";
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_consumer_gets_every_record_once_from_its_rack_and_then_from_the_leader() -> Result<()> {
     let folder = folder()?;
     let in_rack = |id| NodeSettings::default().flag("--rack", format!("zone-{id}"));

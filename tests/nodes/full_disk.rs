@@ -161,6 +161,7 @@ fn run() -> Result<()> {
 
 /// Starts on a disk that is full up to its reserve, and says so.
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
     let folder = folder()?;
     let config = folder.path().join("node.yaml");
@@ -194,6 +195,7 @@ fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_disk_that_fills_among_three_costs_no_send_and_no_commit() -> Result<()> {
     lab::inside(&["walrusd"], run)
 }

@@ -190,6 +190,7 @@ fn told_coordinator(client: &mut RawClient, group: &str) -> Result<Option<i32>> 
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -215,6 +216,7 @@ fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> 
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn members_share_a_topic_and_the_next_ones_go_on_where_they_committed() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -240,6 +242,7 @@ fn members_share_a_topic_and_the_next_ones_go_on_where_they_committed() -> Resul
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_coordinator_that_is_killed_costs_neither_a_commit_nor_a_rebalance() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -278,6 +281,7 @@ fn a_coordinator_that_is_killed_costs_neither_a_commit_nor_a_rebalance() -> Resu
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -319,6 +323,7 @@ fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()>
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let config = folder.path().join("walrus.yaml");
@@ -357,6 +362,7 @@ fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Res
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn commits_outlive_the_death_of_all_nodes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -378,6 +384,7 @@ fn commits_outlive_the_death_of_all_nodes() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn commits_outlive_a_node_that_is_alone() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -395,6 +402,7 @@ fn commits_outlive_a_node_that_is_alone() -> Result<()> {
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_topic_that_is_deleted_while_nobody_coordinates_takes_its_offsets_along() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -452,6 +460,7 @@ fn until_told(cluster: &Cluster, group: &str, topic: &str, expected: i64) -> Res
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_static_member_that_comes_back_disturbs_nobody() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

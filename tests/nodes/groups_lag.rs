@@ -91,6 +91,7 @@ fn until(cluster: &Cluster, id: i32, path: &str, is_so: impl Fn(&Value) -> bool)
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_gone() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -179,6 +180,7 @@ fn is_scraped(cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn what_retention_took_unread_is_lost_and_said_to_be() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default().env("WALRUS_MONITOR_CHECK_MS", 200);

@@ -159,6 +159,7 @@ fn start(folder: &std::path::Path) -> Result<Cluster> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = start(folder.path())?;

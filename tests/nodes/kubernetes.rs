@@ -168,6 +168,7 @@ fn brokers(at: SocketAddr) -> Result<Vec<String>> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Result<()> {
     lab::inside(&["walrusd", "walrusctl"], || {
         let manifest = Manifest::read()?;

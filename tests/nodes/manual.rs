@@ -9,7 +9,7 @@
 //! | `run`, `test` | is one of the two commands of the project |
 //! | one of [`NOT_RUN`] | is not run |
 //!
-//! `walrusctl/tests/it/reference.rs` checks the flags of every `walrusctl` command, also of those that
+//! `walrusctl/tests/cli/reference.rs` checks the flags of every `walrusctl` command, also of those that
 //! are not run.
 
 use std::{
@@ -165,6 +165,7 @@ fn every_block_of_commands_is_run_or_says_why_not() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs further programs: .ci/run runs it"]
 fn the_tour_of_each_page_works_as_it_is_written() -> Result<()> {
     let mut ran = Vec::new();
     for (page, blocks) in pages()? {
@@ -212,6 +213,7 @@ impl Drop for Running {
 }
 
 #[test]
+#[ignore = "needs further programs: .ci/run runs it"]
 fn three_nodes_start_and_one_is_drained_as_the_readme_says() -> Result<()> {
     let folder = folder()?;
     let free = Addresses::free(3)?;

@@ -90,6 +90,7 @@ fn inside(body: impl FnOnce() -> Result<()>) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_majority_goes_on_without_a_node_that_is_cut_off() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -115,6 +116,7 @@ fn the_majority_goes_on_without_a_node_that_is_cut_off() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_majority_goes_on_without_a_node_that_is_not_heard() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -129,6 +131,7 @@ fn the_majority_goes_on_without_a_node_that_is_not_heard() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_majority_goes_on_without_a_node_that_does_not_hear() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -143,6 +146,7 @@ fn the_majority_goes_on_without_a_node_that_does_not_hear() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn two_that_see_only_the_third_stop_nobody() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -158,6 +162,7 @@ fn two_that_see_only_the_third_stop_nobody() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn links_that_come_and_go_cost_no_record() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;

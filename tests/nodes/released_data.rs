@@ -34,6 +34,7 @@ const TOPIC_KIND: i8 = 2;
 const FROM_TOPIC: i8 = 1;
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn folders_of_the_released_version_open_whole_and_can_be_written_to() -> Result<()> {
     for name in ["one", "killed", "three"] {
         let folder = folder()?;

@@ -40,6 +40,7 @@ fn expect(found: (i32, String), code: i32, texts: &[&str]) -> Result<String> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
@@ -92,6 +93,7 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
@@ -128,6 +130,7 @@ fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest(
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
     let folder = folder()?;
     let mut cluster =

@@ -72,6 +72,7 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
 
 /// Nobody can take over what it leads, and producers wait for acks that do not come.
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -98,6 +99,7 @@ fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
 
 /// A request to a node that does not respond does not delay the stop.
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -93,6 +93,7 @@ fn fences(cluster: &Cluster) -> usize {
 }
 
 #[test]
+#[ignore = "needs further programs: .ci/run runs it"]
 fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     if Command::new("strace").arg("-V").stdout(Stdio::null()).status().is_err() {
         return left_out::cannot_run("strace is not on this machine");

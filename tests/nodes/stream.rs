@@ -188,6 +188,7 @@ fn take(
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn another_node_goes_on_where_one_was_killed_and_no_event_is_missing() -> Result<()> {
     const TOPIC: &str = "orders";
     let folder = folder()?;
@@ -266,6 +267,7 @@ fn catch_up(stream: &mut Stream, node: &Node, mut known: Snapshot) -> Result<Sna
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn another_node_tells_what_changed_since_the_killed_one_told_something() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -307,6 +309,7 @@ fn silent(at: SocketAddr, query: &str) -> Result<TcpStream> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<()> {
     const WATCHERS: usize = 64;
     let folder = folder()?;
@@ -373,6 +376,7 @@ fn who_does_not_read_costs_a_node_nothing_and_too_many_are_refused() -> Result<(
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn what_is_long_of_vitals_is_told_at_once_and_not_each_time() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;

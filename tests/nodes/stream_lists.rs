@@ -32,6 +32,7 @@ fn find<'a>(list: &'a Value, field: &str, name: &str) -> Option<&'a Value> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn groups_and_clients_are_told_by_a_stream_that_asks_for_them() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -68,6 +69,7 @@ fn groups_and_clients_are_told_by_a_stream_that_asks_for_them() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

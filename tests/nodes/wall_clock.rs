@@ -25,6 +25,7 @@ fn ahead(cluster: &Cluster, id: i32) -> Result<f64> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
     seeded();
     let folder = folder()?;

@@ -197,6 +197,7 @@ impl Drop for Container<'_> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> Result<()> {
     lab::inside(&["walrusd", "walrusctl"], || {
         let services = Service::all()?;

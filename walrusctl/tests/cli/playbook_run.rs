@@ -108,6 +108,7 @@ fn step(at: u64, fault: &Value, on: &Value, lasts: u64) -> Value {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
     let place = Place::new()?;
     let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
@@ -146,6 +147,7 @@ fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Resul
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
     let place = Place::new()?;
     let seed = std::process::id().into();
@@ -176,6 +178,7 @@ fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
     let place = Place::new()?;
     let node = Node::start(&place.0.path().join("apart"), NodeSettings::default())?;
@@ -245,6 +248,7 @@ fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Output, Value
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
     let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
     assert_eq!(run.status.code(), Some(0), "{result:#}");
@@ -255,6 +259,7 @@ fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair()
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()> {
     let place = Place::new()?;
     // No node recovers in a millisecond, and a single one has no followers.

@@ -1,6 +1,6 @@
 //! `docs/walrusctl-reference.md` is what the program's command line says, and the commands in the
 //! help and on the pages of the manual are commands that it accepts. To renew the reference:
-//! `WALRUS_DOCS=write cargo test -p walrusctl --test it reference::`.
+//! `WALRUS_DOCS=write cargo test -p walrusctl --test cli reference::`.
 
 #![expect(clippy::unwrap_used, reason = "writing to a String cannot fail")]
 

@@ -80,6 +80,7 @@ fn say(client: &mut TextClient, command: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()> {
     let (node, _folder) = node()?;
     let mut client = TextClient::connect(node.client_address())?;

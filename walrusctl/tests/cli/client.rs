@@ -54,6 +54,7 @@ fn until(what: &str, mut is_right: impl FnMut() -> Result<bool>) -> Result<()> {
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -37,6 +37,7 @@ fn waiting(node: &mut Node) -> Result<()> {
 }
 
 #[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_node_that_waits_founds_or_joins_as_it_is_told() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("small.yaml");

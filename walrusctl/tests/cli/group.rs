@@ -94,6 +94,7 @@ fn a_reset_commits_what_its_plan_shows() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_group_in_use_is_left_alone_and_a_deleted_one_is_gone() -> Result<()> {
     let world = World::new()?;
     let consumer: BaseConsumer = ClientConfig::new()
