@@ -1,6 +1,6 @@
 //! A consumer gets what the partition has, without waiting. If it cannot, everybody learns why.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
@@ -16,7 +16,7 @@ use walrus_types::batch::{self, crc32c};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
-        FetchRequest, TopicName,
+        FetchRequest, FindCoordinatorRequest, TopicName,
         fetch_request::{FetchPartition, FetchTopic},
     },
     protocol::StrBytes,
@@ -161,5 +161,27 @@ fn a_fetch_does_not_wait_for_min_bytes_while_the_partition_has_more() -> Result<
         let records = answer.responses[0].partitions[0].records.clone().unwrap_or_default();
         ensure!(batch::batches(&records).count() == batches, "{answer:?}");
     }
+    Ok(())
+}
+
+#[test]
+fn a_waiting_fetch_does_not_hold_back_the_search_for_a_coordinator() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 1, &configured(folder.path(), "")?)?;
+    topic::create(&cluster.client(), &Topics::one(TOPIC, 1), 1, &[])?;
+    let topic = FetchTopic::default()
+        .with_topic(TopicName(StrBytes::from_static_str(TOPIC)))
+        .with_partitions(vec![FetchPartition::default()]);
+    let idle = FetchRequest::default().with_min_bytes(1).with_topics(vec![topic]);
+    let mut client = RawClient::connect(cluster.node(1).client_address())?;
+    // The client gives up long before this wait is over.
+    client.send(12, &idle.clone().with_max_wait_ms(300_000))?;
+    client.send(2, &FindCoordinatorRequest::default().with_key("readers".into()))?;
+    let fetched = client.answer::<FetchRequest>(12)?;
+    ensure!(fetched.responses[0].partitions[0].error_code == 0, "{fetched:?}");
+    client.answer::<FindCoordinatorRequest>(2)?;
+    let began = Instant::now();
+    client.ask(12, &idle.with_max_wait_ms(200))?;
+    ensure!(began.elapsed().as_millis() >= 200, "a later Fetch does not wait");
     Ok(())
 }

@@ -94,7 +94,8 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
         listed.connection().set_user(session.identity());
         debug!(%peer, user = %session.identity().principal, "client connected with a certificate");
     }
-    let mut client = Client { peer, local, connection: Arc::clone(listed.connection()), session };
+    let connection = Arc::clone(listed.connection());
+    let mut client = Client { peer, local, connection, session, end_fetch_waits: Arc::default() };
     let (read_half, write_half) = stream.into_split();
     let idle_max = frontend.broker.config.live.idle();
     let mut reader = FrameReader::new(read_half, Arc::clone(&frontend.request_budget), idle_max);

@@ -60,6 +60,10 @@ pub(crate) fn begin(
         let refused = keys.into_iter().map(|key| (key, Err(refusal.clone())));
         return head.ready(&respond(head.version, refused.collect()));
     }
+    // Responses leave in order, and a Fetch of an idle partition waits for half a second. If the next
+    // coordinator comes later than librdkafka's retry of a commit, that retry fails and makes it ask
+    // again: in a loop, until its session expires.
+    client.end_fetch_waits.notify_waiters();
     let tries =
         if kind == GROUP { Library::of(client).coordinator_tries() } else { Tries::Unlimited };
     let (frontend, local, began) = (Arc::clone(frontend), client.local, Instant::now());

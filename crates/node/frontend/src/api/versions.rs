@@ -118,7 +118,8 @@ mod tests {
         let local = LocalEndpoint { listener: ListenerId::default(), at: here };
         let session = Session::new(Logins::default(), false, None);
         let connection = Connection::outside_list(here);
-        let client = Client { peer: here, local, connection, session };
+        let client =
+            Client { peer: here, local, connection, session, end_fetch_waits: Default::default() };
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str(name))
             .with_client_software_version(StrBytes::from_static_str(software));

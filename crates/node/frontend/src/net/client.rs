@@ -2,6 +2,8 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use tokio::sync::Notify;
+
 use super::{clients::Connection, local_endpoint::LocalEndpoint};
 use crate::login::Session;
 
@@ -16,4 +18,6 @@ pub struct Client {
     pub connection: Arc<Connection>,
     /// Who the client is.
     pub session: Session,
+    /// Ends the wait of the Fetch requests that were read so far.
+    pub end_fetch_waits: Arc<Notify>,
 }

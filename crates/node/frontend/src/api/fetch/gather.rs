@@ -1,6 +1,6 @@
 //! Reads the partitions of one Fetch until `min_bytes` are available or `max_wait_ms` is over.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit},
@@ -139,8 +139,9 @@ impl Gathering {
         }
     }
 
-    /// Reads until there is enough, and encodes the response.
-    pub(super) async fn answer(mut self) -> Frames {
+    /// Reads until there is enough or `wait_ended` completes, and encodes the response.
+    pub(super) async fn answer(mut self, wait_ended: impl Future<Output = ()>) -> Frames {
+        let mut wait_ended = pin!(wait_ended);
         let wanted = match &self.scope {
             Scope::Full(wanted) => wanted.clone(),
             Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
@@ -164,6 +165,7 @@ impl Gathering {
                     () = news.notified() => {}
                     () = tokio::time::sleep_until(self.deadline) => {}
                     () = self.frontend.broker.draining() => break,
+                    () = &mut wait_ended => break,
                 }
             }
             drop(pass);

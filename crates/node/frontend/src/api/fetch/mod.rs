@@ -59,9 +59,10 @@ pub(crate) fn begin(
         Ok(scope) => {
             let (frontend, local) = (Arc::clone(frontend), client.local);
             let whose: HeldFor = Arc::<Connection>::clone(&client.connection);
+            let wait_ended = Arc::clone(&client.end_fetch_waits).notified_owned();
             Reply::later(async move {
                 let gathering = Gathering::new(frontend, local, whose, head, &request, scope);
-                gathering.answer().await
+                gathering.answer(wait_ended).await
             })
         }
         Err(error) => {
