@@ -1,7 +1,7 @@
 //! Reads the public keys of the identity provider: at the start, at intervals, and when a token has
 //! an unknown key. If that fails, the earlier keys stay in use.
 
-use std::{sync::Arc, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use axum::body::{Body, to_bytes};
@@ -18,6 +18,14 @@ use walrus_tls::Connector;
 const PAUSE: Duration = Duration::from_secs(5);
 const DOWNLOAD_MAX: Duration = Duration::from_secs(5);
 const DOWNLOAD_BYTES_MAX: usize = 1 << 20;
+/// Where Debian, Red Hat, SUSE and Alpine keep the CAs that they trust. The library's own search
+/// would take `SSL_CERT_FILE` instead, which names the CA of the bucket.
+const SYSTEM_CAS: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
 
 /// Reads the keys, and keeps them current until the process ends.
 ///
@@ -91,12 +99,11 @@ impl Reader {
         let client = Client::builder()
             .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
             .redirect(Policy::none());
-        match &self.config.ca {
-            Some(ca) => Ok(client.tls_backend_preconfigured(Connector::trusting(ca)?.config()).build()?),
-            None => client.build().context(
-                "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
-            ),
-        }
+        let of_system = || SYSTEM_CAS.map(Path::new).into_iter().find(|at| at.is_file());
+        let trusted = self.config.ca.as_deref().or_else(of_system).context(
+            "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
+        )?;
+        Ok(client.tls_backend_preconfigured(Connector::trusting(trusted)?.config()).build()?)
     }
 
     async fn download(&self) -> Result<String> {
