@@ -81,15 +81,7 @@ impl Timeline<'_> {
                 self.bounds(at, scene, Bounds { t: at.t, start, end }, asked);
             }
             Event::Starts { offset } => self.starts(at, scene, offset),
-            Event::Stops => {
-                let position = scene.positions.remove(&at.reader);
-                if self.reader(at).last {
-                    self.partitions.at(at.place).is_read = true;
-                    if let Some(position) = position.filter(|_| self.sparse.has(at.place)) {
-                        self.jump(at, position, u64::MAX);
-                    }
-                }
-            }
+            Event::Stops => self.stops(at, scene),
             Event::Read { from, to, until } => {
                 if let Some(position) = scene.positions.get_mut(&at.reader) {
                     self.position(at, *position, from, to);
@@ -131,6 +123,25 @@ impl Timeline<'_> {
         if let Some(next) = group.furthest.filter(|next| *next < offset) {
             group.furthest = Some(offset);
             self.jump(at, Position { next, since: at.t }, offset);
+        }
+    }
+
+    /// After the run, a reader stops only at the end of the log.
+    fn stops(&mut self, at: At, scene: &mut Scene) {
+        let position = scene.positions.remove(&at.reader);
+        if !self.reader(at).last {
+            return;
+        }
+        self.partitions.at(at.place).is_read = true;
+        let Some(position) = position else { return };
+        if self.sparse.has(at.place) {
+            self.jump(at, position, u64::MAX);
+        } else if let Some(bounds) = scene.bounds.get(&at.reader)
+            // A later high watermark may include a write that was still on its way.
+            && bounds.t <= position.since
+            && self.partitions.get(at.place).is_written
+        {
+            self.jump(at, position, bounds.end);
         }
     }
 

@@ -1,25 +1,20 @@
-//! Checks whether a topic contains what its producers were promised. Pure.
+//! Has the checker of playbooks judge a topic, and gives its verdict the form that `verify` prints.
 //!
-//! The checker gets the results of all sent records, then every record in the order of consumption.
-//! It checks that
-//!
-//! - every acknowledged record is stored at the acknowledged offset;
-//! - no record is stored twice;
-//! - there is no gap between log start offset and high watermark;
-//! - the records of a run are in the order in which they were sent;
-//! - there are no rejected or foreign records.
-//!
-//! This requires idempotent producers and a topic without compaction and transactions. Records
-//! below the log start offset were deleted by retention and do not count as lost.
+//! This requires idempotent producers and a topic without compaction and transactions.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
+use anyhow::{Result, bail};
 use serde::Serialize;
+use walrus_history::check::{Checker, Limits};
+use walrus_history::entry::{Entry, Promise, Span};
+use walrus_history::verdict::{Example, Kind};
 
-use super::{History, Outcome, ValueId};
+use super::{History, Outcome, Sent, ValueId};
 
-/// Most examples of each kind of anomaly.
-const EXAMPLES_MAX: usize = 10;
+/// The id of the only reader.
+const READER: u64 = 0;
 
 /// A violation of the guarantees.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -45,22 +40,6 @@ pub enum Anomaly {
     AckedTwice { value: ValueId, offset: i64 },
 }
 
-impl Anomaly {
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::Lost { .. } => "lost",
-            Self::Duplicate { .. } => "duplicate",
-            Self::Moved { .. } => "moved",
-            Self::Gap { .. } => "gap",
-            Self::Backwards { .. } => "backwards",
-            Self::Reordered { .. } => "reordered",
-            Self::RefusedButRead { .. } => "refused-but-read",
-            Self::Foreign { .. } => "foreign",
-            Self::AckedTwice { .. } => "acked-twice",
-        }
-    }
-}
-
 /// The result of the check.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Verdict {
@@ -74,7 +53,7 @@ pub struct Verdict {
     pub records_read: u64,
     pub partitions: usize,
     /// Number of anomalies of each kind.
-    pub anomalies: BTreeMap<&'static str, u64>,
+    pub anomalies: BTreeMap<String, u64>,
     /// The first few of each kind.
     pub examples: Vec<Anomaly>,
 }
@@ -83,158 +62,130 @@ impl Verdict {
     pub fn is_clean(&self) -> bool {
         self.anomalies.is_empty()
     }
-
-    fn add(&mut self, anomaly: Anomaly) {
-        let kind = anomaly.kind();
-        *self.anomalies.entry(kind).or_default() += 1;
-        if self.examples.iter().filter(|known| known.kind() == kind).count() < EXAMPLES_MAX {
-            self.examples.push(anomaly);
-        }
-    }
 }
 
-/// The state of one record.
-#[derive(Debug, Clone, Default)]
-struct RecordState {
-    outcome: Option<Outcome>,
-    read_at: Option<i64>,
-}
-
-/// The records of one run in one partition, by sequence number.
-#[derive(Debug, Default)]
-struct Stream {
-    values: Vec<RecordState>,
-    last_read: Option<u64>,
-}
-
-/// The progress of reading one partition.
+/// What was read of one partition.
 #[derive(Debug)]
-struct Progress {
-    log_start: i64,
-    next: i64,
-    end: i64,
+pub(super) struct Log {
+    /// From the log start offset to the high watermark.
+    pub(super) bounds: Range<i64>,
+    /// Offsets and values in the order of arrival; `None` if this program did not send the record.
+    pub(super) records: Vec<(i64, Option<ValueId>)>,
 }
 
-/// Collects results and records. [`Self::finish`] returns the verdict.
-#[derive(Debug, Default)]
-pub struct Checker {
-    streams: BTreeMap<(u64, i32), Stream>,
-    runs: Vec<u64>,
-    progress: BTreeMap<i32, Progress>,
-    verdict: Verdict,
+/// Compares `history` with the partitions of its topic.
+pub(super) fn check(history: &History, logs: &[Log]) -> Result<Verdict> {
+    let mut checker = Checker::new(&Limits::default());
+    entries(history, logs).try_for_each(|entry| checker.push(entry))?;
+    let found = checker.finish()?;
+    let mut verdict = Verdict {
+        acked: found.seen.acked,
+        refused: found.seen.refused,
+        unknown: found.seen.unknown,
+        unknown_read: found.seen.unknown_read,
+        below_log_start: found.seen.pruned,
+        records_read: logs.iter().map(|log| log.records.len() as u64).sum(),
+        partitions: logs.len(),
+        ..Verdict::default()
+    };
+    for anomaly in found.anomalies {
+        let name = match anomaly.kind {
+            Kind::Repeated => "backwards".to_owned(),
+            Kind::Inconsistent => "acked-twice".to_owned(),
+            kind => kind.code(),
+        };
+        verdict.anomalies.insert(name, anomaly.count);
+        let examples = anomaly.examples.iter();
+        verdict.examples.extend(examples.filter_map(|it| details(anomaly.kind, it, history, logs)));
+    }
+    if verdict.is_clean() && found.seen.unread > 0 {
+        bail!("{} acknowledged records are in partitions that were not read", found.seen.unread);
+    }
+    Ok(verdict)
 }
 
-impl Checker {
-    pub fn new(history: &History) -> Self {
-        let runs = history.runs.iter().map(|run| run.run).collect();
-        let mut checker = Self { runs, ..Self::default() };
-        let mut acked_at = BTreeMap::new();
-        for sent in &history.sent {
-            match &sent.outcome {
-                Outcome::Acked { offset } => {
-                    checker.verdict.acked += 1;
-                    let other = acked_at.insert((sent.value.partition, *offset), sent.value);
-                    if other.is_some() {
-                        let (value, offset) = (sent.value, *offset);
-                        checker.verdict.add(Anomaly::AckedTwice { value, offset });
-                    }
-                }
-                Outcome::Refused { .. } => checker.verdict.refused += 1,
-                Outcome::Unknown { .. } => checker.verdict.unknown += 1,
-            }
-            checker.known(sent.value).outcome = Some(sent.outcome.clone());
-        }
-        checker
-    }
+fn entries<'a>(history: &'a History, logs: &'a [Log]) -> impl Iterator<Item = Entry> + 'a {
+    let (t, r, name) = (0, READER, || "verify".to_owned());
+    let span =
+        |it: ValueId| Span { writer: it.run, partition: it.partition, seq: it.seq, count: 1 };
+    let reader =
+        Entry::Reader { t, id: r, workload: name(), topic: name(), group: None, last: true };
+    let writers = history.runs.iter().map(move |run| Entry::Writer {
+        t,
+        id: run.run,
+        workload: name(),
+        topic: name(),
+        promise: Promise::Once,
+    });
+    let results = history.sent.iter().map(move |sent| match sent.outcome.clone() {
+        Outcome::Acked { offset } => Entry::Acked { t, span: span(sent.value), o: Some(offset) },
+        Outcome::Refused { why } => Entry::Refused { t, span: span(sent.value), why },
+        Outcome::Unknown { why } => Entry::Unknown { t, span: span(sent.value), why },
+    });
+    let reads = (0..).zip(logs).flat_map(move |(p, log)| {
+        let Range { start, end } = log.bounds;
+        let records = log.records.iter().map(move |&(o, value)| match value {
+            Some(it) if it.partition == p => Entry::Read { t, r, span: span(it), o: Some(o) },
+            _ => Entry::Foreign { t, r, p, o },
+        });
+        let begins = [
+            Entry::Bounds { t, r, p, start, end, asked: None },
+            Entry::Starts { t, r, p, o: start },
+        ];
+        begins.into_iter().chain(records).chain([Entry::Stops { t, r, p }])
+    });
+    writers.chain([reader]).chain(results).chain(reads)
+}
 
-    /// Starts reading a partition from `log_start` to `end`.
-    pub fn open(&mut self, partition: i32, log_start: i64, end: i64) {
-        self.progress.insert(partition, Progress { log_start, next: log_start, end });
-        self.verdict.partitions = self.progress.len();
-    }
-
-    /// Checks a consumed record; `value` is `None` if this program did not send it.
-    pub fn read(&mut self, partition: i32, offset: i64, value: Option<ValueId>) {
-        self.verdict.records_read += 1;
-        let progress = self.progress.get_mut(&partition).expect("a partition is opened, then read");
-        let expected = progress.next;
-        progress.next = expected.max(offset + 1);
-        if offset > expected {
-            self.verdict.add(Anomaly::Gap { partition, from: expected, to: offset });
-        } else if offset < expected {
-            self.verdict.add(Anomaly::Backwards { partition, expected, got: offset });
+/// Looks up the records that an example is about.
+fn details(kind: Kind, example: &Example, history: &History, logs: &[Log]) -> Option<Anomaly> {
+    let (partition, offset) = (example.partition, example.offset?);
+    let log = logs.get(usize::try_from(partition).ok()?)?;
+    let mut records = log.records.iter();
+    let read = records.clone().find(|it| it.0 == offset).and_then(|it| it.1);
+    let first_at = |value| log.records.iter().find(|it| it.1 == Some(value)).map(|it| it.0);
+    let mut sent = history.sent.iter().filter(|it| it.value.partition == partition);
+    let is_elsewhere =
+        |it: &&Sent| it.outcome == Outcome::Acked { offset } && Some(it.value) != read;
+    let acked = sent.clone().find(is_elsewhere).map(|it| it.value);
+    Some(match kind {
+        Kind::Lost => Anomaly::Lost { value: acked?, offset },
+        Kind::Inconsistent => Anomaly::AckedTwice { value: acked.or(read)?, offset },
+        Kind::Duplicate => {
+            Anomaly::Duplicate { value: read?, first: first_at(read?)?, again: offset }
         }
-        match value {
-            Some(value) if value.partition == partition && self.runs.contains(&value.run) => {
-                self.read_value(value, offset);
+        Kind::Moved => {
+            Anomaly::Moved { value: acked?, acked_at: offset, read_at: first_at(acked?)? }
+        }
+        Kind::Gap => {
+            let to = records.find(|it| it.0 > offset).map_or(log.bounds.end, |it| it.0);
+            Anomaly::Gap { partition, from: offset, to }
+        }
+        Kind::Repeated => {
+            let pair = log.records.windows(2).find(|it| it[1].0 == offset && it[0].0 >= offset)?;
+            Anomaly::Backwards { partition, expected: pair[0].0 + 1, got: offset }
+        }
+        Kind::Reordered => {
+            let later = read?;
+            let is_earlier = |it: ValueId| it.run == later.run && it.seq < later.seq;
+            let &(offset, value) =
+                records.find(|it| it.0 > offset && it.1.is_some_and(is_earlier))?;
+            Anomaly::Reordered { value: value?, offset, after_seq: later.seq }
+        }
+        Kind::RefusedButRead => match &sent.find(|it| Some(it.value) == read)?.outcome {
+            Outcome::Refused { why } => {
+                Anomaly::RefusedButRead { value: read?, offset, why: why.clone() }
             }
-            value => self.verdict.add(Anomaly::Foreign { partition, offset, value }),
-        }
-    }
-
-    fn read_value(&mut self, value: ValueId, offset: i64) {
-        let known = self.known(value);
-        if let Some(first) = known.read_at {
-            self.verdict.add(Anomaly::Duplicate { value, first, again: offset });
-            return;
-        }
-        known.read_at = Some(offset);
-        match known.outcome.clone() {
-            Some(Outcome::Acked { offset: acked_at }) if acked_at != offset => {
-                self.verdict.add(Anomaly::Moved { value, acked_at, read_at: offset });
-            }
-            Some(Outcome::Acked { .. }) => {}
-            Some(Outcome::Refused { why }) => {
-                self.verdict.add(Anomaly::RefusedButRead { value, offset, why });
-            }
-            Some(Outcome::Unknown { .. }) | None => self.verdict.unknown_read += 1,
-        }
-        let stream = self.streams.get_mut(&(value.run, value.partition)).expect("known made it");
-        match stream.last_read {
-            Some(after_seq) if after_seq > value.seq => {
-                self.verdict.add(Anomaly::Reordered { value, offset, after_seq });
-            }
-            _ => stream.last_read = Some(value.seq),
-        }
-    }
-
-    /// Returns the verdict after all partitions were read.
-    pub fn finish(mut self) -> Verdict {
-        for (&partition, progress) in &self.progress {
-            if progress.next < progress.end {
-                let (from, to) = (progress.next, progress.end);
-                self.verdict.add(Anomaly::Gap { partition, from, to });
-            }
-        }
-        for (&(run, partition), stream) in &self.streams {
-            let log_start = self.progress.get(&partition).map_or(0, |found| found.log_start);
-            for (seq, known) in (0..).zip(&stream.values) {
-                if let (Some(Outcome::Acked { offset }), None) = (&known.outcome, known.read_at) {
-                    if *offset < log_start {
-                        self.verdict.below_log_start += 1;
-                    } else {
-                        let (value, offset) = (ValueId { run, partition, seq }, *offset);
-                        self.verdict.add(Anomaly::Lost { value, offset });
-                    }
-                }
-            }
-        }
-        self.verdict
-    }
-
-    fn known(&mut self, value: ValueId) -> &mut RecordState {
-        let stream = self.streams.entry((value.run, value.partition)).or_default();
-        let index = usize::try_from(value.seq).expect("this program is for 64-bit machines");
-        if stream.values.len() <= index {
-            stream.values.resize(index + 1, RecordState::default());
-        }
-        &mut stream.values[index]
-    }
+            _ => return None,
+        },
+        Kind::Foreign => Anomaly::Foreign { partition, offset, value: read },
+        _ => return None,
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{RunInfo, Sent};
+    use super::super::RunInfo;
     use super::*;
 
     const RUN: u64 = 77;
@@ -267,20 +218,17 @@ mod tests {
 
     /// Reads `reads` as (offset, seq) from a log `[log_start, end)` and names the anomalies found.
     fn verdict(script: &str, (log_start, end): (i64, i64), reads: &[(i64, u64)]) -> Verdict {
-        let mut checker = Checker::new(&history(script));
-        checker.open(0, log_start, end);
-        for &(offset, seq) in reads {
-            checker.read(0, offset, Some(value(seq)));
-        }
-        checker.finish()
+        let records = reads.iter().map(|&(offset, seq)| (offset, Some(value(seq)))).collect();
+        super::check(&history(script), &[Log { bounds: log_start..end, records }]).unwrap()
     }
 
     #[track_caller]
     fn check(script: &str, range: (i64, i64), reads: &[(i64, u64)], expected: &[(&str, u64)]) {
         let verdict = verdict(script, range, reads);
-        let found: Vec<(&str, u64)> = verdict.anomalies.iter().map(|(k, n)| (*k, *n)).collect();
+        let found: Vec<(&str, u64)> =
+            verdict.anomalies.iter().map(|(k, n)| (k.as_str(), *n)).collect();
         assert_eq!(found, expected, "{:?}", verdict.examples);
-        assert_eq!(verdict.is_clean(), expected.is_empty());
+        assert_eq!(verdict.examples.len(), expected.len());
     }
 
     #[test]
@@ -329,7 +277,7 @@ mod tests {
 
     #[test]
     fn an_offset_that_comes_again_went_backwards() {
-        let expected = [("backwards", 1), ("duplicate", 1)];
+        let expected = [("backwards", 1)];
         check("acked 0@0, acked 1@1", (0, 2), &[(0, 0), (1, 1), (1, 1)], &expected);
     }
 
@@ -350,10 +298,12 @@ mod tests {
         let elsewhere = ValueId { partition: 1, ..value(0) };
         let other_run = ValueId { run: RUN + 1, ..value(0) };
         for record in [None, Some(elsewhere), Some(other_run)] {
-            let mut checker = Checker::new(&history(""));
-            checker.open(0, 0, 1);
-            checker.read(0, 0, record);
-            assert_eq!(checker.finish().anomalies, BTreeMap::from([("foreign", 1)]), "{record:?}");
+            let log = Log { bounds: 0..1, records: vec![(0, record)] };
+            let found = super::check(&history(""), &[log]).unwrap();
+            assert_eq!(
+                found.examples,
+                [Anomaly::Foreign { partition: 0, offset: 0, value: record }]
+            );
         }
     }
 
@@ -375,6 +325,6 @@ mod tests {
         let script: Vec<String> = (0..50).map(|n| format!("acked {n}@{n}")).collect();
         let found = verdict(&script.join(", "), (0, 0), &[]);
         assert_eq!(found.anomalies.get("lost"), Some(&50));
-        assert_eq!(found.examples.len(), EXAMPLES_MAX);
+        assert_eq!(found.examples.len(), 10);
     }
 }

@@ -1,8 +1,8 @@
 //! Checks that acknowledged records are stored: once, in order, at their offsets, without gaps.
 //!
 //! [`VerifyProducer`] sends records with unique values and writes the result of each to a
-//! [`history`], while the caller disturbs the brokers. Then [`read_back`] reads the topic, and a
-//! [`Checker`] compares the two.
+//! [`history`], while the caller disturbs the brokers. Then [`read_back`] reads the topic and
+//! compares the two.
 //!
 //! ```text
 //!  producer.rs --values--> broker --values--> read.rs
@@ -19,7 +19,7 @@ mod producer;
 mod read;
 mod value;
 
-pub use check::{Anomaly, Checker, Verdict};
+pub use check::{Anomaly, Verdict};
 pub use history::{History, Outcome, RunInfo, Sent};
 pub use producer::{VerifyProducer, VerifySettings};
 pub(crate) use producer::{fresh_run, is_refusal};

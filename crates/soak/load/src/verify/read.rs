@@ -10,7 +10,8 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
 
-use super::{Checker, History, ValueId, Verdict};
+use super::check::{Log, check};
+use super::{History, ValueId, Verdict};
 use crate::client::Cluster;
 use crate::retry::retried;
 use crate::topic::Topics;
@@ -28,14 +29,12 @@ pub fn read_back(
     let mut config = cluster.consumer()?;
     config.set("check.crcs", "true");
     let consumer: BaseConsumer = config.create()?;
-    let mut checker = Checker::new(history);
     let mut assignment = TopicPartitionList::new();
     let mut left = BTreeSet::new();
-    let mut ends = Vec::with_capacity(topics.partitions);
+    let mut logs = Vec::with_capacity(topics.partitions);
     for partition in 0..i32::try_from(topics.partitions).context("too many partitions")? {
         let (log_start, end) = watermarks(&consumer, &topics.topic, partition, METADATA_TIMEOUT)?;
-        checker.open(partition, log_start, end);
-        ends.push(end);
+        logs.push(Log { bounds: log_start..end, records: Vec::new() });
         if end > log_start {
             let from = Offset::Offset(log_start);
             assignment.add_partition_offset(&topics.topic, partition, from)?;
@@ -48,9 +47,9 @@ pub fn read_back(
         match consumer.poll(Duration::from_millis(100)) {
             Some(Ok(message)) => {
                 let (partition, offset) = (message.partition(), message.offset());
-                checker.read(partition, offset, message.payload().and_then(ValueId::decode));
                 let index = usize::try_from(partition).context("a negative partition")?;
-                if offset + 1 >= ends[index] {
+                logs[index].records.push((offset, message.payload().and_then(ValueId::decode)));
+                if offset + 1 >= logs[index].bounds.end {
                     left.remove(&partition);
                     consumer.pause(&one(&topics.topic, partition))?;
                 }
@@ -76,7 +75,7 @@ pub fn read_back(
             None => {}
         }
     }
-    Ok(checker.finish())
+    check(history, &logs)
 }
 
 /// The log start offset and the high watermark.
