@@ -15,7 +15,7 @@ fn days() -> RangedU64ValueParser {
 /// `walrusctl tls`.
 #[derive(Debug, Subcommand)]
 pub enum Tls {
-    /// Make authorities and certificates for a new cluster, in a new folder
+    /// Make CAs and certificates for a new cluster, in a new folder
     ///
     /// The folder has everything for a node on this machine (walrusd --tls-dir) and for an
     /// administrator (walrusctl --tls-dir). Clients trust its ca.pem.
@@ -35,7 +35,7 @@ Examples:
         #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = days())]
         days: u64,
     },
-    /// Make a certificate for another node or for a client, with the authorities of --tls-dir
+    /// Make a certificate for another node or for a client, with the CAs of --tls-dir
     Issue {
         /// For whom.
         #[command(subcommand)]
@@ -108,7 +108,7 @@ pub struct Invite {
 /// `walrusctl tls issue`.
 #[derive(Debug, Subcommand)]
 pub enum Issue {
-    /// A folder for the --tls-dir of another node, without the keys of the authorities
+    /// A folder for the --tls-dir of another node, without the keys of the CAs
     #[command(after_help = "\
 Example:
   walrusctl --tls-dir certs tls issue node node2 --host 10.0.0.2 --out node2-certs")]

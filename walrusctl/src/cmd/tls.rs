@@ -49,7 +49,7 @@ fn failed(why: impl std::fmt::Display) -> Failure {
 pub(crate) fn run(verb: &Tls, dir: Option<&Path>, console: &Console) -> Result<(), Failure> {
     let named = || {
         dir.ok_or_else(|| {
-            Failure::new(Exit::Usage, "the folder of the authorities is missing", "--tls-dir")
+            Failure::new(Exit::Usage, "the folder of the CAs is missing", "--tls-dir")
                 .next("walrusctl --tls-dir DIR tls …, with a DIR of walrusctl tls init")
         })
     };
@@ -147,7 +147,7 @@ fn authorities(dir: &Path) -> Result<(Authority, Authority), Failure> {
 /// Refuses to write the files of a node over those of an authority.
 fn check_no_authority(out: &Path) -> Result<(), Failure> {
     if out.join(folder::CA_KEY).try_exists().map_err(failed)? {
-        let why = format!("{} is the folder of an authority", out.display());
+        let why = format!("{} is the folder of a CA", out.display());
         return Err(Failure::new(Exit::Usage, "no certificate was made", why)
             .next("choose another folder, or renew that node: walrusctl tls rotate"));
     }

@@ -32,13 +32,13 @@ pub fn next_change(
     members: &[Member],
     me: StorageId,
     metadata: &Metadata,
-    hears: impl Fn(NodeId) -> bool,
+    has_heartbeat: impl Fn(NodeId) -> bool,
 ) -> Option<MembershipChange> {
     let is_gone = |member: &&Member| metadata.disk_is_removed(member.id);
     let is_fit = |member: &&Member| {
         let node = metadata.node(member.node);
         node.is_some_and(|node| node.state == NodeState::Active && node.storage == member.id)
-            && hears(member.node)
+            && has_heartbeat(member.node)
             && member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
     };
     if let Some(gone) = members.iter().find(is_gone) {

@@ -101,8 +101,8 @@ impl Section for OauthConfig {
             ),
             Setting::new(
                 "oauth.ca",
-                "File with the authorities that the server of oauth.key-set is checked against",
-                "Unset, they are those of the operating system. Set it for a private authority.",
+                "File with the CA certificates that the server of oauth.key-set is checked against",
+                "Unset, they are those of the operating system. Set it for a private CA.",
                 MaybePlace(ca),
             ),
             Setting::new(

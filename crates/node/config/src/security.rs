@@ -212,7 +212,7 @@ impl Section for SecurityConfig {
                 "security.tls-dir",
                 "Folder with the certificates of this node: every port uses TLS",
                 "Unset, no port is encrypted. walrusctl tls init makes the folder; certificates of \
-                 another authority work under the same file names.",
+                 another CA work under the same file names.",
                 MaybePlace(tls_dir),
             )
             .flag("--tls-dir")

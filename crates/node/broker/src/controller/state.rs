@@ -355,7 +355,7 @@ impl ControllerState {
     }
 
     /// Whether this broker, the controller, receives heartbeats of `node`.
-    pub fn hears(&self, node: NodeId, now: UptimeMs) -> bool {
+    pub fn has_heartbeat(&self, node: NodeId, now: UptimeMs) -> bool {
         let active = self.active.lock();
         active.as_ref().is_some_and(|active| {
             active.watch.last_beat(node).is_some_and(|beat| beat.applied > 0)

@@ -504,8 +504,9 @@ impl<C: Cluster> ControllerTerm<C> {
             lag_entries: one.lag_entries,
         });
         let (members, me) = (members.collect::<Vec<_>>(), self.cluster.me());
-        let hears = |node| self.state.hears(node, now);
-        let Some(change) = quorum::next_change(&members, me.storage, &self.metadata(), hears)
+        let has_heartbeat = |node| self.state.has_heartbeat(node, now);
+        let Some(change) =
+            quorum::next_change(&members, me.storage, &self.metadata(), has_heartbeat)
         else {
             return;
         };
