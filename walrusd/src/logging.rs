@@ -11,6 +11,7 @@ use std::{
     sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
+use tokio::sync::watch;
 use tracing::field::Field;
 use tracing_subscriber::{
     field::MakeExt as _,
@@ -26,6 +27,8 @@ use tracing_subscriber::{
 };
 use walrus_admin_api::printable;
 use walrus_config::{LogConfig, LogFilter, LogFormat};
+use walrus_metadata::Metadata;
+use walrus_types::{ClusterId, TopicId};
 
 /// Why logging cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -151,6 +154,8 @@ where
 /// characters are escaped and a line stays one line.
 fn write_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     let value = format!("{value:?}");
+    let is_id = matches!(field.name(), "topic" | "partition" | "segment");
+    let value = is_id.then(|| with_topic_name(&value)).flatten().unwrap_or(value);
     let value = printable(&value);
     match (field.name(), writer.has_ansi_escapes()) {
         ("message", _) => writer.write_str(&value),
@@ -170,6 +175,23 @@ fn log_panics() {
         tracing::error!(place, thread, why, "a thread or task panicked");
         earlier(panic);
     }));
+}
+
+/// Where the names of topics come from.
+static METADATA: Mutex<Option<watch::Receiver<Arc<Metadata>>>> = Mutex::new(None);
+
+/// From now on text logs have names in place of the ids of topics, which is all that storage and
+/// replication know.
+pub fn name_topics(metadata: watch::Receiver<Arc<Metadata>>) {
+    *METADATA.lock().unwrap_or_else(PoisonError::into_inner) = Some(metadata);
+}
+
+fn with_topic_name(value: &str) -> Option<String> {
+    let (id, rest) = value.split_at(value.find('/').unwrap_or(value.len()));
+    // Both kinds of id are printed alike.
+    let id = TopicId(ClusterId::parse(id)?.0);
+    let metadata = Arc::clone(&METADATA.lock().ok()?.as_ref()?.borrow());
+    Some(format!("{}{rest}", metadata.topic(id)?.name))
 }
 
 #[cfg(test)]

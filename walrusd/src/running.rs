@@ -62,6 +62,7 @@ impl Running {
         let clients = clients.open()?;
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
+        crate::logging::name_topics(operator.broker.raft.watch());
         walrus_broker::start(&operator.broker, &tasks);
         operator.frontend.start_tasks(&tasks);
         walrus_operator::background::start(&operator);

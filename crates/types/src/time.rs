@@ -131,6 +131,12 @@ impl fmt::Display for Count<'_> {
     }
 }
 
+impl From<std::time::SystemTime> for TimestampMs {
+    fn from(at: std::time::SystemTime) -> Self {
+        Self(chrono::DateTime::<chrono::Utc>::from(at).timestamp_millis())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

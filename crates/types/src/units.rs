@@ -3,6 +3,10 @@
 
 use std::time::Duration;
 
+use chrono::DateTime;
+
+use crate::TimestampMs;
+
 /// `1000`, `1_000`.
 pub fn whole(given: &str) -> Option<u64> {
     let digits: String = given.trim().chars().filter(|one| *one != '_').collect();
@@ -73,6 +77,40 @@ pub fn bytes(given: &str) -> Option<u64> {
 
 fn split(text: &str, is_first: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|one: char| !is_first(one)).unwrap_or(text.len()))
+}
+
+/// Parses a date, or a date and a time of RFC 3339; UTC unless the time has an offset.
+pub fn moment(given: &str) -> Option<TimestampMs> {
+    let (date, time) = given.split_once(['T', 't', ' ']).unwrap_or((given, "00:00"));
+    let (time, offset) =
+        time.find(['Z', 'z', '+', '-']).map_or((time, "Z"), |at| time.split_at(at));
+    let seconds = if time.len() == 5 { ":00" } else { "" };
+    let at = DateTime::parse_from_rfc3339(&format!("{date}T{time}{seconds}{offset}")).ok()?;
+    Some(TimestampMs(at.timestamp_millis()))
+}
+
+/// A time that is over: as [`moment`], or `15m` for 15 minutes ago, or `03:12` for the last time
+/// that it was so late in UTC.
+pub fn past(given: &str, now: TimestampMs) -> Option<TimestampMs> {
+    let given = given.trim();
+    if let Some(ago) = millis(given.trim_start_matches('-')) {
+        return Some(TimestampMs(now.0.saturating_sub_unsigned(ago)));
+    }
+    let zero = if given.find(':') == Some(1) { "0" } else { "" };
+    match moment(&format!("1970-01-01T{zero}{given}")) {
+        Some(of_day) => Some(TimestampMs(now.0 - (now.0 - of_day.0).rem_euclid(86_400_000))),
+        None => moment(given),
+    }
+}
+
+/// [`past`] for a flag.
+///
+/// # Errors
+/// Says which forms there are.
+pub fn past_flag(given: &str) -> Result<TimestampMs, String> {
+    let forms =
+        "use a time like 03:12 (UTC) or 2026-01-31T08:00:00+01:00, or 15m for 15 minutes ago";
+    past(given, std::time::SystemTime::now().into()).ok_or_else(|| forms.to_owned())
 }
 
 #[cfg(test)]

@@ -38,6 +38,12 @@ pub struct Events {
     /// Only events after this metadata version, oldest first [default: the newest events]
     #[arg(long, value_name = "VERSION")]
     pub after: Option<u64>,
+    /// Only events since this time: 03:12 (UTC), 2026-01-31T08:00:00Z, or 12h for 12 hours ago
+    #[arg(long, value_name = "TIME", value_parser = walrus_types::units::past_flag)]
+    pub since: Option<walrus_types::TimestampMs>,
+    /// Show each roll and each deletion of a segment, as --after, --kind, --node and JSON do
+    #[arg(long)]
+    pub all: bool,
     /// Maximum number of events; events of one version stay together
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub limit: u16,

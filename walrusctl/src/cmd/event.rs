@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use walrus_admin_api::{
     API_VERSION,
-    event::{EVENTS_PAGE_MAX, Event, EventList, Repeats},
+    event::{EVENTS_PAGE_MAX, Event, EventList, Folded, Repeats},
     printable,
 };
 use walrus_admin_client::{
@@ -31,7 +31,6 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
     let page = limit.min(EVENTS_PAGE_MAX);
     let path = match which.after {
         // The newest events that pass the filter may come before many others.
-        None if which.filter.is_all() => format!("/v1/events?limit={page}"),
         None => format!("/v1/events?after=0&limit={EVENTS_PAGE_MAX}"),
         Some(after) => format!("/v1/events?after={after}&limit={page}"),
     };
@@ -45,12 +44,21 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
         let more: EventList = client.get(&path).await?;
         all.items.extend(more.items.into_iter().filter(|event| which.filter.wants(event)));
         (all.metadata_version, all.next) = (more.metadata_version, more.next);
-        if which.after.is_none() {
-            newest(&mut all.items, limit);
-        }
     }
+    all.items.retain(|event| Some(event.at_ms) >= which.since);
     if which.after.is_none() {
-        newest(&mut all.items, limit);
+        if which.filter.is_all() && !which.all && !console.is_json() {
+            all.items.sort_by_key(|event| event.at_ms);
+            let mut folded = Folded::new(usize::MAX);
+            for event in &all.items {
+                folded.push(event);
+            }
+            all.items = folded.lines().collect();
+        }
+        let older = all.items.drain(..all.items.len().saturating_sub(limit)).count();
+        if older > 0 {
+            console.note(format_args!("{older} older events are not shown: raise --limit"));
+        }
     }
     if all.truncated {
         console.note("older events are missing: the node keeps only the newest 10,000");
@@ -69,15 +77,11 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
                 event.version.to_string(),
                 event.severity.name().to_owned(),
                 event.subject.clone(),
-                event.message.clone(),
+                event.text(),
             ]
         };
         table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
     })
-}
-
-fn newest(items: &mut Vec<Event>, limit: usize) {
-    items.drain(..items.len().saturating_sub(limit));
 }
 
 /// Shows events until interrupted. When a node stops responding, the next endpoint continues after
@@ -151,7 +155,7 @@ async fn show(
                 json!({ "apiVersion": API_VERSION, "kind": "Event", "event": event }).to_string()
             } else {
                 let (at, level) = (clock(event.at_ms), event.severity.name());
-                let line = format!("{at}  {level:<5}  {}  {}", event.subject, event.message);
+                let line = format!("{at}  {level:<5}  {}  {}", event.subject, event.text());
                 printable(&line).into_owned()
             };
             console.write(format!("{line}\n").as_bytes())?;

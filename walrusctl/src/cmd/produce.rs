@@ -5,7 +5,7 @@ use std::{
     io::{self, IsTerminal as _},
     path::Path,
     thread,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant, SystemTime},
 };
 
 use serde::Serialize;
@@ -13,7 +13,6 @@ use tokio::{signal::ctrl_c, sync::mpsc, time::timeout};
 use walrus_admin_api::Kind;
 use walrus_admin_client::Client;
 use walrus_kafka_client::{Producer, Writing};
-use walrus_types::TimestampMs;
 
 use super::kafka::connect;
 use crate::{
@@ -133,7 +132,7 @@ async fn send(
     while let Some(block) = next(blocks, producer).await? {
         let block =
             block.map_err(|why| Failure::new(Exit::Failed, "cannot read the input", why))?;
-        sender.send(&block, now(), producer).await.map_err(|why| match why {
+        sender.send(&block, SystemTime::now().into(), producer).await.map_err(|why| match why {
             SendError::NoSeparator => no_key(sender.line(), what),
             SendError::Kafka(why) => why.into(),
         })?;
@@ -176,9 +175,4 @@ fn no_key(line: u64, what: &Produce) -> Failure {
         format_args!("it does not contain {separator:?}"),
     )
     .next("add a key and the separator to every line, or omit --key-separator")
-}
-
-fn now() -> TimestampMs {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    TimestampMs(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }

@@ -202,6 +202,16 @@ pub(super) async fn check(
         Ok(()) => {
             if changes {
                 guard.record(&caller, &what, request.extensions().get(), None);
+                let who = request
+                    .extensions()
+                    .get::<Who>()
+                    .map(|who| who.actor("an operator".to_owned()));
+                let author = format!(
+                    "{} at {}",
+                    who.unwrap_or_default(),
+                    caller.address.ip().to_canonical()
+                );
+                return walrus_raft::on_behalf_of(author, next.run(request)).await;
             }
             if request.uri().path() != STREAM || guard.policy.tls != Some(Tls::Required) {
                 return next.run(request).await;

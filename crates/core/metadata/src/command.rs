@@ -19,6 +19,7 @@ use crate::{
     compaction::Compact,
     encoding::{DecodeError, Versions},
     features::{Feature, FeatureLevel},
+    journal::{Author, Value},
     node::{Addresses, Leader, ReplicaId},
     operation::{BeginOperation, EndOperation},
     partition::Assignment,
@@ -64,6 +65,10 @@ pub enum Command {
     SetQuotas(Vec<SetQuotas>),
     /// Changes the bucket, or what it has.
     Bucket(Box<BucketChange>),
+    /// Another command, encoded, whose changes go to the journal. See [`Command::signed`].
+    Signed(Author, Vec<u8>),
+    /// Changes outside of the metadata, for the journal. It has an effect only if it is signed.
+    Note(Vec<Value>),
 }
 
 /// Registers a node that starts.
@@ -241,6 +246,7 @@ impl Command {
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
             Self::Bucket(_) => Feature::Bucket.since(),
+            Self::Signed(..) | Self::Note(_) => Feature::Journal.since(),
         }
     }
 
@@ -255,7 +261,37 @@ impl Command {
     /// # Errors
     /// When the bytes are anything else, or need a later version of walrusd.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        VERSIONS.decode(bytes)
+        let command = VERSIONS.decode(bytes)?;
+        if let Self::Signed(_, inner) = &command {
+            VERSIONS.decode::<Self>(inner)?;
+        }
+        Ok(command)
+    }
+
+    /// This command with its author; `None` for routine, which the journal leaves out.
+    pub fn signed(&self, author: Author) -> Option<Self> {
+        let is_kept = match self {
+            Self::Register(_)
+            | Self::CreateTopics(_)
+            | Self::DeleteTopics(_)
+            | Self::AddPartitions(_)
+            | Self::SetConfigs(_)
+            | Self::Fence(_)
+            | Self::SetNodeState(_)
+            | Self::BeginOperation(_)
+            | Self::EndOperation(_)
+            | Self::ChangeSecurity(_)
+            | Self::SetQuotas(_)
+            | Self::Note(_) => true,
+            Self::Bucket(change) => matches!(**change, BucketChange::Adopt(_)),
+            Self::Prune(_) | Self::Assign(_) => !author.name.is_empty(),
+            Self::Roll(_)
+            | Self::ProducerIds
+            | Self::SetReplicas(_)
+            | Self::Compact(_)
+            | Self::Signed(..) => false,
+        };
+        is_kept.then(|| Self::Signed(author, self.encode()))
     }
 }
 
@@ -295,6 +331,8 @@ impl fmt::Display for Command {
             Self::Compact(compact) => write!(f, "compact {}", compact.partition),
             Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
             Self::Bucket(_) => f.write_str("change what the bucket has"),
+            Self::Signed(..) => f.write_str("a change for the journal"),
+            Self::Note(values) => write!(f, "note {} changes", values.len()),
         }
     }
 }

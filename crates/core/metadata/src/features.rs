@@ -126,6 +126,10 @@ pub enum Feature {
     BeatUnsequenced,
     /// The records of `__transaction_state` name the connections of producers.
     ProducerConnections,
+    /// Commands name their authors, and snapshots have the journal.
+    Journal,
+    /// Requests about lag pass over transaction markers.
+    LagWithoutMarkers,
 }
 
 impl Feature {
@@ -144,9 +148,11 @@ impl Feature {
             | Self::ConsumerGroups
             | Self::DirectWrites
             | Self::Bucket => FeatureLevel(2),
-            Self::Leaderships | Self::BeatUnsequenced | Self::ProducerConnections => {
-                FeatureLevel(3)
-            }
+            Self::Leaderships
+            | Self::BeatUnsequenced
+            | Self::ProducerConnections
+            | Self::Journal
+            | Self::LagWithoutMarkers => FeatureLevel(3),
         }
     }
 }

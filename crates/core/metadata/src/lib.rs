@@ -20,6 +20,7 @@ mod diff;
 mod encoding;
 mod epochs;
 pub mod features;
+pub mod journal;
 pub mod limits;
 mod listeners;
 pub mod map;

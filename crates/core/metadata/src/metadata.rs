@@ -12,6 +12,7 @@ use walrus_types::{
 use crate::{
     bucket::{Bucket, Staged},
     features::{FeatureLevel, Features},
+    journal::Journal,
     limits::REPLICAS_MAX,
     map::Map,
     node::{Leader, Node, NodeState, ReplicaId},
@@ -53,6 +54,7 @@ pub struct Metadata {
     pub(crate) next_producer: ProducerId,
     /// The running operations and the last ones that ended, oldest first.
     pub(crate) operations: Map<OperationId, Arc<Operation>>,
+    pub(crate) journal: Journal,
 }
 
 impl Default for Metadata {
@@ -73,6 +75,7 @@ impl Default for Metadata {
             security: Arc::default(),
             quotas: Arc::default(),
             bucket: None,
+            journal: Journal::default(),
             staged: Staged::default(),
             next_producer: ProducerId(0),
             operations: Map::default(),
@@ -81,6 +84,11 @@ impl Default for Metadata {
 }
 
 impl Metadata {
+    /// Who changed what.
+    pub const fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
     /// The index of the last log entry that was applied.
     pub fn applied(&self) -> u64 {
         self.applied

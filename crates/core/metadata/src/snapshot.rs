@@ -56,6 +56,8 @@ struct BucketImage {
 
 /// Follows [`BucketImage`] since feature level 3, unless it is empty: where leaderships began.
 type Leaderships = Vec<(TopicPartition, Epoch)>;
+/// Follows [`Leaderships`], unless it is empty: the journal.
+type Entries = Vec<(u64, crate::journal::Entry)>;
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -159,7 +161,10 @@ impl Metadata {
         let bucket = self.bucket_image();
         let leaderships: Leaderships =
             self.partitions().filter_map(|(id, chain)| Some((id, chain.led_since?))).collect();
-        if !leaderships.is_empty() {
+        let journal: Vec<_> = self.journal.since(0).collect();
+        if !journal.is_empty() {
+            bytes = extended(bytes, &(bucket, leaderships, journal));
+        } else if !leaderships.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships));
         } else if bucket != BucketImage::default() {
             bytes = extended(bytes, &bucket);
@@ -197,11 +202,15 @@ impl Metadata {
             ((VERSIONS.decode(body)?, Security::default(), Quotas::default(), Vec::new()), &[][..])
         };
         let (BucketImage { bucket, staged, folders, inherited }, rest) = optional(rest)?;
-        let leaderships: Leaderships = whole(optional(rest)?)?;
+        let (leaderships, rest): (Leaderships, _) = optional(rest)?;
+        let journal: Entries = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
             Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
+        for (number, entry) in journal {
+            state.journal.0.insert(number, Arc::new(entry));
+        }
         for (id, inherited) in inherited {
             let chain = state
                 .partition_mut(id)

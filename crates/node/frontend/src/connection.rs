@@ -319,7 +319,10 @@ async fn read_text(
             Ok(Some(Frame { bytes, charge })) => {
                 wait_for_quota(frontend, client).await;
                 client.connection.count_received(bytes.len(), frontend.broker.clock.uptime());
-                let reply = text_api::begin(frontend, client, bytes).await;
+                let author = client.connection.author();
+                let reply =
+                    walrus_raft::on_behalf_of(author, text_api::begin(frontend, client, bytes))
+                        .await;
                 drop(charge);
                 let is_last = matches!(reply, Reply::Last(_));
                 if !send(queue, reply).await {

@@ -12,6 +12,7 @@
 //!
 //! Where to read next: `node.rs` has the API, `log/mod.rs` says what is durable when.
 
+mod author;
 mod config;
 mod file;
 mod identity;
@@ -34,6 +35,7 @@ mod transport;
 mod types;
 mod watch;
 
+pub use author::on_behalf_of;
 pub use config::RaftConfig;
 pub use file::FileError;
 pub use identity::{Identity, IdentityError};

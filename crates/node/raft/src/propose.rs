@@ -16,10 +16,11 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::{Instant, sleep, timeout_at},
 };
-use walrus_metadata::{Command, FeatureLevel, Metadata, Reply};
+use walrus_metadata::{Command, FeatureLevel, Metadata, Reply, features::Feature};
 use walrus_storage::disk::ALIGN_BYTES;
 
 use crate::{
+    author,
     config::RaftConfig,
     log::{LogStore, Pressure},
     machine::Machine,
@@ -143,7 +144,9 @@ impl Proposer {
         if needs > self.state().features().level() {
             return Err(ProposeError::NotFinalised { needs });
         }
-        let proposal = Proposal(command.encode().into());
+        let has_journal = self.state().features().allows(Feature::Journal);
+        let signed = has_journal.then(|| command.signed(author::current())).flatten();
+        let proposal = Proposal(signed.as_ref().unwrap_or(command).encode().into());
         let until = Instant::now() + self.patience;
         let Proposed { index, reply } = loop {
             let leader = match self.propose_here(proposal.clone(), until).await {

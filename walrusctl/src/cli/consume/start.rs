@@ -2,7 +2,6 @@
 
 use std::{str::FromStr, time::Duration};
 
-use chrono::DateTime;
 use walrus_types::TimestampMs;
 
 use crate::pace::duration;
@@ -49,18 +48,8 @@ impl FromStr for Start {
                  for the last ten, a time like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago"
             )
         };
-        moment(given).map(Self::Time).ok_or_else(refuse)
+        walrus_types::units::moment(given).map(Self::Time).ok_or_else(refuse)
     }
-}
-
-/// Parses a date, or a date and a time of RFC 3339; UTC unless the time has an offset.
-fn moment(given: &str) -> Option<TimestampMs> {
-    let (date, time) = given.split_once(['T', 't', ' ']).unwrap_or((given, "00:00"));
-    let (time, offset) =
-        time.find(['Z', 'z', '+', '-']).map_or((time, "Z"), |at| time.split_at(at));
-    let seconds = if time.len() == 5 { ":00" } else { "" };
-    let at = DateTime::parse_from_rfc3339(&format!("{date}T{time}{seconds}{offset}")).ok()?;
-    Some(TimestampMs(at.timestamp_millis()))
 }
 
 #[cfg(test)]

@@ -7,10 +7,17 @@ use walrus_operator::{Operator, events::Page};
 use super::answer::{Answer, Live, Reply, parameter, parameters};
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<EventList> {
-    let given = parameters(&uri, &["after", "limit"])?;
+    let given = parameters(&uri, &["after", "limit", "routine"])?;
     let after: Option<u64> = parameter(&given, "after")?;
     let limit = parameter(&given, "limit")?.unwrap_or(EVENTS_PAGE_MAX).clamp(1, EVENTS_PAGE_MAX);
-    Ok(Reply(page(&operator, operator.events.page(after, limit), |_| true)))
+    let has_routine = parameter::<u8>(&given, "routine")? != Some(0);
+    let searched = if has_routine || after.is_some() { limit } else { usize::MAX };
+    let wanted = |event: &Event| has_routine || !event.is_routine();
+    let mut list = page(&operator, operator.events.page(after, searched), wanted);
+    if after.is_none() {
+        list.items.drain(..list.items.len().saturating_sub(limit));
+    }
+    Ok(Reply(list))
 }
 
 /// A page as a document, with only the `wanted` events.

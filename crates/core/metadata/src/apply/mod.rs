@@ -4,6 +4,7 @@ mod assign;
 mod bucket;
 mod compaction;
 mod configs;
+mod journal;
 mod nodes;
 mod operations;
 mod partitions;
@@ -36,9 +37,16 @@ impl Metadata {
     /// If `index` is not greater than the last one: the log would be applied twice.
     pub fn apply(&mut self, index: u64, command: &Command) -> Reply {
         self.skip(index);
-        let reply = match length_limit(command) {
-            Some(limit) => Reply::TooMany { limit: limit as u64 },
-            None => self.judge(command),
+        let reply = if let Command::Signed(author, inner) = command
+            && let Ok(inner) = Command::decode(inner)
+        {
+            let old = self.clone();
+            let reply = self.judge(&inner);
+            let notes = if let Command::Note(notes) = &inner { &notes[..] } else { &[] };
+            self.write_journal(&old, author, notes);
+            reply
+        } else {
+            self.judge(command)
         };
         if cfg!(debug_assertions) && self.is_small() {
             let checked = self.verify();
@@ -66,7 +74,11 @@ impl Metadata {
     }
 
     fn judge(&mut self, command: &Command) -> Reply {
+        if let Some(limit) = length_limit(command) {
+            return Reply::TooMany { limit: limit as u64 };
+        }
         match command {
+            Command::Signed(..) | Command::Note(_) => Reply::Noted,
             Command::Register(node) => Reply::Registered(self.register(node)),
             Command::CreateTopics(topics) => {
                 Reply::TopicsCreated(topics.iter().map(|topic| self.create_topic(topic)).collect())
@@ -130,6 +142,8 @@ fn length_limit(command: &Command) -> Option<usize> {
         | Command::BeginOperation(_)
         | Command::Compact(_)
         | Command::Bucket(_)
+        | Command::Signed(..)
+        | Command::Note(_)
         | Command::EndOperation(_) => (0, all),
         Command::CreateTopics(topics) => (topics.len(), all),
         Command::DeleteTopics(topics) => (topics.len(), all),

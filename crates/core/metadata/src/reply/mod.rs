@@ -71,6 +71,8 @@ pub enum Reply {
     QuotasSet(Vec<Result<(), QuotaRefusal>>),
     /// To `Bucket`.
     BucketChanged(Result<(), BucketRefusal>),
+    /// To `Command::Note`.
+    Noted,
 }
 
 /// The node is registered with its new broker epoch.

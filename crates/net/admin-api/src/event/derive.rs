@@ -87,14 +87,16 @@ pub fn node(
     if was_fenced {
         let life = before.incarnation;
         let left = match before.leads {
-            0 => String::new(),
+            0 => "; it led no partition".to_owned(),
             1 => "; 1 partition waits for a new leader".to_owned(),
             leads => format!("; {leads} partitions wait for a new leader"),
         };
         let is = if lives_on { now.words() } else { "fenced" };
         let text = format!("is {is}, was {}{left}", before.words());
         let at_ms = now.fenced_at.unwrap_or(seen.at_ms);
-        tell(at_ms, Severity::Error, format!("node/{id}/fenced/{life}"), Some(life), text);
+        // A node that is stopped in order hands its partitions over first.
+        let severity = if before.leads == 0 { Severity::Warn } else { Severity::Error };
+        tell(at_ms, severity, format!("node/{id}/fenced/{life}"), Some(life), text);
     }
     if !lives_on {
         let life = now.incarnation;
@@ -153,21 +155,12 @@ pub fn settings(
     now: &BTreeMap<String, String>,
     out: &mut Vec<Event>,
 ) {
-    let mut changed = Vec::new();
-    for (key, value) in now {
-        match before.get(key) {
-            was if key == FEATURES && was != Some(value) => {
-                let was = was.map_or("1", String::as_str);
-                changed
-                    .push(format!("the cluster's feature level was raised from {was} to {value}"));
-            }
-            Some(was) if was == value => {}
-            Some(was) => changed.push(format!("{key} changed from {was} to {value}")),
-            None => changed.push(format!("{key} set to {value}")),
-        }
-    }
-    let gone = before.keys().filter(|key| !now.contains_key(*key));
-    changed.extend(gone.map(|key| format!("{key} removed")));
+    let keys = now.keys().chain(before.keys().filter(|key| !now.contains_key(*key)));
+    let keys = keys.filter(|key| before.get(*key) != now.get(*key));
+    let words = |key: &String| {
+        value(key, before.get(key).map(String::as_str), now.get(key).map(String::as_str))
+    };
+    let mut changed: Vec<String> = keys.map(words).collect();
     if changed.is_empty() {
         return;
     }
@@ -178,6 +171,20 @@ pub fn settings(
     let id = format!("config/{subject}/{}", seen.version);
     let event = Event::new(seen, (EventKind::Config, Severity::Info), id, subject, text);
     out.push(Event { node, topic: topic.map(str::to_owned), ..event });
+}
+
+/// The text for a value that has changed. An empty one only says that the key is there.
+pub fn value(key: &str, old: Option<&str>, new: Option<&str>) -> String {
+    match (old, new) {
+        (old, Some(new)) if key == FEATURES => {
+            format!("the cluster's feature level was raised from {} to {new}", old.unwrap_or("1"))
+        }
+        (None, Some("")) => format!("{key} added"),
+        (None | Some(""), Some(new)) => format!("{key} set to {new}"),
+        (Some(old), Some(new)) => format!("{key} changed from {old} to {new}"),
+        (None | Some(""), None) => format!("{key} removed"),
+        (Some(old), None) => format!("{key} removed, was {old}"),
+    }
 }
 
 /// A new segment of a partition.

@@ -12,13 +12,14 @@
 //! and [`Repeats`] drops them. A change that is undone within one batch causes no event.
 
 pub mod derive;
+mod fold;
 pub mod playbook;
 mod repeats;
 
 use serde::{Deserialize, Serialize};
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-pub use self::repeats::Repeats;
+pub use self::{fold::Folded, repeats::Repeats};
 use crate::{document::Kind, escape::printable};
 
 /// Events in one page, at most. A page may exceed this to end with a complete metadata version.
@@ -70,6 +71,14 @@ pub enum EventKind {
     Raft,
     /// A run of a playbook or one of its faults began or ended.
     Playbook,
+    /// Offsets of a group were reset or deleted, or the group itself.
+    Group,
+    /// A password, a role or a token changed.
+    User,
+    /// An ACL was added or removed.
+    Acl,
+    /// A client quota changed.
+    Quota,
     /// A kind that this version does not know.
     #[serde(other)]
     Other,
@@ -77,7 +86,7 @@ pub enum EventKind {
 
 impl EventKind {
     /// All kinds that this version knows.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 13] = [
         Self::Cluster,
         Self::Node,
         Self::Lease,
@@ -87,6 +96,10 @@ impl EventKind {
         Self::Operation,
         Self::Raft,
         Self::Playbook,
+        Self::Group,
+        Self::User,
+        Self::Acl,
+        Self::Quota,
     ];
 
     /// The name in JSON.
@@ -102,6 +115,10 @@ impl EventKind {
             Self::Operation => "operation",
             Self::Raft => "raft",
             Self::Playbook => "playbook",
+            Self::Group => "group",
+            Self::User => "user",
+            Self::Acl => "acl",
+            Self::Quota => "quota",
             Self::Other => "other",
         }
     }
@@ -156,6 +173,18 @@ pub struct Event {
     /// The Raft term.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
+    /// Who asked for the change; missing if the cluster made it by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// The config, quota or offset that changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// Its value before; missing if it had none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old: Option<String>,
+    /// Its value now; missing if it was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new: Option<String>,
 }
 
 /// The metadata version and time that events are created with.
@@ -194,6 +223,24 @@ impl Event {
             offset: None,
             reason: None,
             term: None,
+            by: None,
+            key: None,
+            old: None,
+            new: None,
+        }
+    }
+
+    /// Whether it is one of the many rolls and deletions of segments. An unsafe seal is not.
+    pub fn is_routine(&self) -> bool {
+        matches!(self.kind, EventKind::Lease | EventKind::Retention)
+            && self.severity < Severity::Error
+    }
+
+    /// The message, with who asked for the change.
+    pub fn text(&self) -> String {
+        match &self.by {
+            Some(by) => format!("{}, by {}", self.message, printable(by)),
+            None => self.message.clone(),
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::{sync::oneshot, time::Instant};
-use tracing::{error, info, warn};
+use tracing::{error, warn};
 use walrus_controller::seal::Report;
 use walrus_metadata::{Leader, Metadata};
 use walrus_replication::{FenceAnswer, Fences, NoAnswer, Writer};
@@ -174,7 +174,7 @@ impl Replicas {
                     return Report::Unclean(held);
                 }
                 Ok(answer) => {
-                    info!(segment = %id, writer = ?replica.writer(), ?answer, "reported the end of a segment to the controller");
+                    tracing::debug!(segment = %id, writer = ?replica.writer(), ?answer, "reported the end of a segment to the controller");
                     return answer.into();
                 }
                 // Copied records, or the last appends of a leader here, are still being flushed.

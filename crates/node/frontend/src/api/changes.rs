@@ -1,4 +1,4 @@
-//! Which requests change something, for the audit log.
+//! Which requests change something, for the audit log and the journal.
 
 use walrus_wire::{Api, Body};
 
@@ -87,6 +87,12 @@ fn list<'a>(kind: &str, names: impl Iterator<Item = &'a str>) -> String {
         shown.push(format!("and {rest} more"));
     }
     shown.join(" ")
+}
+
+/// The author of the changes that a request makes. The most frequent requests make none.
+pub(super) fn author(client: &Client, api: Api) -> String {
+    let is_routine = matches!(api, Api::Produce | Api::Fetch | Api::OffsetCommit | Api::Heartbeat);
+    if is_routine { String::new() } else { client.connection.author() }
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use tracing::{debug, info, warn};
 use walrus_quotas::Kind;
+use walrus_raft::on_behalf_of;
 use walrus_wire::{Api, Body, Request, RequestError};
 
 pub use self::head::Head;
@@ -68,13 +69,12 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
             if request.api == Api::Produce {
                 throttle.charge(Kind::Produce, bytes);
             }
+            let author = changes::author(client, request.api);
             if !throttle.is_timed() {
-                return dispatch(frontend, client, request, throttle).await;
+                return on_behalf_of(author, dispatch(frontend, client, request, throttle)).await;
             }
-            match throttle
-                .timed(dispatch(frontend, client, request, throttle.clone()).boxed())
-                .await
-            {
+            let work = on_behalf_of(author, dispatch(frontend, client, request, throttle.clone()));
+            match throttle.timed(work.boxed()).await {
                 Reply::Later(rest) => Reply::later(async move { throttle.timed(rest).await }),
                 reply => reply,
             }
@@ -124,7 +124,9 @@ async fn dispatch(
         Body::ListOffsets(body) => list_offsets::begin(frontend, head, body),
         Body::Metadata(body) => metadata::begin(frontend, client, head, body).await,
         Body::FindCoordinator(body) => find_coordinator::begin(frontend, client, head, body),
-        Body::OffsetCommit(body) => groups::commit(frontend, head, body).await,
+        Body::OffsetCommit(body) => {
+            groups::commit(frontend, client, client_id.as_deref(), head, body).await
+        }
         Body::OffsetFetch(body) => groups::fetch(frontend, client, head, body).await,
         Body::JoinGroup(body) => {
             groups::join(frontend, client, client_id.as_deref(), head, body).await
@@ -159,8 +161,8 @@ async fn dispatch(
         Body::DescribeGroups(body) => groups::describe(frontend, head, body).await,
         Body::ConsumerGroupDescribe(body) => groups::consumer_describe(frontend, head, body).await,
         Body::ListGroups(body) => groups::list(frontend, head, body).await,
-        Body::DeleteGroups(body) => groups::delete(frontend, head, body).await,
-        Body::OffsetDelete(body) => groups::delete_offsets(frontend, head, body).await,
+        Body::DeleteGroups(body) => groups::delete(frontend, client, head, body).await,
+        Body::OffsetDelete(body) => groups::delete_offsets(frontend, client, head, body).await,
         Body::DescribeConfigs(body) => configs::describe(frontend, head, body),
         Body::AlterConfigs(body) => configs::alter(frontend, head, body).await,
         Body::IncrementalAlterConfigs(body) => {

@@ -54,6 +54,7 @@ pub struct Connection {
     /// The API key of the last request, [`NOTHING`] or [`TEXT`].
     last: AtomicI32,
     last_at: AtomicU64,
+    plain_commit_at: Mutex<Option<UptimeMs>>,
     /// Until when a quota pauses it, the sum of all pauses, and the last one's quota and client id.
     paused_until: AtomicU64,
     paused_ms: AtomicU64,
@@ -123,6 +124,7 @@ impl Connection {
             bytes_out: AtomicU64::new(0),
             last: AtomicI32::new(NOTHING),
             last_at: AtomicU64::new(0),
+            plain_commit_at: Mutex::new(None),
             paused_until: AtomicU64::new(0),
             paused_ms: AtomicU64::new(0),
             paused_by: Mutex::new(None),
@@ -288,6 +290,18 @@ impl Connection {
         let (most, count) = did.clone().take(3).max_by_key(|(_, count)| *count)?;
         let most = if count > 0 { Some(most) } else { None };
         most.or_else(|| did.next_back().filter(|(_, count)| *count > 0).map(|(other, _)| other))
+    }
+
+    /// Who this is, for the journal.
+    pub fn author(&self) -> String {
+        let user = self.user.get().map(|user| format!("{user}, ")).unwrap_or_default();
+        let client = self.client_id.get().map_or("a client", |id| id);
+        format!("{user}{client} at {}", self.address.ip().to_canonical())
+    }
+
+    /// Counts a commit without membership, and returns when the one before it came.
+    pub fn count_plain_commit(&self, now: UptimeMs) -> Option<UptimeMs> {
+        self.plain_commit_at.lock().replace(now)
     }
 }
 

@@ -12,11 +12,10 @@ use walrus_admin_api::{
 };
 use walrus_broker::controller::monitor;
 use walrus_controller::retention::{self, Keep, Why};
-use walrus_metadata::{
-    Difference, Leader, Metadata, Node, Open, Operation, Outcome, Partition, Topic,
-};
+use walrus_metadata::{Difference, Metadata, Open, Operation, Outcome, Partition, Topic};
 use walrus_types::{Epoch, NodeId, Offset, OperationId, TimestampMs, TopicPartition};
 
+use super::journal::{facts, merged};
 use crate::operations::documents;
 
 /// Segments in the events for the past, at most. The newest are taken.
@@ -39,7 +38,7 @@ pub(super) fn between(
                 let (old, new) = (old.cluster_configs(), new.cluster_configs());
                 settings(seen, "cluster", None, None, old, new, &mut out);
             }
-            // The audit log has these changes, with who made them.
+            // Only the journal has these changes.
             Difference::Security => {}
             Difference::Operation(id) => {
                 let shown =
@@ -73,7 +72,7 @@ pub(super) fn between(
             }
         }
     }
-    out
+    merged(new.journal(), old.journal().end(), Some(seen.version), out)
 }
 
 /// An operation with the fields that events need.
@@ -109,31 +108,9 @@ fn name<'a>(topic: &'a Topic, id: &'a str) -> TopicName<'a> {
     TopicName { name: &topic.name, id: Some(id) }
 }
 
-fn facts(metadata: &Metadata, id: NodeId, of: &Node) -> NodeFacts {
-    let leader = Leader { node: id, broker_epoch: of.broker_epoch };
-    let mut leads = metadata.leases().filter(|(one, _)| *one == leader);
-    NodeFacts {
-        state: state(of.state),
-        drains: of.drains,
-        incarnation: of.broker_epoch,
-        fenced_at: (of.fences.count > 0).then_some(of.fences.last),
-        leads: leads.next().map_or(0, |(_, count)| u64::from(count)),
-    }
-}
-
-/// The state of a node for the API.
-pub(crate) const fn state(state: walrus_metadata::NodeState) -> NodeState {
-    match state {
-        walrus_metadata::NodeState::Active => NodeState::Active,
-        walrus_metadata::NodeState::Draining => NodeState::Draining,
-        walrus_metadata::NodeState::Fenced => NodeState::Fenced,
-        walrus_metadata::NodeState::Removed => NodeState::Removed,
-    }
-}
-
 fn of_node(old: &Metadata, new: &Metadata, id: NodeId, seen: Seen, out: &mut Vec<Event>) {
-    let was = old.node(id).map(|was| facts(old, id, was));
-    let is = new.node(id).map(|is| facts(new, id, is));
+    let was = old.node_facts(id).map(facts);
+    let is = new.node_facts(id).map(facts);
     node(seen, id, was.as_ref(), is.as_ref(), out);
     if let (Some(was), Some(is)) = (old.node(id), new.node(id)) {
         settings(seen, &id.to_string(), Some(id), None, &was.configs, &is.configs, out);
@@ -216,13 +193,12 @@ fn step(open: &Open) -> Step {
     }
 }
 
-/// Events for the past, oldest first: nodes that are fenced, and the newest segments. The metadata
-/// has no time for other changes.
+/// Events for the past: the journal, then nodes that are fenced, operations and the newest segments.
 pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
     let seen = Seen { version: metadata.applied(), at_ms: now };
     let mut out = Vec::new();
-    for (id, of) in metadata.nodes() {
-        let is = facts(metadata, *id, of);
+    for (id, _) in metadata.nodes() {
+        let Some(is) = metadata.node_facts(*id).map(facts) else { continue };
         if is.state == NodeState::Fenced && is.fenced_at.is_some() {
             let was = NodeFacts {
                 state: if is.drains { NodeState::Draining } else { NodeState::Active },
@@ -244,8 +220,11 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
         let before = (Epoch(open.key.epoch.0 - 1), leader);
         rolls(seen, (name(of, &id), place.partition), before, [step(open)], &mut out);
     }
+    for (id, known) in metadata.operations() {
+        operation(seen, None, &document(metadata, *id, known), &mut out);
+    }
     out.sort_by_key(|event| event.at_ms);
-    out
+    merged(metadata.journal(), 0, None, out)
 }
 
 #[cfg(test)]

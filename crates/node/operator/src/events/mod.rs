@@ -7,19 +7,23 @@
 //! the metadata versions.
 
 mod derive;
+mod journal;
 mod log;
 mod ring;
 mod views;
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{task::spawn_blocking, time::sleep};
-use walrus_admin_api::event::{Event, Seen, derive::elected};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep, sleep_until},
+};
+use walrus_admin_api::event::{Event, Folded, Seen, Severity, derive::elected};
 use walrus_broker::controller::monitor;
 use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 
-pub(crate) use self::derive::state as node_state;
+pub(crate) use self::journal::state as node_state;
 pub use self::{
     log::{EVENTS_MAX, Log},
     ring::Page,
@@ -32,6 +36,10 @@ const MANY: usize = 1_000;
 /// interval of checks until then.
 const ELECTED_EVERY: Duration = Duration::from_millis(100);
 
+/// What people change and what goes wrong is logged, folded: so many lines at most in this time.
+const LOGGED_MAX: usize = 50;
+const LOG_EVERY: Duration = Duration::from_secs(1);
+
 /// Derives events until the broker stops.
 pub async fn run(operator: Arc<Operator>) {
     let mut views = operator.broker.raft.watch();
@@ -43,11 +51,18 @@ pub async fn run(operator: Arc<Operator>) {
     operator.events.begin(past.unwrap_or_default(), &known);
     let mut term = leadership.borrow_and_update().term;
     let mut elects = None;
+    let (mut unlogged, mut log_at) = (Folded::new(LOGGED_MAX), None);
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = leadership.changed() => if changed.is_err() { return },
             () = sleep(ELECTED_EVERY), if elects.is_some() => {}
+            () = sleep_until(log_at.unwrap_or_else(Instant::now)), if log_at.is_some() => {
+                for line in unlogged.lines() {
+                    tracing::info!("{}: {}", line.subject, line.text());
+                }
+                (unlogged, log_at) = (Folded::new(LOGGED_MAX), None);
+            }
             () = operator.broker.draining() => return,
         }
         let now = *leadership.borrow_and_update();
@@ -57,6 +72,10 @@ pub async fn run(operator: Arc<Operator>) {
         let view = Arc::clone(&views.borrow_and_update());
         let seen = Seen { version: view.applied(), at_ms: operator.broker.clock.now() };
         let Some(mut events) = differences(&operator, &known, &view, seen).await else { return };
+        for event in events.iter().filter(|one| one.by.is_some() || one.severity > Severity::Info) {
+            unlogged.push(event);
+            log_at.get_or_insert_with(|| Instant::now() + LOG_EVERY);
+        }
         if let Some(leader) = elects.and_then(|term| leads(&operator, term, &view)) {
             elected(seen, leader, term, &mut events);
             elects = None;

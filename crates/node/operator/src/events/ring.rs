@@ -9,6 +9,8 @@ use walrus_admin_api::event::Event;
 pub(super) struct Ring {
     events: VecDeque<Arc<Event>>,
     max: usize,
+    /// How many of them are routine.
+    routine: usize,
     /// All events of greater versions are in the ring.
     since: u64,
     /// Events are derived up to this metadata version.
@@ -29,7 +31,7 @@ pub struct Page {
 
 impl Ring {
     pub(super) const fn new(max: usize) -> Self {
-        Self { events: VecDeque::new(), max, since: 0, through: 0 }
+        Self { events: VecDeque::new(), max, routine: 0, since: 0, through: 0 }
     }
 
     /// Starts with the events for the past, which may be incomplete.
@@ -43,12 +45,27 @@ impl Ring {
         assert!(version >= self.through, "version {version} after {}", self.through);
         self.through = version;
         for event in events {
-            if self.events.len() == self.max
-                && let Some(gone) = self.events.pop_front()
-            {
-                self.since = self.since.max(gone.version);
-            }
+            self.routine += usize::from(event.is_routine());
             self.events.push_back(Arc::new(event));
+        }
+        // Routine that has more than half of the room goes first, so that it cannot displace the journal.
+        let over = self.events.len().saturating_sub(self.max);
+        let mut routine = over.min(self.routine.saturating_sub(self.max / 2));
+        let (mut other, mut stay) = (over - routine, Vec::new());
+        self.routine -= routine;
+        while routine + other > 0
+            && let Some(oldest) = self.events.pop_front()
+        {
+            match if oldest.is_routine() { &mut routine } else { &mut other } {
+                0 => stay.push(oldest),
+                left => {
+                    *left -= 1;
+                    self.since = self.since.max(oldest.version);
+                }
+            }
+        }
+        for event in stay.into_iter().rev() {
+            self.events.push_front(event);
         }
     }
 

@@ -191,7 +191,8 @@ async fn run(
         segments,
         at: operator.broker.clock.now(),
     };
-    match operator.broker.raft.propose(&Command::BeginOperation(begin)).await {
+    let (author, command) = (begin.actor.clone(), Command::BeginOperation(begin));
+    match walrus_raft::on_behalf_of(author, operator.broker.raft.propose(&command)).await {
         Ok(Reply::Operation(Ok(operation))) => {
             info!(%operation, plan = %id, actor, reason, "operation started");
             Ok(operation)

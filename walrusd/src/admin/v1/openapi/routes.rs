@@ -50,6 +50,7 @@ fn of_the_cluster() -> Vec<Route> {
             .query(number("since", VERSION, "returns only changes since this metadata version, if the node still knows it"))
             .returns::<Snapshot>(),
         Route::get("/v1/events", "Events, oldest first, in pages")
+            .query(number("routine", (0, 1), "0 leaves out rolls and deletions of segments"))
             .query(number("after", VERSION, "only events after this metadata version; by default the newest events"))
             .query(number("limit", (1, 1_000), "events in the page; it is longer if that completes a metadata version"))
             .returns::<EventList>(),

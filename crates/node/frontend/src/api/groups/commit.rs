@@ -4,19 +4,28 @@ use std::sync::Arc;
 
 use walrus_groups::{Answer, Commit, GroupError, NewOffset};
 use walrus_types::PartitionIndex;
-use walrus_wire::OFFSETS_BY_ID_SINCE;
-use walrus_wire::kafka_protocol::{
-    error::ResponseError,
-    messages::{
-        OffsetCommitRequest, OffsetCommitResponse,
-        offset_commit_request::OffsetCommitRequestTopic,
-        offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
+use walrus_wire::{
+    OFFSETS_BY_ID_SINCE,
+    kafka_protocol::{
+        error::ResponseError,
+        messages::{
+            OffsetCommitRequest, OffsetCommitResponse,
+            offset_commit_request::OffsetCommitRequestTopic,
+            offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
+        },
     },
 };
 
-use super::convert::{code, kept, kept_if, name_of, unexpected};
+use super::{
+    convert::{code, kept, kept_if, name_of, unexpected},
+    journal,
+};
 use crate::{
-    api::Head, codes::Refusal, frontend::Frontend, groups::PendingAnswer, net::replies::Reply,
+    api::Head,
+    codes::Refusal,
+    frontend::Frontend,
+    groups::PendingAnswer,
+    net::{client::Client, replies::Reply},
 };
 
 /// The first version whose clients know `GROUP_ID_NOT_FOUND`.
@@ -32,12 +41,64 @@ pub(super) type CommitResults = Result<Vec<Result<(), Refusal>>, Refusal>;
 /// Commits the offsets of a group. Unknown partitions get an error, the others are committed.
 pub async fn commit(
     frontend: &Arc<Frontend>,
+    client: &Client,
+    client_id: Option<&str>,
     head: Head,
     mut request: OffsetCommitRequest,
 ) -> Reply {
     if let Err(refusal) = head.access.group(&request.group_id) {
         return head.ready(&respond(request, &[], &Err(refusal)));
     }
+    let (places, offsets) = offsets_of(frontend, &head, &mut request);
+    let commit = Commit {
+        group: kept(&request.group_id),
+        member: kept(&request.member_id),
+        instance: kept_if(request.group_instance_id.as_ref()),
+        generation: request.generation_id_or_member_epoch,
+        retention_ms: u64::try_from(request.retention_time_ms).ok(),
+        offsets,
+    };
+    let cursor = frontend.queues.reload(frontend, &commit.group).await;
+    let mut reset = Vec::new();
+    let asked = match frontend.groups.shard(&frontend.broker, &commit.group.clone()).await {
+        Ok(shard) => {
+            let ask = shard.ask(|coordinator, waiter, at, out| {
+                reset = journal::of_reset(
+                    frontend,
+                    client,
+                    client_id.unwrap_or_default(),
+                    coordinator,
+                    &commit,
+                );
+                coordinator.commit(commit, waiter, at, out);
+            });
+            ask.await
+        }
+        Err(why) => Err(why),
+    };
+    let author = (!reset.is_empty()).then(|| (Arc::clone(frontend), client.connection.author()));
+    let is_known = head.version >= NOT_FOUND_SINCE;
+    let not_found = if is_known { GroupError::NotFound } else { GroupError::IllegalGeneration };
+    match asked {
+        Ok(asked) => Reply::later(async move {
+            let results = answer(asked, not_found).await;
+            drop(cursor);
+            if let Some((frontend, author)) = author
+                && results.as_ref().is_ok_and(|each| each.iter().any(Result::is_ok))
+            {
+                Box::pin(journal::write(&frontend, author, reset)).await;
+            }
+            head.frames(&respond(request, &places, &results))
+        }),
+        Err(why) => head.ready(&respond(request, &places, &Err(Refusal::from(&why)))),
+    }
+}
+
+fn offsets_of(
+    frontend: &Frontend,
+    head: &Head,
+    request: &mut OffsetCommitRequest,
+) -> (Places, Vec<NewOffset>) {
     let is_by_id = head.version >= OFFSETS_BY_ID_SINCE;
     if is_by_id {
         let metadata = frontend.broker.metadata();
@@ -55,7 +116,7 @@ pub async fn commit(
             metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
         })
     });
-    let (named, offsets) = known(frontend, &head, offsets);
+    let (named, offsets) = known(frontend, head, offsets);
     let mut named = named.into_iter();
     let places =
         request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |_| topic));
@@ -63,34 +124,7 @@ pub async fn commit(
     let places: Places = places
         .map(|topic| if has_name(&topic) { named.next().flatten() } else { unknown })
         .collect();
-    let commit = Commit {
-        group: kept(&request.group_id),
-        member: kept(&request.member_id),
-        instance: kept_if(request.group_instance_id.as_ref()),
-        generation: request.generation_id_or_member_epoch,
-        retention_ms: u64::try_from(request.retention_time_ms).ok(),
-        offsets,
-    };
-    let cursor = frontend.queues.reload(frontend, &commit.group).await;
-    let asked = match frontend.groups.shard(&frontend.broker, &commit.group.clone()).await {
-        Ok(shard) => {
-            let ask = shard.ask(|coordinator, waiter, at, out| {
-                coordinator.commit(commit, waiter, at, out);
-            });
-            ask.await
-        }
-        Err(why) => Err(why),
-    };
-    let is_known = head.version >= NOT_FOUND_SINCE;
-    let not_found = if is_known { GroupError::NotFound } else { GroupError::IllegalGeneration };
-    match asked {
-        Ok(asked) => Reply::later(async move {
-            let results = answer(asked, not_found).await;
-            drop(cursor);
-            head.frames(&respond(request, &places, &results))
-        }),
-        Err(why) => head.ready(&respond(request, &places, &Err(Refusal::from(&why)))),
-    }
+    (places, offsets)
 }
 
 /// Keeps the offsets of partitions that exist and that the client may read.

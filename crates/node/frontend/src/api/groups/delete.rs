@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use walrus_groups::{Answer, OffsetError};
+use walrus_metadata::journal::{Subject, Value};
 use walrus_types::PartitionIndex;
 use walrus_wire::kafka_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, GroupId, OffsetDeleteRequest, OffsetDeleteResponse,
@@ -11,6 +12,7 @@ use walrus_wire::kafka_protocol::messages::{
     offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic},
 };
 
+use super::journal;
 use crate::{
     Frontend,
     access::Access,
@@ -20,16 +22,17 @@ use crate::{
     },
     codes::Refusal,
     groups::Unready,
-    net::replies::Reply,
+    net::{client::Client, replies::Reply},
 };
 
 /// Deletes groups that have no members.
 pub(crate) async fn delete(
     frontend: &Arc<Frontend>,
+    client: &Client,
     head: Head,
     request: DeleteGroupsRequest,
 ) -> Reply {
-    let frontend = Arc::clone(frontend);
+    let (frontend, author) = (Arc::clone(frontend), client.connection.author());
     Reply::later(async move {
         let mut results = Vec::with_capacity(request.groups_names.len());
         for group in request.groups_names {
@@ -37,6 +40,10 @@ pub(crate) async fn delete(
                 Ok(()) => delete_one(&frontend, &group).await,
                 refused => refused,
             };
+            if outcome.is_ok() {
+                let gone = Value::presence(Subject::Group, &group, "group", false);
+                journal::write(&frontend, author.clone(), vec![gone]).await;
+            }
             let result = DeletableGroupResult::default()
                 .with_group_id(group)
                 .with_error_code(code(&outcome));
@@ -62,13 +69,14 @@ async fn delete_one(frontend: &Arc<Frontend>, group: &GroupId) -> Refused {
 /// Deletes committed offsets of partitions to which no member is subscribed.
 pub(crate) async fn delete_offsets(
     frontend: &Arc<Frontend>,
+    client: &Client,
     head: Head,
     request: OffsetDeleteRequest,
 ) -> Reply {
-    let frontend = Arc::clone(frontend);
+    let (frontend, author) = (Arc::clone(frontend), client.connection.author());
     Reply::later(async move {
         let deleted = match head.access.group(&request.group_id) {
-            Ok(()) => forget(&frontend, &head.access, &request).await,
+            Ok(()) => forget(&frontend, &head.access, author, &request).await,
             Err(refusal) => Err(refusal),
         };
         head.frames(&respond(&frontend, &head.access, request, deleted))
@@ -87,6 +95,7 @@ fn check(frontend: &Frontend, access: &Access, topic: &str, partition: i32) -> R
 async fn forget(
     frontend: &Arc<Frontend>,
     access: &Access,
+    author: String,
     request: &OffsetDeleteRequest,
 ) -> DeleteResults {
     let refusal = |why: Unready| Refusal::from(&why);
@@ -101,11 +110,24 @@ async fn forget(
     let _cursor = frontend.queues.reload(frontend, &request.group_id).await;
     let shard =
         frontend.groups.shard(&frontend.broker, &request.group_id).await.map_err(refusal)?;
+    let mut gone = Vec::new();
     let asked = shard.ask(|coordinator, waiter, at, out| {
+        gone.extend(places.iter().map(|(topic, partition)| {
+            let old =
+                Some(coordinator.offset(&request.group_id, topic, *partition)?.offset.to_string());
+            let key = format!("offset of {topic}/{partition}");
+            Some(Value { old, ..Value::presence(Subject::Group, &request.group_id, key, false) })
+        }));
         coordinator.delete_offsets(&request.group_id, places, waiter, at, out);
     });
     match asked.await.map_err(refusal)?.answer().await.map_err(refusal)? {
-        Answer::DeleteOffsets(deleted) => deleted.map_err(|why| Refusal::from(&why)),
+        Answer::DeleteOffsets(deleted) => {
+            let each = deleted.map_err(|why| Refusal::from(&why))?;
+            let gone =
+                gone.into_iter().zip(&each).filter_map(|(gone, it)| gone.filter(|_| it.is_ok()));
+            journal::write(frontend, author, gone.collect()).await;
+            Ok(each)
+        }
         _ => Err(unexpected()),
     }
 }

@@ -9,6 +9,7 @@ mod describe;
 mod fetch;
 mod heartbeat;
 mod join;
+mod journal;
 mod leave;
 mod list;
 mod sync;

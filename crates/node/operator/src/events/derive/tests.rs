@@ -3,8 +3,8 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 use walrus_admin_api::event::EventKind;
 use walrus_metadata::{
-    Address, Addresses, Command, ConfigResource, Coverage, Fence, NewTopic, Placement, Prune,
-    Reason, Register, ReplicaId, Roll, SealedAt, SetConfigs,
+    Address, Addresses, Command, ConfigResource, Coverage, Fence, Leader, NewTopic, Placement,
+    Prune, Reason, Register, ReplicaId, Roll, SealedAt, SetConfigs,
 };
 use walrus_types::{BrokerEpoch, ClusterId, PartitionIndex, StorageId, TopicId, chance::Chance};
 

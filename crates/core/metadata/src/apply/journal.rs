@@ -1,0 +1,166 @@
+//! Writes to the journal what a command has changed. A refused command leaves no entry.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use walrus_quotas::Quotas;
+use walrus_security::Security;
+use walrus_types::{NodeId, TopicPartition, time::Utc};
+
+use crate::{
+    diff::Difference,
+    journal::{Author, Change, Entry, NodeFacts, Subject, Value},
+    metadata::Metadata,
+    node::Leader,
+    partition::Partition,
+    topic::Topic,
+};
+
+type Values = BTreeMap<String, String>;
+
+impl Metadata {
+    /// Adds `notes`, and all that differs from `old`.
+    pub(super) fn write_journal(&mut self, old: &Self, author: &Author, notes: &[Value]) {
+        let changes = self.changes(old).into_iter();
+        for change in changes.chain(notes.iter().cloned().map(Change::Value)) {
+            self.journal.push(Entry { version: self.applied, author: author.clone(), change });
+        }
+    }
+
+    pub fn node_facts(&self, id: NodeId) -> Option<NodeFacts> {
+        let node = self.node(id)?;
+        let leader = Leader { node: id, broker_epoch: node.broker_epoch };
+        Some(NodeFacts {
+            state: node.state,
+            drains: node.drains,
+            broker_epoch: node.broker_epoch,
+            fenced_at: (node.fences.count > 0).then_some(node.fences.last),
+            leads: self.leases.get(&leader).copied().unwrap_or(0),
+        })
+    }
+
+    fn changes(&self, old: &Self) -> Vec<Change> {
+        let (mut changes, mut values, mut topics) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for difference in self.diff(old) {
+            match difference {
+                Difference::Node(id) => {
+                    let (was, is) = (old.node_facts(id), self.node_facts(id));
+                    changes.extend((was != is).then_some(Change::Node { id, old: was, new: is }));
+                    if let (Some(was), Some(is)) = (old.node(id), self.node(id)) {
+                        let of = Subject::NodeConfig(id);
+                        values.extend(Value::between(
+                            of,
+                            &id.to_string(),
+                            &was.configs,
+                            &is.configs,
+                        ));
+                    }
+                }
+                Difference::ClusterConfigs => {
+                    let (was, is) = (old.cluster_configs(), self.cluster_configs());
+                    values.extend(Value::between(Subject::ClusterConfig, "cluster", was, is));
+                }
+                Difference::Security => values.extend(of_security(&old.security, &self.security)),
+                // They have their authors and times themselves.
+                Difference::Operation(_) => {}
+                Difference::TopicAdded(id) | Difference::TopicConfigs(id) => topics.extend([id]),
+                Difference::TopicRemoved(gone) => topics.extend([gone.id]),
+                Difference::Partition(id) => {
+                    topics.insert(id.topic);
+                    values.extend(self.of_partition(old, id).into_iter().flatten());
+                }
+            }
+        }
+        for id in topics {
+            let (was, is) = (old.topic(id), self.topic(id));
+            let Some(name) = was.or(is).map(|topic| topic.name.to_string()) else { continue };
+            // The first configs of an internal topic are always the same.
+            if let Some(is) = is.filter(|_| was.is_some() || !name.starts_with("__")) {
+                let was = was.map(|was| Arc::clone(&was.configs)).unwrap_or_default();
+                values.extend(Value::between(Subject::TopicConfig, &name, &was, is.configs()));
+            }
+            let count = |topic: &Arc<Topic>| topic.partitions().len();
+            let (old, new) = (was.map(count), is.map(count));
+            changes.extend((old != new).then_some(Change::Topic { id, name, old, new }));
+        }
+        if !Arc::ptr_eq(&old.quotas, &self.quotas) {
+            values.extend(by_name(Subject::Quota, &quotas(&old.quotas), &quotas(&self.quotas)));
+        }
+        changes.extend(values.into_iter().map(Change::Value));
+        changes
+    }
+
+    fn of_partition(&self, old: &Self, id: TopicPartition) -> Option<Vec<Value>> {
+        let index = id.partition;
+        let values = |chain: &Partition| -> Values {
+            let start =
+                (format!("log start offset of partition {index}"), chain.log_start().to_string());
+            let assigned = chain.assignment().map(|assigned| {
+                let to: Vec<String> = assigned.to.iter().map(NodeId::to_string).collect();
+                (format!("reassignment of partition {index}"), to.join(","))
+            });
+            assigned.into_iter().chain([start]).collect()
+        };
+        let (was, is) = (values(old.partition(id)?), values(self.partition(id)?));
+        Some(Value::between(Subject::Topic, &self.topic(id.topic)?.name, &was, &is))
+    }
+}
+
+fn by_name(
+    of: Subject,
+    old: &BTreeMap<String, Values>,
+    new: &BTreeMap<String, Values>,
+) -> Vec<Value> {
+    let (names, none) = (old.keys().chain(new.keys()).collect::<BTreeSet<_>>(), Values::new());
+    let values = |name: &String| {
+        Value::between(of, name, old.get(name).unwrap_or(&none), new.get(name).unwrap_or(&none))
+    };
+    names.into_iter().flat_map(values).collect()
+}
+
+fn quotas(quotas: &Quotas) -> BTreeMap<String, Values> {
+    let each = quotas.iter().map(|(entity, rates)| {
+        let rates =
+            rates.iter().map(|(kind, rate)| (kind.name().to_owned(), rate.get().to_string()));
+        (entity.to_string(), rates.collect())
+    });
+    each.collect()
+}
+
+fn of_security(old: &Security, new: &Security) -> Vec<Value> {
+    // What `of` has and `other` lacks. A password that is there twice was replaced.
+    let logins = |of: &Security, other: &Security, is_new: bool| {
+        let mut all = BTreeMap::<String, Values>::new();
+        for (name, user) in
+            of.users().iter().filter(|(name, it)| other.users().get(*name) != Some(it))
+        {
+            let values = all.entry(name.clone()).or_default();
+            values.extend(user.role.map(|role| ("role".to_owned(), role.to_string())));
+            for (mechanism, credential) in &user.credentials {
+                let is_replaced =
+                    other.credential(name, *mechanism).is_some_and(|it| it != credential);
+                let value = if is_replaced && is_new { "a new one" } else { "" };
+                values.insert(format!("password for {mechanism}"), value.to_owned());
+            }
+        }
+        for (name, token) in
+            of.tokens().iter().filter(|(name, it)| other.tokens().get(*name) != Some(it))
+        {
+            let value = format!("{} until {}", token.role, Utc::from(token.expires_at));
+            all.entry(name.clone()).or_default().insert("token".to_owned(), value);
+        }
+        all
+    };
+    let mut values = by_name(Subject::User, &logins(old, new, false), &logins(new, old, true));
+    values.extend(old.rules().symmetric_difference(new.rules()).map(|rule| {
+        Value::presence(
+            Subject::Acl,
+            &rule.principal,
+            format!("ACL \"{rule}\""),
+            new.rules().contains(rule),
+        )
+    }));
+    values
+}

@@ -1,0 +1,136 @@
+//! Makes one line of many routine events with the same cause.
+
+use std::{collections::VecDeque, time::Duration};
+
+use walrus_types::{TimestampMs, time::short_span};
+
+use super::{Event, EventKind};
+
+/// Leaders that move later than this after the previous one have another cause.
+const MOVES_MS: u64 = 5_000;
+/// An event joins one of so many newest lines.
+const OPEN_MAX: usize = 16;
+
+/// Events in which routine is folded, oldest first.
+#[derive(Debug, Clone)]
+pub struct Folded {
+    lines: VecDeque<Line>,
+    lines_max: usize,
+    /// The number of the first line.
+    dropped: usize,
+}
+
+#[derive(Debug, Clone)]
+struct Line {
+    first: Event,
+    count: u64,
+    until: TimestampMs,
+    /// `None` if the events are of several topics.
+    topic: Option<String>,
+}
+
+impl Folded {
+    /// Keeps the newest `lines_max` lines.
+    pub const fn new(lines_max: usize) -> Self {
+        Self { lines: VecDeque::new(), lines_max, dropped: 0 }
+    }
+
+    /// Returns the number of the event's line.
+    pub fn push(&mut self, event: &Event) -> usize {
+        let mut open = self.lines.iter_mut().enumerate().rev().take(OPEN_MAX);
+        if let Some((at, line)) = open.find(|(_, line)| line.takes(event)) {
+            line.count += 1;
+            line.until = line.until.max(event.at_ms);
+            line.topic.take_if(|topic| Some(&*topic) != event.topic.as_ref());
+            return self.dropped + at;
+        }
+        if self.lines.len() >= self.lines_max {
+            self.lines.pop_front();
+            self.dropped += 1;
+        }
+        let (until, topic) = (event.at_ms, event.topic.clone());
+        self.lines.push_back(Line { first: event.clone(), count: 1, until, topic });
+        self.dropped + self.lines.len() - 1
+    }
+
+    /// The line with this number, while it is kept.
+    pub fn line(&self, number: usize) -> Option<Event> {
+        self.lines.get(number.checked_sub(self.dropped)?).map(Line::event)
+    }
+
+    /// An event for each line.
+    pub fn lines(&self) -> impl DoubleEndedIterator<Item = Event> {
+        self.lines.iter().map(Line::event)
+    }
+}
+
+impl Line {
+    fn takes(&self, event: &Event) -> bool {
+        let first = &self.first;
+        let is_same_move =
+            first.from == event.from && event.at_ms.0.abs_diff(self.until.0) <= MOVES_MS;
+        // Segments fill, and their leaders rotate, at any time.
+        let is_steady = matches!(
+            event.reason.as_deref(),
+            None | Some("bytes" | "age" | "entries" | "retention")
+        );
+        event.is_routine()
+            && (first.kind, &first.reason) == (event.kind, &event.reason)
+            && (is_steady || is_same_move)
+    }
+
+    fn event(&self) -> Event {
+        let Self { first, count, until, topic } = self.clone();
+        if count == 1 {
+            return first;
+        }
+        let took = short_span(Duration::from_millis(until.0.abs_diff(first.at_ms.0).max(1)));
+        let reason = first.reason.as_deref().unwrap_or_default();
+        let message = match (first.kind, first.from) {
+            (EventKind::Retention, _) => format!("log start offsets moved {count} times in {took}"),
+            (_, Some(from)) if reason == "failover" => {
+                format!("{from} failed: {count} partitions moved in {took}")
+            }
+            _ => format!("{count} segments rolled in {took} ({reason})"),
+        };
+        let subject = topic.clone().unwrap_or_else(|| "cluster".to_owned());
+        Event { subject, message, topic, partition: None, epoch: None, offset: None, ..first }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_types::NodeId;
+
+    use super::*;
+    use crate::event::{Seen, Severity};
+
+    #[test]
+    fn routine_with_one_cause_is_one_line_and_nothing_else_is_folded() {
+        let mut folded = Folded::new(10);
+        for (at, reason, from, severity) in [
+            (0, "failover", 1, Severity::Warn),
+            (10, "bytes", 2, Severity::Info),
+            (30, "failover", 1, Severity::Warn),
+            (40, "failover", 2, Severity::Warn),
+            (50, "unsafe seal", 1, Severity::Error),
+            (51, "unsafe seal", 1, Severity::Error),
+            (60_000, "failover", 1, Severity::Warn),
+            (60_010, "bytes", 3, Severity::Info),
+        ] {
+            let seen = Seen { version: 1, at_ms: TimestampMs(at) };
+            let event = Event::new(
+                seen,
+                (EventKind::Lease, severity),
+                String::new(),
+                "t/0",
+                at.to_string(),
+            );
+            folded.push(&Event { reason: Some(reason.into()), from: Some(NodeId(from)), ..event });
+        }
+        let lines: Vec<String> = folded.lines().map(|line| line.message).collect();
+        let (moved, rolled) =
+            ("n1 failed: 2 partitions moved in 30 ms", "2 segments rolled in 1 min (bytes)");
+        assert_eq!(lines, [moved, rolled, "40", "50", "51", "60000"]);
+    }
+}

@@ -1,0 +1,72 @@
+//! Changes of groups for the journal. Groups are not in the metadata, so an entry follows its change.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use walrus_groups::{Commit, Coordinator};
+use walrus_metadata::{
+    Command,
+    features::Feature,
+    journal::{Subject, Value},
+};
+
+use crate::{Frontend, net::client::Client};
+
+/// The longest that the journal delays a response.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// Offsets of one request that get an entry of their own.
+const OFFSETS_MAX: usize = 50;
+/// A connection that commits more often belongs to a consumer.
+const CONSUMER_MS: u64 = 600_000;
+
+/// The offsets that a commit changes, if it is a reset. Kafka has no request for that: a tool
+/// commits without membership, as a consumer does that assigns partitions itself.
+pub(super) fn of_reset(
+    frontend: &Frontend,
+    client: &Client,
+    client_id: &str,
+    coordinator: &Coordinator,
+    commit: &Commit,
+) -> Vec<Value> {
+    if !commit.member.is_empty() {
+        return Vec::new();
+    }
+    let (group, now) = (&commit.group, frontend.broker.clock.uptime());
+    let moves = commit.offsets.iter().map(|new| {
+        (coordinator.offset(group, &new.topic, new.partition).map(|old| old.offset), new)
+    });
+    let is_rare =
+        client.connection.count_plain_commit(now).is_none_or(|at| now.since(at) > CONSUMER_MS);
+    let goes_back = || moves.clone().any(|(old, new)| old > Some(new.offset));
+    let had_members = || coordinator.describe(group).is_some_and(|it| !it.protocol_type.is_empty());
+    if !(client_id.starts_with("adminclient-") || (is_rare && (goes_back() || had_members()))) {
+        return Vec::new();
+    }
+    let (mut before, mut after) = (BTreeMap::new(), BTreeMap::new());
+    for (old, new) in moves {
+        let key = format!("offset of {}/{}", new.topic, new.partition);
+        before.extend(old.map(|old| (key.clone(), old.to_string())));
+        after.insert(key, new.offset.to_string());
+    }
+    Value::between(Subject::Group, group, &before, &after)
+}
+
+/// Writes changes of one group that were made.
+pub(super) async fn write(frontend: &Frontend, author: String, mut values: Vec<Value>) {
+    let Some(group) = values.first().map(|first| first.name.clone()) else { return };
+    if !frontend.broker.metadata().features().allows(Feature::Journal) {
+        return;
+    }
+    if values.len() > OFFSETS_MAX {
+        let key = format!("{} more offsets", values.split_off(OFFSETS_MAX).len());
+        let new = values[0].new.as_ref().map(|_| "other values".to_owned());
+        values.push(Value { new, ..Value::presence(Subject::Group, &group, key, false) });
+    }
+    let note = Command::Note(values);
+    let noted = walrus_raft::on_behalf_of(author.clone(), frontend.broker.raft.propose(&note));
+    let why = match tokio::time::timeout(WAIT_MAX, noted).await {
+        Ok(Ok(_)) => return,
+        Ok(Err(why)) => why.to_string(),
+        Err(_) => "the metadata quorum does not respond".to_owned(),
+    };
+    tracing::warn!(group, author, why, "a group was changed, and the journal may lack that");
+}

@@ -1,0 +1,98 @@
+//! The entries of the journal as events. Pure.
+
+use std::collections::BTreeSet;
+
+use walrus_admin_api::{
+    event::{
+        Event, EventKind, Seen, Severity,
+        derive::{self, NodeFacts, TopicName},
+    },
+    node::NodeState,
+};
+use walrus_metadata::journal::{self, Change, Entry, Journal, Subject, Value};
+
+/// The events of the entries from the number `from` on, and then those of `derived` that say
+/// something else. With `version`, they belong to that metadata version and not to their own.
+pub(super) fn merged(
+    journal: &Journal,
+    from: u64,
+    version: Option<u64>,
+    mut derived: Vec<Event>,
+) -> Vec<Event> {
+    let mut events = Vec::new();
+    for (number, Entry { version: own, author, change }) in journal.since(from) {
+        let (seen, first) =
+            (Seen { version: version.unwrap_or(*own), at_ms: author.at }, events.len());
+        match change {
+            Change::Node { id, old, new } => {
+                derive::node(
+                    seen,
+                    *id,
+                    old.map(facts).as_ref(),
+                    new.map(facts).as_ref(),
+                    &mut events,
+                );
+            }
+            Change::Topic { id, name, old, new } => {
+                derive::topic(
+                    seen,
+                    TopicName { name, id: Some(&id.to_string()) },
+                    (*old, *new),
+                    &mut events,
+                );
+            }
+            Change::Value(value) => events.push(of_value(seen, number, value.clone())),
+        }
+        for event in &mut events[first..] {
+            event.by = Some(author.name.clone()).filter(|name| !name.is_empty());
+        }
+    }
+    let name = |event: &Event| {
+        if event.kind == EventKind::Config { event.subject.clone() } else { event.id.clone() }
+    };
+    let known: BTreeSet<String> = events.iter().map(name).collect();
+    derived.retain(|event| event.is_routine() || !known.contains(&name(event)));
+    events.extend(derived);
+    events
+}
+
+fn of_value(seen: Seen, number: u64, value: Value) -> Event {
+    let Value { of, name, key, old, new } = value;
+    let kind = match of {
+        Subject::ClusterConfig | Subject::NodeConfig(_) | Subject::TopicConfig => EventKind::Config,
+        Subject::Topic => EventKind::Topic,
+        Subject::Group => EventKind::Group,
+        Subject::User => EventKind::User,
+        Subject::Acl => EventKind::Acl,
+        Subject::Quota => EventKind::Quota,
+    };
+    let text = derive::value(&key, old.as_deref(), new.as_deref());
+    Event {
+        node: if let Subject::NodeConfig(node) = of { Some(node) } else { None },
+        topic: matches!(of, Subject::Topic | Subject::TopicConfig).then(|| name.clone()),
+        key: Some(key),
+        old,
+        new,
+        ..Event::new(seen, (kind, Severity::Info), format!("journal/{number}"), name, text)
+    }
+}
+
+pub(super) fn facts(of: journal::NodeFacts) -> NodeFacts {
+    NodeFacts {
+        state: state(of.state),
+        drains: of.drains,
+        incarnation: of.broker_epoch,
+        fenced_at: of.fenced_at,
+        leads: of.leads.into(),
+    }
+}
+
+/// The state of a node for the API.
+pub(crate) const fn state(state: walrus_metadata::NodeState) -> NodeState {
+    match state {
+        walrus_metadata::NodeState::Active => NodeState::Active,
+        walrus_metadata::NodeState::Draining => NodeState::Draining,
+        walrus_metadata::NodeState::Fenced => NodeState::Fenced,
+        walrus_metadata::NodeState::Removed => NodeState::Removed,
+    }
+}
