@@ -13,13 +13,13 @@ use std::{
 };
 
 use ratatui::{Terminal, TerminalOptions, Viewport, layout::Rect};
+use walrus_recording::Recorder;
 use walrus_tui::{
     app::{App, Message, Place},
     runtime::Terse,
     screen::Screen,
     source::{
         Update,
-        record::Recorder,
         simulated::{Simulated, Size},
     },
     ui::{

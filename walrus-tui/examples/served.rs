@@ -26,7 +26,7 @@ use walrus_admin_api::{
 use walrus_tui::{
     model::PartitionName,
     source::{
-        Detail, Update, record,
+        Detail, Update,
         simulated::{STEP_MS, Simulated, Size},
     },
 };
@@ -111,7 +111,7 @@ impl Stage {
         let is_it = |one: &&Arc<Snapshot>| Some(one.metadata_version) == version;
         let before = cluster.snapshots.iter().rev().find(is_it).cloned();
         drop(cluster);
-        let delta = before.and_then(|before| record::between(&before, &now));
+        let delta = before.and_then(|before| walrus_recording::between(&before, &now));
         (now, delta)
     }
 }
@@ -204,6 +204,7 @@ fn vitals(snapshot: &Snapshot) -> NodeStatsList {
         metadata_version: snapshot.metadata_version,
         at_ms: snapshot.at_ms,
         items: items.collect(),
+        health: None,
     }
 }
 
@@ -245,7 +246,8 @@ fn stream(stage: &Stage, out: &mut Sent<'_>, after: Option<u64>) -> io::Result<(
         } else {
             let new = derive::between(&before, &now);
             piece(out, &frame("events", None, &events(&now, new))?)?;
-            let told = record::between(&before, &now).unwrap_or_else(|| Snapshot::clone(&now));
+            let told =
+                walrus_recording::between(&before, &now).unwrap_or_else(|| Snapshot::clone(&now));
             let told = if in_full { told } else { told.in_short() };
             known = now.metadata_version;
             piece(out, &frame("snapshot", Some(known), &told)?)?;

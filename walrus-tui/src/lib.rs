@@ -5,7 +5,6 @@
 
 pub mod app;
 pub mod args;
-pub mod data;
 pub mod format;
 pub mod input;
 pub mod model;

@@ -11,12 +11,16 @@ use std::{
 use clap::{CommandFactory as _, Parser as _};
 use walrus_admin_api::printable_lines;
 use walrus_admin_client::context::Config;
+use walrus_recording::file::Writer;
 use walrus_tui::{
     app::{App, Effect},
     args::{Args, Command, Output, Replay},
-    once::{self, cast, svg},
-    runtime::{self, Recording, Settings},
-    source::{self, Source, live, record::file::Writer, simulated::Demo},
+    once,
+    once::{cast, svg},
+    runtime,
+    runtime::{Recording, Settings},
+    source,
+    source::{Source, live, simulated::Demo},
     startup,
 };
 

@@ -6,6 +6,7 @@ use std::{collections::VecDeque, sync::Arc};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use proptest::prelude::*;
 use walrus_admin_api::snapshot::Snapshot;
+use walrus_recording::Recorder;
 use walrus_tui::{
     app::{
         App, Effect, Message, Typing,
@@ -15,8 +16,8 @@ use walrus_tui::{
     once,
     source::{
         Update,
-        record::{Recorder, tape::Ended},
         simulated::{Simulated, Size},
+        tape::Ended,
     },
     ui::{frame, paint::Canvas, theme::Theme},
 };

@@ -4,19 +4,20 @@
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use proptest::prelude::*;
 use ratatui::buffer::Buffer;
+use walrus_recording::{
+    Kind, Record, Recorder, WHOLE_EVERY_MS,
+    file::Writer,
+    format,
+    format::{Broken, Reader},
+};
 use walrus_tui::{
     app::{App, Effect, Message},
     once,
     source::{
         Update,
-        record::{
-            Kind, RING_BYTES_MAX, RING_SPAN_MS, Record, Recorder, Tape, WHOLE_EVERY_MS,
-            file::Writer,
-            format::{self, Broken, Reader},
-            tape::Ended,
-        },
         replay::Replay,
         simulated::{Simulated, Size},
+        tape::{Ended, RING_BYTES_MAX, RING_SPAN_MS, Tape},
     },
     ui::theme::{Colors, Theme},
 };
@@ -95,7 +96,7 @@ fn replayed(bytes: &[u8]) -> App {
 }
 
 /// Every place that is recorded with keys that lead there, and what it is called at the top.
-const PLACES: [&str; 9] = ["1", "2j", "3/ord\nsj", "4", "5", "6", "7", "8", "3/orders/1\n\n"];
+const PLACES: [&str; 9] = ["1", "2j", "4/ord\nsj", "4", "5", "6", "7", "8", "4/orders/1\n\n"];
 
 #[test]
 fn a_recording_shows_cell_for_cell_what_was_shown_at_that_moment() {
@@ -380,7 +381,7 @@ fn a_file_that_is_there_is_left_alone() {
     let mut replay = Replay::open(&path).unwrap();
     assert!(matches!(replay.next_told(), Update::Kept(record) if record.at == UptimeMs(9)));
     assert!(matches!(replay.next_told(), Update::Ended(Ended::Whole)));
-    let why = Replay::open(&folder.path().join("none")).unwrap_err().to_string();
+    let why = Replay::open(&folder.path().join("none")).map(drop).unwrap_err().to_string();
     assert!(why.contains("none: No such file"), "{why}");
 }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use walrus_admin_api::snapshot::Snapshot;
+use walrus_recording::{Kind, Recorder};
 use walrus_tui::{
     app::lists::{Listing, Lists, RowOf},
     model::{Model, PartitionName, figures::Figures},
     source::{
         Update,
-        record::{self, Kind, Recorder},
         simulated::{Simulated, Size},
     },
 };
@@ -164,7 +164,7 @@ proptest! {
             happen(&mut snapshot, &mut simulated, what);
             let shared = apart(&snapshot).sharing(&before);
             prop_assert_eq!(&shared, &snapshot);
-            if let Some(delta) = record::between(&before, &snapshot) {
+            if let Some(delta) = walrus_recording::between(&before, &snapshot) {
                 prop_assert_eq!(&delta.onto(&before).expect("they belong together"), &snapshot);
             }
         }
@@ -248,16 +248,16 @@ fn what_nodes_say_of_their_files_stays_until_they_say_something_else() {
         told.collect::<Vec<_>>()
     };
     assert!(gc(&before).iter().all(Option::is_some) && gc(&before) != gc(&full));
-    let delta = record::between(&before, &full).unwrap();
+    let delta = walrus_recording::between(&before, &full).unwrap();
     assert_eq!(gc(&delta.clone().onto(&before).unwrap()), gc(&full));
     let short = delta.in_short().onto(&before).unwrap();
     assert_eq!(gc(&short), gc(&before), "nothing new was said");
-    assert!(gc(&record::between(&before, &short).unwrap()).iter().all(Option::is_none));
+    assert!(gc(&walrus_recording::between(&before, &short).unwrap()).iter().all(Option::is_none));
 
     // Nothing tells that a node says nothing of them any more.
     let mut silent = full.clone();
     silent.nodes[0].vitals.as_mut().unwrap().gc = None;
-    assert!(record::between(&full, &silent).is_none());
+    assert!(walrus_recording::between(&full, &silent).is_none());
 
     // Of another life nothing was said yet.
     let mut anew = short.clone();
@@ -265,6 +265,6 @@ fn what_nodes_say_of_their_files_stays_until_they_say_something_else() {
         let vitals = entry.vitals.as_mut().unwrap();
         (vitals.uptime_ms, vitals.gc) = (0, None);
     }
-    let anew = record::between(&short, &anew).unwrap().onto(&short).unwrap();
+    let anew = walrus_recording::between(&short, &anew).unwrap().onto(&short).unwrap();
     assert!(gc(&anew).iter().all(Option::is_none));
 }

@@ -9,6 +9,7 @@ use std::{
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use walrus_admin_api::playbook::PlaybookList;
+use walrus_recording::{Recorder, file::Writer};
 use walrus_testing::docs;
 use walrus_tui::{
     app::{App, Effect, Message, Place, Target, guard::Guard},
@@ -18,7 +19,6 @@ use walrus_tui::{
     source::{
         DataRequest, Update,
         latest::{Page, ReadError},
-        record::{Recorder, file::Writer},
         replay::Replay,
         simulated::{Simulated, Size},
     },
@@ -102,27 +102,37 @@ fn leases_show_who_leads_every_partition() {
 }
 
 #[test]
-fn topics_list_partitions() {
-    let (mut app, simulated, _) = console(60, Theme::default());
-    press(&mut app, &simulated, "3/ord\nsjj");
-    compare("topics", &mut app);
+fn topics_their_records_and_causes_are_a_few_keys_away() {
+    for (name, keys) in [
+        ("topics", "3s"),
+        ("topic", ":orders\nj"),
+        ("why-group", "Gy"),
+        ("why-client", "Ky"),
+        ("why-node", "2y"),
+        ("found", "3jjjFhoney where @.customer > 9000\n"),
+        ("next-record", "7R"),
+    ] {
+        let (mut app, simulated, _) = console(60, Theme::default());
+        press(&mut app, &simulated, keys);
+        compare(name, &mut app);
+    }
 }
 
 #[test]
 fn a_partition_is_a_chain_of_segments() {
     let (mut app, simulated, _) = console(60, Theme::default());
-    press(&mut app, &simulated, "3/orders/1\n\njj");
+    press(&mut app, &simulated, "4/orders/1\n\njj");
     compare("partition", &mut app);
 }
 
 #[test]
 fn records_are_rows_above_the_chosen_one() {
     let keys = [
-        ("records", "3/orders/1\nRkk"),
-        ("records-json", "3/orders/1\nRfk"),
-        ("records-hex", "3/clicks/1\nRff/12\n"),
-        ("records-none-pass", "3/audit/1\nR/nobody"),
-        ("record-alone", "3/orders/1\nRf\n"),
+        ("records", "4/orders/1\nRkk"),
+        ("records-json", "4/orders/1\nRfk"),
+        ("records-hex", "4/clicks/1\nRff/12\n"),
+        ("records-none-pass", "4/audit/1\nR/nobody"),
+        ("record-alone", "4/orders/1\nRf\n"),
     ];
     for (name, keys) in keys {
         let (mut app, simulated, _) = console(60, Theme::default());
@@ -146,7 +156,7 @@ fn where_no_records_are_read_there_is_why_and_what_to_do() {
         ("records-unreachable", Err(unreachable)),
     ] {
         let (mut app, simulated, now) = console(60, Theme::default());
-        press(&mut app, &simulated, "3/orders/1\nR");
+        press(&mut app, &simulated, "4/orders/1\nR");
         let records = app.records.as_mut().expect("they are looked at");
         records.page = None;
         let effects = app.update(Message::Key(KeyEvent::from(KeyCode::Char('r'))), now);
@@ -168,6 +178,7 @@ fn every_other_screen_is_as_it_was() {
         ("groups", "7sj"),
         ("group", "7\n"),
         ("events", "8/led by n2\n"),
+        ("events-folded", "8"),
         ("gc", "D"),
         ("clients", "K"),
         ("security", "U"),

@@ -5,12 +5,12 @@ use std::collections::VecDeque;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use proptest::prelude::*;
+use walrus_recording::Recorder;
 use walrus_tui::{
     app::{App, Effect, Message, seek::Seek},
     once,
     source::{
         Update,
-        record::Recorder,
         simulated::{Simulated, Size},
     },
     ui::theme::{Colors, Theme},

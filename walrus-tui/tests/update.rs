@@ -1,6 +1,7 @@
 //! What keys and the mouse come to, as tables of cases: what is asked for, and what is shown then.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use walrus_recording::Recorder;
 use walrus_tui::{
     app::{
         App, Effect, Message, Place, Target,
@@ -11,7 +12,6 @@ use walrus_tui::{
     screen::Screen,
     source::{
         Update,
-        record::Recorder,
         simulated::{Simulated, Size},
     },
     ui::{frame, keymap::Keymap, paint::Canvas, theme::Theme},
@@ -49,8 +49,8 @@ fn press(app: &mut App, keys: &str) -> Vec<Effect> {
 fn keys_come_to_effects() {
     let cases: [(&str, &[Effect]); 12] = [
         ("2jc", &[Effect::Copy("n2".into())]),
-        ("3/orders/3\nc", &[Effect::Copy("orders/3".into())]),
-        ("3/orders/3\n\nc", &[Effect::Copy("orders/3".into())]),
+        ("4/orders/3\nc", &[Effect::Copy("orders/3".into())]),
+        ("4/orders/3\n\nc", &[Effect::Copy("orders/3".into())]),
         ("5c", &[]),
         ("wnode.svg\n", &[Effect::Write("node.svg".into())]),
         ("w \n", &[]),

@@ -29,7 +29,7 @@ impl App {
         }
         let wishes = self.wishes();
         if wishes.is_empty() {
-            let what = "no actions here: select a node (2), a partition (3) or an operation (0)";
+            let what = "no actions here: select a node (2), a topic (3) or an operation (0)";
             return self.tell(what.to_owned());
         }
         self.dialog = Some(Dialog::Menu { wishes, at: 0 });
@@ -111,6 +111,12 @@ impl App {
         match (chosen, self.place()) {
             (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
                 of_partition(snapshot, name)
+            }
+            (Some(RowOf::Topic(topic)), _) => {
+                vec![rollover(Which::These(vec![Part { topic: topic.clone(), partition: None }]))]
+            }
+            (None, Place::Topic(_)) => {
+                self.chosen_partition().map_or_else(Vec::new, |name| of_partition(snapshot, &name))
             }
             (Some(RowOf::Node(id)), _) => {
                 let entry = snapshot.nodes.iter().find(|entry| entry.node.node == *id);

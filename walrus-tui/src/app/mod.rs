@@ -24,6 +24,7 @@ pub mod window;
 
 use crossterm::event::KeyEvent;
 use walrus_admin_client::context::{Chosen, Colour};
+use walrus_recording::Record;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::{
@@ -50,10 +51,7 @@ use crate::{
     screen::Screen,
     source::{
         Update,
-        record::{
-            Record, Tape,
-            tape::{Direction, Ended},
-        },
+        tape::{Direction, Ended, Tape},
     },
     theme::Theme,
 };

@@ -5,7 +5,7 @@ mod control;
 use walrus_types::UptimeMs;
 
 use super::{player::Player, seek::PendingSeek};
-use crate::{model::Model, source::record::tape::Direction};
+use crate::{model::Model, source::tape::Direction};
 
 /// Why a time cannot be shown.
 #[derive(Debug, thiserror::Error)]

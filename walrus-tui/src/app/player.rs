@@ -6,12 +6,13 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use walrus_admin_api::snapshot::Snapshot;
+use walrus_recording::{Kind, Record};
 
 use crate::{
     model::Model,
     source::{
         Detail, Update,
-        record::{Kind, Record, Tape, tape::Direction},
+        tape::{Direction, Tape},
     },
 };
 

@@ -6,7 +6,7 @@ mod control;
 use super::player::Player;
 use crate::{
     model::Model,
-    source::{Detail, record::Tape},
+    source::{Detail, tape::Tape},
 };
 
 /// Maximum size of the records for a seek that runs at once. Takes a few milliseconds.

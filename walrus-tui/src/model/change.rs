@@ -3,17 +3,15 @@
 //! They come from the events of the nodes. Without events, and for the simulated cluster, they are
 //! derived from two snapshots by the same rules that the nodes use (`walrus_admin_api::event`).
 
+/// Severity of a change.
+pub use walrus_admin_api::event::Severity as Level;
 use walrus_admin_api::{
     event::{Event, EventKind, derive},
     node::Node,
     snapshot::Snapshot,
 };
+use walrus_recording::data::PartitionName;
 use walrus_types::TimestampMs;
-
-use crate::data::PartitionName;
-
-/// Severity of a change.
-pub use walrus_admin_api::event::Severity as Level;
 
 /// The subject of a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,25 +70,6 @@ pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Cha
     let mut events = if tells { Vec::new() } else { derive::between(before, now) };
     events.extend(derive::witnessed(before, now));
     events.into_iter().map(Change::from).collect()
-}
-
-/// The highest severity of the differences between two snapshots.
-#[must_use]
-pub fn greatest(before: &Snapshot, now: &Snapshot) -> Option<Level> {
-    if before.cluster != now.cluster {
-        return Some(Level::Error);
-    }
-    if before.metadata_version > now.metadata_version {
-        return None;
-    }
-    between(before, now, false).iter().map(|change| change.level).max()
-}
-
-/// The highest severity of playbook events since `since`, which snapshots do not contain.
-#[must_use]
-pub fn greatest_unseen(events: &[Event], since: TimestampMs) -> Option<Level> {
-    let unseen = |event: &&Event| event.kind == EventKind::Playbook && event.at_ms >= since;
-    events.iter().filter(unseen).map(|event| event.severity).max()
 }
 
 /// The change that is shown when another cluster responds.

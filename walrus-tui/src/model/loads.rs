@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use walrus_admin_api::snapshot::{Busy, Snapshot};
+use walrus_recording::data::PartitionName;
 use walrus_types::{Epoch, NodeId};
-
-use crate::data::PartitionName;
 
 /// A partition with its write rate.
 #[derive(Debug, Clone, PartialEq)]

@@ -25,10 +25,9 @@ use walrus_admin_api::{
     security::UserList,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
 };
+pub use walrus_recording::data::PartitionName;
+use walrus_recording::data::{Detail, Update};
 use walrus_types::{TimestampMs, UptimeMs};
-
-pub use crate::data::PartitionName;
-use crate::data::{Detail, Update};
 
 use self::{
     change::Change, disks::Disks, figures::Figures, last_stats::LastStats, loads::Loads,

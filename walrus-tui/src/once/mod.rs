@@ -10,6 +10,10 @@ use std::{
 };
 
 use ratatui::{buffer::Buffer, layout::Rect};
+use walrus_recording::{
+    EncodeError, Recorder,
+    file::{Stopped, Writer},
+};
 use walrus_types::UptimeMs;
 
 use crate::{
@@ -21,10 +25,6 @@ use crate::{
     source::{
         DataRequest, Update,
         latest::{Item, Payload},
-        record::{
-            EncodeError, Recorder,
-            file::{Stopped, Writer},
-        },
         replay::Replay,
         simulated::{STEP_MS, Simulated},
     },

@@ -12,15 +12,13 @@ use std::{
 };
 
 use tokio::sync::watch;
+use walrus_recording::{Recorder, file::Writer};
 use walrus_types::UptimeMs;
 
 use super::{Item, WAITING_MAX};
 use crate::{
     app::Message,
-    source::{
-        ClusterAccess, DataRequest, Source, Update,
-        record::{Recorder, file::Writer},
-    },
+    source::{ClusterAccess, DataRequest, Source, Update},
 };
 
 /// A running source.

@@ -5,9 +5,8 @@
 
 use serde::de::IgnoredAny;
 use walrus_kafka_client::{Record, Uncommitted};
+use walrus_recording::data::PartitionName;
 use walrus_types::TimestampMs;
-
-use crate::data::PartitionName;
 
 /// Number of offsets per read.
 pub const PAGE_OFFSETS: i64 = 100;

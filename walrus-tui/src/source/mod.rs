@@ -1,5 +1,5 @@
 //! Data sources: a cluster ([`live`]), a simulated cluster ([`simulated`]) or a recording
-//! ([`replay`]). [`record`] records their data.
+//! ([`replay`]). [`tape`] keeps their data.
 //!
 //! A source runs on its own thread and sends [`Update`] messages. The console requests the detail
 //! data of its current screen with [`DataRequest`].
@@ -7,9 +7,9 @@
 pub mod change;
 pub mod latest;
 pub mod live;
-pub mod record;
 pub mod replay;
 pub mod simulated;
+pub mod tape;
 
 use std::{
     sync::{Arc, mpsc::SyncSender},
@@ -18,12 +18,12 @@ use std::{
 
 use tokio::sync::{oneshot, watch};
 use walrus_admin_api::Endpoint;
+pub use walrus_recording::data::{DataRequest, Detail, Update};
 
 use self::{
     change::{ChangeRequest, ChangeResponse},
     latest::{Page, ReadError, Reading},
 };
-pub use crate::data::{DataRequest, Detail, Update};
 
 /// A data source. It runs on its own thread.
 pub trait Source: Send {

@@ -9,14 +9,12 @@ use std::{
 };
 
 use tokio::sync::watch;
-
-use super::{
-    DataRequest, Source, Update,
-    record::{
-        format::{Broken, Reader},
-        tape::Ended,
-    },
+use walrus_recording::{
+    data::Ended,
+    format::{Broken, Reader},
 };
+
+use super::{DataRequest, Source, Update};
 
 /// Why a recording cannot be played.
 #[derive(Debug, thiserror::Error)]

@@ -4,7 +4,7 @@ use super::{paint::Canvas, text};
 use crate::{
     app::{App, past::Pace},
     model::change::Level,
-    source::record::tape::Ended,
+    source::tape::Ended,
 };
 
 /// Draws the timeline while the past is shown.

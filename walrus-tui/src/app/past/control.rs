@@ -1,5 +1,6 @@
 //! Looks at the past: pause, step, play, go to a time, return to the present.
 
+use walrus_recording::Record;
 use walrus_types::{TimestampMs, UptimeMs, units};
 
 use super::{Pace, Past, Speed, TimeError};
@@ -7,10 +8,7 @@ use crate::{
     app::{App, player::Player},
     source::{
         Update,
-        record::{
-            Record, Tape,
-            tape::{Direction, Ended},
-        },
+        tape::{Direction, Ended, Tape},
     },
 };
 

@@ -21,13 +21,11 @@ use std::io::{self, Read, Write};
 
 use crc_fast::crc32_iscsi;
 use thiserror::Error;
+use walrus_admin_api::event::Severity as Level;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use super::BODY_MAX;
-use crate::{
-    data::{Kind, Record},
-    model::change::Level,
-};
+use crate::data::{Kind, Record};
 
 const MAGIC: [u8; 8] = *b"WALRUSRC";
 /// The version that is written, and the newest that can be read.

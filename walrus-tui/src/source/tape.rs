@@ -2,10 +2,9 @@
 
 use std::collections::VecDeque;
 
+pub use walrus_recording::data::Ended;
+use walrus_recording::data::{Kind, Record};
 use walrus_types::{TimestampMs, UptimeMs};
-
-pub use crate::data::Ended;
-use crate::data::{Kind, Record};
 
 /// How long records are kept in memory.
 pub const RING_SPAN_MS: u64 = 30 * 60_000;

@@ -65,10 +65,7 @@ mod tests {
     use walrus_types::UptimeMs;
 
     use super::*;
-    use crate::source::{
-        Update,
-        record::{Recorder, format::Reader},
-    };
+    use crate::{Recorder, data::Update, format::Reader};
 
     /// A disk with so much room.
     struct Disk(Vec<u8>, usize);

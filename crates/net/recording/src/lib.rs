@@ -6,27 +6,26 @@
 //! clock and no files are used here.
 
 mod body;
+pub mod data;
 mod delta;
 pub mod file;
 pub mod format;
-pub mod tape;
 
 use std::sync::Arc;
 
-use walrus_admin_api::snapshot::Snapshot;
+use walrus_admin_api::{
+    event::{Event, EventKind, Severity as Level, derive},
+    snapshot::Snapshot,
+};
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::body::Packer;
 pub use self::{
     body::{BODY_MAX, DecodeError, EncodeError, PLAIN_MAX},
     delta::between,
-    tape::{RING_BYTES_MAX, RING_SPAN_MS, Tape},
 };
+use crate::data::Update;
 pub use crate::data::{Kind, Record};
-use crate::{
-    data::Update,
-    model::change::{self, Level},
-};
 
 /// Time between two full snapshots.
 pub const WHOLE_EVERY_MS: u64 = 60_000;
@@ -76,9 +75,8 @@ impl Recorder {
             Update::Events(events) => {
                 // Events from before the start of the console arrive at its start.
                 let since = self.before.as_ref().map(|snapshot| snapshot.at_ms.0 - RECENT_MS);
-                let mark = since.and_then(|since| {
-                    change::greatest_unseen(events.as_deref()?, TimestampMs(since))
-                });
+                let mark =
+                    since.and_then(|since| greatest_unseen(events.as_deref()?, TimestampMs(since)));
                 let body = self.packer.plain(told)?;
                 self.record(Kind::Detail, mark, now, body)
             }
@@ -98,7 +96,7 @@ impl Recorder {
 
     fn snapshot(&mut self, now_told: &Arc<Snapshot>, now: UptimeMs) -> Result<Record, EncodeError> {
         let before = self.before.as_deref();
-        let mark = before.and_then(|before| change::greatest(before, now_told));
+        let mark = before.and_then(|before| greatest(before, now_told));
         let delta = before.filter(|_| !self.is_whole_due(now));
         let delta = delta.and_then(|before| delta::between(before, now_told));
         let (kind, body) = match &delta {
@@ -140,4 +138,27 @@ impl Recorder {
         let wall = self.before.as_ref().map(|snapshot| snapshot.at_ms);
         Ok(Record { kind, mark, at, wall, body: body.into() })
     }
+}
+
+/// The highest severity of the differences between two snapshots.
+#[must_use]
+fn greatest(before: &Snapshot, now: &Snapshot) -> Option<Level> {
+    if before.cluster != now.cluster {
+        return Some(Level::Error);
+    }
+    if before.metadata_version > now.metadata_version {
+        return None;
+    }
+    derive::between(before, now)
+        .iter()
+        .chain(&derive::witnessed(before, now))
+        .map(|event| event.severity)
+        .max()
+}
+
+/// The highest severity of playbook events since `since`, which snapshots do not contain.
+#[must_use]
+fn greatest_unseen(events: &[Event], since: TimestampMs) -> Option<Level> {
+    let unseen = |event: &&Event| event.kind == EventKind::Playbook && event.at_ms >= since;
+    events.iter().filter(unseen).map(|event| event.severity).max()
 }

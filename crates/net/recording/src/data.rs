@@ -38,7 +38,7 @@ pub enum Update {
     /// Segments of the requested partition, or an error.
     Chain {
         name: PartitionName,
-        /// The newest [`CHAIN_LINKS`](crate::source::CHAIN_LINKS) segments.
+        /// The newest segments.
         chain: Result<Arc<Chain>, String>,
     },
     /// Client connections, or an error.
@@ -134,7 +134,7 @@ pub struct Record {
     /// The cluster's time, if known.
     pub wall: Option<TimestampMs>,
     /// The message: JSON, compressed with zstd.
-    pub(crate) body: Arc<[u8]>,
+    pub body: Arc<[u8]>,
 }
 
 impl Record {
