@@ -221,6 +221,24 @@ Examples:
   walrusctl consume orders --group import --format json >> orders.json
       What this group has not read yet; the next run continues from there")]
     Consume(Consume),
+    /// Say why a group lags, a client waits, or a topic, partition or node is in trouble
+    ///
+    /// Prints the cause in one sentence, what was measured, and the next step. The exit status is 0
+    /// whatever the cause is.
+    #[command(after_help = "\
+Examples:
+  walrusctl why group billing
+  walrusctl why client checkout-api
+  walrusctl why partition orders/2
+  walrusctl why node 3")]
+    Why {
+        /// group, client, topic, partition or node
+        #[arg(value_name = "KIND")]
+        kind: walrus_admin_api::finding::ObjectKind,
+        /// Its name; for a client the client.id
+        #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        name: String,
+    },
     /// Check the health and status of the cluster, upgrade and restore it
     Cluster {
         #[command(subcommand)]

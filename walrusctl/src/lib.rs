@@ -20,7 +20,7 @@ use std::{
     time::Duration,
 };
 
-use walrus_admin_api::Endpoint;
+use walrus_admin_api::{Endpoint, health::ClusterHealth};
 use walrus_admin_client::{
     Client, Credentials,
     context::{Asked, Chosen},
@@ -129,11 +129,29 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
         // These handle SIGINT themselves: they write what they have read before they end.
         let ends_itself = matches!(args.command, Command::Produce(_) | Command::Consume(_));
         tokio::select! {
-            ran = cmd::run(args.command, &client, console) => ran,
+            ran = cmd::run(args.command, &client, console) => match ran {
+                Err(failure) => Err(with_cause(failure, &client).await),
+                done => done,
+            },
             _ = tokio::signal::ctrl_c(), if !ends_itself => Err(Failure::interrupted(console.under_way())),
         }
     });
     // Does not wait for a DNS lookup that hangs.
     runtime.shutdown_background();
     ended
+}
+
+/// Without the quorum, commands fail with timeouts and missing leaders that do not name it.
+async fn with_cause(mut failure: Failure, client: &walrus_admin_client::Client) -> Failure {
+    if !matches!(failure.exit, Exit::Failed | Exit::Unreachable) {
+        return failure;
+    }
+    let health = client.get::<ClusterHealth>("/v1/cluster/health");
+    if let Ok(Ok(health)) = tokio::time::timeout(std::time::Duration::from_secs(3), health).await
+        && let Some(lost) = health.findings.into_iter().find(|one| one.code == "quorum_lost")
+    {
+        failure.message = format!("{}; {}", lost.message, failure.message);
+        return failure.next(lost.next.unwrap_or_default());
+    }
+    failure
 }

@@ -73,7 +73,7 @@ async fn raise(raft: &MetadataNode, level: FeatureLevel) -> Result<(), ApiError>
 
 /// The feature levels of the cluster and of all nodes that respond.
 pub async fn look(operator: &Arc<Operator>) -> ClusterFeatures {
-    node_stats::others::gather(operator).await;
+    node_stats::others::gather(operator, node_stats::others::PATIENCE).await;
     let metadata = operator.broker.metadata();
     let me = operator.broker.identity.node;
     let known = |id: NodeId, node: &Node| {

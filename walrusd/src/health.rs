@@ -88,7 +88,7 @@ impl Health {
         let status = state.reason().unwrap_or_else(|| "ready: clients are served".into());
         match state {
             State::Starting(_) => self.systemd.starting(&status),
-            State::Ready => self.systemd.ready(&status),
+            State::Ready | State::NoQuorum => self.systemd.ready(&status),
             State::Draining | State::Failed(_) => self.systemd.stopping(&status),
         }
     }

@@ -12,9 +12,7 @@ use walrus_broker::{
     rpc::{self, Answer, NodeRequest},
 };
 use walrus_frontend::{ServesOperators, text::forwarded};
-use walrus_operator::{
-    Operator, bucket, lag, node_stats, operations, operations::removal, transactions,
-};
+use walrus_operator::{Operator, bucket, lag, operations, operations::removal, transactions};
 use walrus_types::NodeId;
 
 use crate::features;
@@ -62,7 +60,7 @@ async fn carry_out(
 ) -> (Answer, Bytes) {
     let answer = match request {
         NodeRequest::Lag => lag::requests::answer(&operator, &payload).await,
-        NodeRequest::Vitals => node_stats::others::answer(&operator, &payload).await,
+        NodeRequest::Vitals => walrus_operator::inquiries::answer(&operator, &payload).await,
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,

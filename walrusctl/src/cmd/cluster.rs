@@ -2,7 +2,9 @@
 
 use walrus_admin_api::{
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
-    health::{ClusterHealth, Severity, Verdict},
+    finding::Finding,
+    health::{ClusterHealth, Verdict},
+    printable,
 };
 use walrus_admin_client::Client;
 
@@ -155,19 +157,20 @@ async fn health(
 }
 
 fn health_text(health: &ClusterHealth) -> String {
-    let mut text = format!("{}\n", health.summary);
-    for finding in &health.findings {
-        let severity = match finding.severity {
-            Severity::Critical => "critical",
-            Severity::Warning => "warning",
-            Severity::Note => "note",
-        };
-        text += &format!("  {severity:8}  {}\n", finding.message);
-        if let Some(next) = &finding.next {
-            text += &format!("            next: {next}\n");
+    let lines = |findings: &[Finding]| {
+        let (mut text, mut last_step) = (String::new(), None);
+        for Finding { severity, message, next, caused_by, .. } in findings {
+            let indent = if caused_by.is_some() { "  " } else { "" };
+            text += &format!("  {:8}  {indent}{}\n", severity.name(), printable(message));
+            if let Some(next) = next.as_ref().filter(|next| last_step.replace(*next) != Some(*next))
+            {
+                text += &format!("            {indent}next: {}\n", printable(next));
+            }
         }
-    }
-    text
+        text
+    };
+    let beside = if health.troubles.is_empty() { "" } else { "Beside the verdict:\n" };
+    format!("{}\n{}{beside}{}", health.summary, lines(&health.findings), lines(&health.troubles))
 }
 
 fn status_text(status: &ClusterStatus) -> String {

@@ -31,6 +31,7 @@ pub(crate) mod shell;
 pub(crate) mod tls;
 mod topic;
 mod txn;
+mod why;
 
 use walrus_admin_api::{operation::OperationState, plan::Wanted};
 use walrus_admin_client::Client;
@@ -54,6 +55,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Topic { verb } => topic::run(verb, client, console).await,
         Command::Produce(what) => produce::run(what, client, console).await,
         Command::Consume(what) => consume::run(what, client, console).await,
+        Command::Why { kind, name } => why::run(&kind.named(name), client, console).await,
         Command::Cluster { verb } => cluster::run(verb, client, console).await,
         Command::Node { verb: Node::List { all } } => node::list(client, console, all).await,
         Command::Node { verb: Node::Ready } => node::ready(client, console).await,

@@ -73,11 +73,14 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
                 (false, true) => "voter",
                 (false, false) => "learner",
             });
-            let drains = node.drains && node.state == NodeState::Fenced;
+            let state = walrus_admin_api::event::derive::state_words(node.state, node.drains);
             let Holding { leads, open, sealed, sole, .. } = node.holding;
             vec![
                 node.node.to_string(),
-                if drains { "fenced, draining".to_owned() } else { node.state.name().to_owned() },
+                match node.stale_ms {
+                    Some(ms) => format!("unknown, no quorum ({state} {} ago)", crate::out::age(ms)),
+                    None => state.to_owned(),
+                },
                 part.to_owned(),
                 leads.to_string(),
                 open.to_string(),

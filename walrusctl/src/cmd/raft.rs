@@ -32,7 +32,11 @@ pub(super) async fn status(client: &Client, console: &Console) -> Result<(), Fai
 }
 
 fn status_text(status: &RaftStatus) -> String {
-    let leader = status.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
+    let none =
+        status.silent_ms.map(|ms| format!("unknown (no quorum for {})", crate::out::age(ms)));
+    let leader = status
+        .leader
+        .map_or_else(|| none.unwrap_or_else(|| "none".to_owned()), |leader| leader.to_string());
     let text = format!(
         "leader       {leader} in term {}; quorum {} of {} voters\n\
          log          committed {}, last {}, applied {}, snapshot {}, purged up to {}\n\

@@ -107,19 +107,20 @@ fn events_are_listed_by_version_kind_and_node() -> Result<()> {
     let all = listed(&node, &[])?;
     ensure!(all["kind"] == "EventList" && all["truncated"] == false, "{all}");
     let found = subjects(&all);
-    assert_eq!(found[found.len() - 3..], ["a", "b", "c"], "{all}");
+    // Each is created with one config.
+    assert_eq!(found[found.len() - 6..], ["a", "a", "b", "b", "c", "c"], "{all}");
     assert_eq!(subjects(&listed(&node, &["--kind", "topic"])?), ["a", "b", "c"]);
     assert_eq!(subjects(&listed(&node, &["--kind", "topic", "--limit", "2"])?), ["b", "c"]);
     assert_eq!(subjects(&listed(&node, &["--kind", "topic", "--node", "1"])?), [""; 0]);
-    let version = all["items"][found.len() - 3]["version"].as_u64().context("a version")?;
+    let version = all["items"][found.len() - 6]["version"].as_u64().context("a version")?;
     let after = listed(&node, &["--after", &version.to_string()])?;
-    assert_eq!(subjects(&after), ["b", "c"]);
+    assert_eq!(subjects(&after), ["b", "b", "c", "c"]);
     let old = listed(&node, &["--after", "0"])?;
     ensure!(old["truncated"] == true, "of before the node began nothing is known: {old}");
 
     let table = ctl(&[node.admin_address()], &["event", "list"]).output()?;
     let table = String::from_utf8(table.stdout)?;
-    ensure!(table.starts_with("TIME") && table.contains("created with 1 partition\n"), "{table}");
+    ensure!(table.starts_with("TIME") && table.contains("created with 1 partition, by"), "{table}");
     for wrong in [&["--kind", "weather"][..], &["--limit", "0"], &["--after", "x"]] {
         let args = [&["event", "list"], wrong].concat();
         assert_eq!(ctl(&[node.admin_address()], &args).output()?.status.code(), Some(2));

@@ -13,9 +13,11 @@ fn a_topic_is_created_changed_and_deleted() -> Result<()> {
     assert_eq!(created, "topic orders created: partitions 2, replication factor 1\n");
 
     let list = world.ctl(&["topic", "list", "-o", "json"])?.json()?;
+    let status = &list["items"][0]["status"];
+    assert_eq!(status["keeps"]["ms"], 77);
     let expected = json!([{
         "topic": "orders", "internal": false, "partitions": 2, "replication_factor": 1,
-        "leaderless": 0, "under_replicated": 0,
+        "leaderless": 0, "under_replicated": 0, "status": status,
     }]);
     assert_eq!((&list["kind"], &list["items"]), (&json!("TopicList"), &expected));
 

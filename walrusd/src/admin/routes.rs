@@ -48,20 +48,22 @@ pub(super) fn router(sources: Sources, policy: Arc<Policy>, hooks: Option<Hooks>
 
 /// Liveness: 503 only if the node cannot recover by itself.
 async fn healthz(Extract(sources): Extract<Sources>) -> Response {
-    let state = sources.health.state();
+    let state = sources.state();
     let code = match &state {
         State::Failed(_) => StatusCode::SERVICE_UNAVAILABLE,
-        State::Starting(_) | State::Ready | State::Draining => StatusCode::OK,
+        State::Starting(_) | State::Ready | State::NoQuorum | State::Draining => StatusCode::OK,
     };
     response(code, &state)
 }
 
 /// Readiness: 503 unless the node serves clients.
 async fn readyz(Extract(sources): Extract<Sources>) -> Response {
-    let state = sources.health.state();
+    let state = sources.state();
     let code = match &state {
         State::Ready => StatusCode::OK,
-        State::Starting(_) | State::Draining | State::Failed(_) => StatusCode::SERVICE_UNAVAILABLE,
+        State::Starting(_) | State::NoQuorum | State::Draining | State::Failed(_) => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
     };
     response(code, &state)
 }
@@ -79,14 +81,18 @@ async fn metrics(Extract(sources): Extract<Sources>, headers: HeaderMap) -> Resp
     let format = Format::accepted(&accept.collect::<Vec<_>>().join(","));
     // Reads the file system's free space, so it does not run on the threads that serve clients.
     let operator = sources.operator.get().and_then(Weak::upgrade);
-    let lags = match operator.filter(|operator| !operator.broker.is_draining()) {
-        Some(operator) => lag::scraped(&operator).await,
-        None => None,
+    let (lags, health) = match operator.filter(|operator| !operator.broker.is_draining()) {
+        Some(operator) => {
+            let (lags, health) =
+                tokio::join!(lag::scraped(&operator), walrus_operator::health::now(&operator));
+            (lags, health.ok())
+        }
+        None => (None, None),
     };
     let page = spawn_blocking(move || {
         let facts = sources.facts.get().map_or_else(NodeFacts::default, |facts| facts.read());
-        let facts = NodeFacts { lags, ..facts };
-        metrics::render(&sources.metrics.read(), &facts, sources.health.state(), format)
+        let facts = NodeFacts { lags, health, ..facts };
+        metrics::render(&sources.metrics.read(), &facts, sources.state(), format)
     });
     match page.await {
         Ok(page) => ([(header::CONTENT_TYPE, format.content_type())], page).into_response(),

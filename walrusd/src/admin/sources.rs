@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use walrus_broker::counters::Metrics;
-use walrus_operator::{Operator, metrics::Facts};
+use walrus_operator::{Operator, State, metrics::Facts};
 
 use super::{BootstrapSignal, Health};
 
@@ -17,4 +17,14 @@ pub(super) struct Sources {
     /// Set when the node serves clients.
     pub(super) operator: Arc<OnceLock<Weak<Operator>>>,
     pub(super) bootstrap: BootstrapSignal,
+}
+
+impl Sources {
+    /// The state of the process, and once that is ready, whether the node has the quorum.
+    pub(super) fn state(&self) -> State {
+        match (self.health.state(), self.operator.get().and_then(Weak::upgrade)) {
+            (State::Ready, Some(operator)) => operator.state(),
+            (state, _) => state,
+        }
+    }
 }

@@ -4,17 +4,17 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{BrokerEpoch, NodeId, StorageId};
 
 use crate::{
-    document::Kind, features::first_level, gc::RetentionPause, node::Node, scrub::DamagedSegment,
-    transaction::HangingTransaction,
+    document::Kind, features::first_level, finding::Finding, gc::RetentionPause, node::Node,
+    scrub::DamagedSegment, transaction::HangingTransaction,
 };
 
 /// The node that responds. Available before the node has joined a cluster too.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SelfStatus {
     /// The version of walrusd.
     pub version: String,
-    /// `starting`, `ready`, `draining` (it is stopping) or `failed`.
+    /// `starting`, `ready`, `no_quorum`, `draining` (it is stopping) or `failed`.
     pub state: String,
     /// Why the node is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,6 +62,12 @@ pub struct SelfStatus {
     /// The node serves no clients until `walrusctl cluster restore`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_restore: bool,
+    /// The time of a flush, while the disk is slow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slow_flush_us: Option<u64>,
+    /// Trouble of the groups, clients and transactions that the node serves.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<Finding>,
 }
 
 impl Kind for SelfStatus {
@@ -165,6 +171,10 @@ pub struct MetadataQuorum {
     pub voters: u64,
     /// Voters that are needed for a majority.
     pub quorum: u64,
+    /// For how long no quorum has answered the node that responds; missing while one does. Leaders
+    /// and the states of nodes are then so old, and the node refuses clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silent_ms: Option<u64>,
 }
 
 /// `GET /v1/cluster`: the state of the cluster.

@@ -12,7 +12,7 @@ use crate::{document::Kind, group::Missing};
 pub const CLIENTS_PAGE_MAX: usize = 1_000;
 
 /// `GET /v1/clients`: a page of connections, ordered by node and then by age, oldest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ClientList {
     /// The node that responded.
@@ -24,6 +24,9 @@ pub struct ClientList {
     /// Nodes that did not report their connections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<Missing>,
+    /// What each client id does now, the busiest first; only in the first page.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub usage: Vec<crate::usage::ClientUsage>,
 }
 
 impl Kind for ClientList {

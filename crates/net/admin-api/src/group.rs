@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::document::Kind;
+use crate::{document::Kind, finding::Finding, transaction::Hold};
 
 /// Groups in one page, at most.
 pub const GROUPS_PAGE_MAX: usize = 1_000;
@@ -53,6 +53,9 @@ pub struct GroupSummary {
     /// minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
+    /// Why the group is where it is; missing if its coordinator is too old to say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Finding>,
 }
 
 /// A node that a list lacks data from.
@@ -95,6 +98,9 @@ pub struct GroupMember {
     pub client_host: String,
     /// Assigned partitions.
     pub partitions: u64,
+    /// The quota that slows its client; looked up only while the group falls behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throttled_by: Option<String>,
 }
 
 /// The position of a group in a partition.
@@ -151,7 +157,8 @@ pub struct PartitionLag {
     /// The high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<Offset>,
-    /// Records from the committed offset to the high watermark.
+    /// Offsets from the next record to the high watermark. Transaction markers before that record
+    /// do not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_records: Option<u64>,
     /// Bytes of the batches with these records.
@@ -181,6 +188,15 @@ pub struct PartitionLag {
     /// Why values are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
+    /// For how long records have waited without a new commit, if that is unusual for the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stuck_ms: Option<u64>,
+    /// For how long the lag has grown from commit to commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub growing_ms: Option<u64>,
+    /// The transaction that the next record belongs to, while the group waits there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_by: Option<Hold>,
 }
 
 /// `GET /v1/groups/{group}`: a group with its members and its lag in each partition.
@@ -196,6 +212,9 @@ pub struct GroupStatus {
     pub member_list: Vec<GroupMember>,
     /// Ordered by topic and partition.
     pub items: Vec<PartitionLag>,
+    /// Missing if there was none in the last five minutes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rebalances: Option<Rebalances>,
 }
 
 impl Kind for GroupStatus {
@@ -217,5 +236,26 @@ impl GroupSummary {
         let risks = items.iter().filter_map(|one| one.risk.as_ref());
         self.risk = risks.min_by_key(|risk| risk.in_ms).cloned();
         self
+    }
+}
+
+/// The rebalances of the last five minutes, without those in which the group grew.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Rebalances {
+    pub count: u64,
+    /// Milliseconds since the first one.
+    pub first_ms: u64,
+    /// Milliseconds since the last one.
+    pub last_ms: u64,
+    /// The client that has joined as a new member most often.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub joiner: Option<String>,
+}
+
+impl PartitionLag {
+    /// The offset of the record that the group has to read next.
+    pub fn next(&self) -> Option<Offset> {
+        Some(Offset(self.end?.0.saturating_sub_unsigned(self.lag_records?)))
     }
 }

@@ -13,31 +13,21 @@
 //! `docs/health.md` describes what to do when a disk is lost for good. Read next: `findings.rs` for
 //! the rules.
 
+mod causes;
 mod findings;
+pub mod troubles;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
+pub use crate::finding::{Finding, Severity, count};
 use crate::{
     cluster::{ClusterStatus, SelfStatus},
     document::Kind,
     gc::RetentionPause,
 };
-
-/// The severity of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum Severity {
-    /// Intended, or harmless.
-    Note,
-    /// The next failure may affect clients.
-    Warning,
-    /// Clients are affected now.
-    Critical,
-}
 
 /// The health of the cluster in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,28 +52,12 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// A problem, or a state that an operator should know of.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
-pub struct Finding {
-    pub severity: Severity,
-    /// For programs. Codes are never renamed; `docs/health.md` lists them.
-    pub code: String,
-    /// A node, or `cluster`.
-    pub subject: String,
-    /// One sentence.
-    pub message: String,
-    /// What to do next.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub next: Option<String>,
-}
-
 /// The response of a node to a health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NodeCheck {
     pub node: NodeId,
-    /// The address of the admin port that was used.
+    /// The address of its admin port, or that at which it did not respond.
     pub admin: String,
     /// Missing if the node did not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,6 +83,11 @@ impl NodeCheck {
         relayed.filter(|_| self.answer.is_none()).map(|relayed| relayed.by)
     }
 
+    /// What the node says of itself, directly or through another one.
+    fn status(&self) -> Option<&SelfStatus> {
+        self.answer.as_ref().or_else(|| self.relayed.as_ref()?.status.as_deref())
+    }
+
     fn has_full_disk(&self) -> bool {
         let relayed = self.relayed.as_ref().is_some_and(|relayed| relayed.disk_full);
         self.answer.as_ref().map_or(relayed, |answer| answer.disk_full)
@@ -130,6 +109,9 @@ pub struct Relayed {
     /// Why `retention.ms` deletes nothing on the other node at present; missing if it works.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_pause: Option<RetentionPause>,
+    /// What the other node says of itself; missing if it is too old for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<Box<SelfStatus>>,
 }
 
 /// `GET /v1/cluster/health`: the health of the cluster.
@@ -144,10 +126,13 @@ pub struct ClusterHealth {
     pub answered_by: NodeId,
     /// The metadata version of this response.
     pub metadata_version: u64,
-    /// Worst first.
+    /// Each cause is followed by its consequences. That with the worst ones comes first.
     pub findings: Vec<Finding>,
     /// The nodes that were checked directly.
     pub checks: Vec<NodeCheck>,
+    /// Trouble of clients, and what will become trouble. It does not change the verdict.
+    #[serde(default)]
+    pub troubles: Vec<Finding>,
 }
 
 impl Kind for ClusterHealth {
@@ -156,10 +141,8 @@ impl Kind for ClusterHealth {
 
 /// Judges a cluster. For nodes without an entry in `checks` only the metadata counts.
 pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
-    let mut findings = findings::of(status, &checks);
-    // A stable sort keeps the order within one severity.
-    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    let verdict = match findings.first().map(|worst| worst.severity) {
+    let findings = causes::ordered(status, findings::of(status, &checks));
+    let verdict = match findings.iter().map(|finding| finding.severity).max() {
         Some(Severity::Critical) => Verdict::Failed,
         Some(Severity::Warning) => Verdict::Degraded,
         Some(Severity::Note) | None => Verdict::Ok,
@@ -171,6 +154,13 @@ pub fn judge(status: &ClusterStatus, checks: Vec<NodeCheck>) -> ClusterHealth {
         answered_by: status.answered_by,
         metadata_version: status.metadata_version,
         findings,
+        troubles: troubles::merged(
+            checks
+                .iter()
+                .filter_map(NodeCheck::status)
+                .flat_map(|it| it.troubles.clone())
+                .collect(),
+        ),
         checks,
     }
 }
@@ -185,11 +175,6 @@ fn summary(status: &ClusterStatus, verdict: Verdict, findings: &[Finding]) -> St
             format!("{verdict}: {nodes}, {} partitions", status.partitions)
         }
     }
-}
-
-/// `1 node`, `2 nodes`.
-pub fn count(number: usize, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ mod escape;
 pub mod event;
 pub mod fault;
 pub mod features;
+pub mod finding;
 pub mod gc;
 pub mod group;
 pub mod health;
@@ -30,7 +31,10 @@ pub mod scrub;
 pub mod security;
 pub mod settings;
 pub mod snapshot;
+pub mod topic;
 pub mod transaction;
+pub mod usage;
+pub mod why;
 pub mod yaml;
 
 pub use document::{API_VERSION, Document, Head, Kind};

@@ -120,6 +120,9 @@ pub struct Node {
     pub holding: Holding,
     /// How often the node was fenced recently. This number falls again with time.
     pub fences: u8,
+    /// The age of `state` and `holding`, if the node that responds has lost the quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_ms: Option<u64>,
 }
 
 /// `GET /v1/nodes`: all nodes, including removed ones, ordered by id.

@@ -49,6 +49,9 @@ pub struct RaftStatus {
     pub quorum: u64,
     /// Voters and observers.
     pub members: Vec<RaftMember>,
+    /// For how long no quorum has answered that node; missing while one does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub silent_ms: Option<u64>,
 }
 
 impl Kind for RaftStatus {

@@ -10,8 +10,16 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
 use crate::{
-    bucket::BucketView, cluster::MetadataQuorum, document::Kind, gc::GcView, node::Node,
-    operation::Operation, scrub::ScrubView, transaction::TransactionsView,
+    bucket::BucketView,
+    cluster::{MetadataQuorum, SelfStatus},
+    document::Kind,
+    gc::GcView,
+    health::{ClusterHealth, NodeCheck},
+    node::{Addresses, Node},
+    operation::Operation,
+    scrub::ScrubView,
+    transaction::TransactionsView,
+    usage::Latencies,
 };
 
 /// Finished operations in a snapshot, at most.
@@ -48,6 +56,13 @@ pub struct Snapshot {
     /// started or ended after `since`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operations: Option<Vec<Operation>>,
+    /// The verdict of the node that responded, without its checks; missing if it is too old for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<ClusterHealth>))]
+    pub health: Option<Arc<ClusterHealth>>,
+    /// The time to the next snapshot, in the history that a node records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every_ms: Option<u64>,
 }
 
 impl Kind for Snapshot {
@@ -108,6 +123,7 @@ impl Snapshot {
     #[must_use]
     pub fn with(mut self, newer: NodeStatsList) -> Self {
         (self.answered_by, self.at_ms) = (newer.answered_by, newer.at_ms);
+        self.health = newer.health;
         for one in newer.items {
             if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node.node == one.node) {
                 let before = entry.vitals.take();
@@ -177,6 +193,31 @@ pub struct NodeEntry {
     pub silent: Option<String>,
 }
 
+impl NodeEntry {
+    /// The input of the health check; `None` until the node has responded or failed to.
+    pub fn check(&self) -> Option<NodeCheck> {
+        let of_older = |vitals: &NodeStats| SelfStatus {
+            version: vitals.version.clone(),
+            state: "ready".to_owned(),
+            disk_full: vitals.store.disk_full,
+            retention_pause: vitals.gc.as_ref().and_then(|gc| gc.pause),
+            ..SelfStatus::default()
+        };
+        let vitals = self.vitals.as_ref().filter(|_| self.silent.is_none());
+        let answer = vitals.map(|it| it.status.as_deref().cloned().unwrap_or_else(|| of_older(it)));
+        let Addresses { admin, peer, .. } = &self.node.addresses;
+        let admin = if answer.is_some() { admin } else { peer }.clone();
+        let check = NodeCheck {
+            node: self.node.node,
+            admin,
+            answer,
+            error: self.silent.clone(),
+            relayed: None,
+        };
+        (check.answer.is_some() || check.error.is_some()).then_some(check)
+    }
+}
+
 /// The stats of all nodes without metadata. The stream sends them between two snapshots.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = VitalsList))]
@@ -189,6 +230,10 @@ pub struct NodeStatsList {
     pub at_ms: TimestampMs,
     /// Stats, ordered by node id.
     pub items: Vec<NodeStatsEntry>,
+    /// The verdict of the node that responded, without its checks; missing if it is too old for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<ClusterHealth>))]
+    pub health: Option<Arc<ClusterHealth>>,
 }
 
 impl NodeStatsList {
@@ -202,7 +247,7 @@ impl NodeStatsList {
 
 fn in_short<'a>(nodes: impl Iterator<Item = &'a mut Option<NodeStats>>) {
     for vitals in nodes.flatten() {
-        (vitals.gc, vitals.busiest) = (None, None);
+        (vitals.gc, vitals.busiest, vitals.status) = (None, None, None);
     }
 }
 
@@ -288,6 +333,12 @@ pub struct NodeStats {
     /// Missing if the cluster has no bucket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bucket: Option<BucketView>,
+    /// What the node reports for the health check. Missing in most stats of the stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<Box<SelfStatus>>,
+    /// Of the last 10 seconds; missing if the node is too old to report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latencies: Option<Latencies>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.
@@ -402,9 +453,9 @@ pub struct WalView {
     /// Bytes of the ring that hold records which are not yet in segment files.
     pub used_bytes: u64,
     pub flushes: u64,
-    /// Median duration of a flush, in microseconds.
+    /// Median duration of a flush in the last 10 seconds, in microseconds.
     pub flush_p50_us: u64,
-    /// 99th percentile of the duration of a flush, in microseconds.
+    /// Its 99th percentile.
     pub flush_p99_us: u64,
     /// Bytes of batches that are not yet written to segment files.
     pub hot_tail_bytes: u64,

@@ -108,3 +108,20 @@ pub struct TransactionsView {
     /// Partitions that the node leads and in which a transaction hangs.
     pub hanging: u64,
 }
+
+/// The oldest open transaction of a partition. `read_committed` consumers wait at its first offset.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Hold {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    pub producer_id: i64,
+    pub first_offset: Offset,
+    pub for_ms: u64,
+    /// The `transactional.id`, if its coordinator has responded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// The `client.id`, if its producer is connected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
+}

@@ -40,6 +40,8 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
         since: Some(before.metadata_version),
         gone,
         at_ms: now.at_ms,
+        health: now.health.clone(),
+        every_ms: now.every_ms,
         group: now.group.clone(),
         nodes: now.nodes.iter().map(|entry| node(before, entry)).collect::<Option<_>>()?,
         topics,

@@ -125,9 +125,14 @@ impl Throttle {
 
     /// The `throttle_time_ms` of the response: how much longer the connection is paused.
     pub fn time_ms(&self) -> i32 {
+        milliseconds(self.pause())
+    }
+
+    /// For how long the client has to pause now.
+    pub fn pause(&self) -> Duration {
         self.0
             .as_ref()
-            .map_or(0, |one| milliseconds(one.connection.paused_for(one.usage.clock.uptime())))
+            .map_or(Duration::ZERO, |one| one.connection.paused_for(one.usage.clock.uptime()))
     }
 
     /// The most bytes of a Fetch response: those of one second, so that its pause is short.

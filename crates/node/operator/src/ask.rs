@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use serde::{Serialize, de::DeserializeOwned};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use walrus_admin_api::group::Missing;
 use walrus_broker::rpc::{self, Answer, NodeRequest};
-use walrus_types::NodeId;
+use walrus_types::{NodeId, TopicId, TopicPartition};
 
 use crate::{Operator, unavailable::Unavailable};
 
@@ -28,4 +30,68 @@ pub async fn node<T: DeserializeOwned>(
         (Answer::Done, said) => serde_json::from_slice(&said).map_err(Unavailable::because),
         (other, _) => Err(Unavailable::because(format_args!("unexpected response: {other:?}"))),
     }
+}
+
+/// A request to another node. As JSON, so the names of the variants are part of the protocol.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Question {
+    /// Its stats. The response is `NodeStats` as JSON.
+    #[serde(rename = "Vitals")]
+    NodeStats,
+    /// The open segment of a partition that it leads. The response is an `Option` of `Open`.
+    Open(TopicPartition),
+    /// Its client connections. The response is a `ClientPage`.
+    Clients {
+        /// Only connections with greater numbers.
+        after: Option<u64>,
+        /// Connections in the page, at most.
+        limit: usize,
+    },
+    /// Its figures of the last 10 seconds and the last minutes.
+    Usage,
+    /// Those of one client id, or of all.
+    ClientUsage(Option<String>),
+    /// Its open transactions and throttled clients.
+    Obstacles,
+    /// Its part of these topics.
+    Topics(Vec<TopicId>, Depth),
+}
+
+/// The time limit where a person waits, and the others' part of the answer is of use.
+pub(crate) const QUICK: Duration = Duration::from_millis(800);
+
+/// Asks the other nodes that serve clients. Returns their responses, and who gave none.
+pub(crate) async fn others<T: DeserializeOwned>(
+    operator: &Operator,
+    question: &Question,
+    patience: Duration,
+) -> (Vec<T>, Vec<Missing>) {
+    let (metadata, me) = (operator.broker.metadata(), operator.broker.identity.node);
+    let nodes: Vec<NodeId> = metadata
+        .nodes()
+        .iter()
+        .filter(|(id, it)| **id != me && it.state.serves())
+        .map(|(id, _)| *id)
+        .collect();
+    let asked = nodes
+        .clone()
+        .into_iter()
+        .map(|id| node(operator, id, NodeRequest::Vitals, question, patience));
+    let (mut answers, mut missing) = (Vec::new(), Vec::new());
+    for (answer, node) in join_all(asked).await.into_iter().zip(nodes) {
+        match answer {
+            Ok(answer) => answers.push(answer),
+            Err(why) => missing.push(Missing { node, why: why.into() }),
+        }
+    }
+    (answers, missing)
+}
+
+/// How closely a node looks at topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// Opens no partition and measures no group.
+    AtHand,
+    Sums,
+    Partitions,
 }

@@ -13,5 +13,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("operations", drive::run(Arc::clone(operator)));
     tasks.spawn("rollovers", rolling::run(Arc::clone(operator)));
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
+    tasks.spawn("usage", crate::usage::run(Arc::clone(operator)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

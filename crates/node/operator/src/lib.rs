@@ -3,6 +3,9 @@
 //! ```text
 //!  operator ────── the node with all its parts
 //!  views ───────── snapshots of the cluster, its nodes and its quorum
+//!  health, why ─── the verdict, and the cause of what one thing does
+//!  usage, topics ─ rates and latencies of now; sizes of topics
+//!  history ─────── the samples of the last day, on disk
 //!  lag ─────────── how far consumer groups are behind
 //!  node_stats ──── traffic, disks and clients of each node
 //!  events ──────── what has changed
@@ -19,16 +22,23 @@ pub mod background;
 pub mod bucket;
 pub mod certificates;
 pub mod events;
+pub mod health;
+pub mod inquiries;
 pub mod lag;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;
+pub mod obstacles;
 pub mod operations;
 mod operator;
 mod state;
+pub mod topics;
 pub mod transactions;
 pub mod unavailable;
+pub mod usage;
 pub mod views;
+pub mod why;
+pub mod windows;
 
 pub use operator::Operator;
 pub use state::State;

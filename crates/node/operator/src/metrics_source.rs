@@ -10,8 +10,12 @@ use walrus_types::TopicPartition;
 use crate::{
     metrics::{ClusterFacts, Facts, NodeFacts, PartitionFacts, RaftFacts},
     operator::Operator,
+    topics,
     transactions::held,
 };
+
+/// Topics with metrics of their own.
+const TOPICS_MAX: usize = 10_000;
 
 /// Reads the state of the node. Weak, because the admin port stops after the broker.
 #[derive(Debug)]
@@ -34,6 +38,14 @@ fn read(operator: &Operator) -> NodeFacts {
     let metadata = operator.broker.metadata();
     let count = |count: usize| Some(u64::try_from(count).unwrap_or(u64::MAX));
     let segments = metadata.partitions().map(|(_, chain)| chain.segments()).sum();
+    let (total, disk_full_in_ms) = {
+        let windows = operator.windows.lock();
+        (windows.total.clone(), windows.full_in_ms())
+    };
+    let flows = total
+        .flows
+        .iter()
+        .filter_map(|(id, flow)| Some((metadata.topic(id.topic)?.name.to_string(), *flow)));
     NodeFacts {
         records_wal: Some(stats.wal),
         raft_wal: Some(operator.broker.raft.wal_stats()),
@@ -55,8 +67,17 @@ fn read(operator: &Operator) -> NodeFacts {
         raft: raft(&operator.broker.raft, operator),
         cluster: Some(cluster(operator, &metadata)),
         led: led(operator),
-        // The handler of `/metrics` adds it, because it needs requests to other nodes.
+        // The handler of `/metrics` adds these two, because they need requests to other nodes.
         lags: None,
+        health: None,
+        disk_full_in_ms,
+        times: vec![("Produce", total.produce), ("Fetch", total.fetch)],
+        topic_flows: flows.take(TOPICS_MAX).collect(),
+        topic_bytes: metadata
+            .topics()
+            .filter_map(|it| Some((it.name.to_string(), topics::led_bytes(operator, it)?)))
+            .take(TOPICS_MAX)
+            .collect(),
         transactions: Some(held::view(operator)),
         compaction: Some(operator.broker.compactions.view()),
         direct: Some(stats.direct),
@@ -84,7 +105,7 @@ fn cluster(operator: &Operator, metadata: &Metadata) -> ClusterFacts {
 fn raft(raft: &MetadataNode, operator: &Operator) -> Option<RaftFacts> {
     let metrics = raft.metrics();
     let number = |value: &serde_json::Value| value.as_u64();
-    let is_leader = metrics["state"] == "Leader";
+    let is_leader = metrics["state"] == "Leader" && operator.silent_ms().is_none();
     Some(RaftFacts {
         leader: is_leader.then_some(operator.broker.identity.node),
         is_leader,
@@ -97,6 +118,7 @@ fn raft(raft: &MetadataNode, operator: &Operator) -> Option<RaftFacts> {
 /// The partitions that this node leads and has loaded. The others had no request yet.
 fn led(operator: &Operator) -> Vec<PartitionFacts> {
     let metadata = operator.broker.metadata();
+    let has_quorum = operator.silent_ms().is_none();
     let loaded = operator.broker.partitions().all();
     let facts = loaded.iter().filter_map(|partition| {
         let TopicPartition { topic, partition: index } = partition.id();
@@ -110,7 +132,7 @@ fn led(operator: &Operator) -> Vec<PartitionFacts> {
             topic: topic.name.to_string(),
             partition: index,
             in_sync: u64::try_from(in_sync).unwrap_or(0),
-            has_min_in_sync: live >= min_insync,
+            has_min_in_sync: live >= min_insync && has_quorum,
         })
     });
     facts.collect()

@@ -2,12 +2,16 @@
 
 mod cache;
 pub mod others;
+pub mod status;
 
 use std::sync::LazyLock;
 
-use walrus_admin_api::snapshot::{
-    BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView, WalView,
-    WritesView,
+use walrus_admin_api::{
+    snapshot::{
+        BUSIEST_MAX, Busy, DiskView, LeaseView, NodeStats, RaftView, SecurityView, StoreView,
+        WalView, WritesView,
+    },
+    usage::Latencies,
 };
 use walrus_broker::{disk, gc, process::ProcessFacts};
 use walrus_storage::{
@@ -17,14 +21,14 @@ use walrus_storage::{
 use walrus_types::UptimeMs;
 
 pub use self::cache::{Cached, StatsCache};
-use crate::{operator::Operator, transactions::held};
+use crate::{operator::Operator, transactions::held, windows::Window};
 
 /// The stats of this node. Queries the file system: do not call it on a thread that serves clients.
 pub fn of_self(operator: &Operator) -> NodeStats {
     let now = operator.broker.clock.uptime();
     let metadata = operator.broker.metadata();
     let stats = operator.broker.store.stats();
-    let group = operator.broker.raft.quorum();
+    let latencies = operator.windows.lock().latencies(Window::Now);
     let metrics = operator.broker.raft.metrics();
     let number = |value: &serde_json::Value| value.as_u64().unwrap_or(0);
     let holders = |held: &PrunedHeld| held.holders.len() + held.unnamed;
@@ -41,7 +45,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         raft: RaftView {
             state: metrics["state"].as_str().unwrap_or("unknown").to_lowercase(),
             term: number(&metrics["current_term"]),
-            leader: group.leader_node(),
+            leader: operator.controller(),
             last: number(&metrics["last_log_index"]),
             applied: metadata.applied(),
             committed: number(&metrics["cluster_committed"]["index"]),
@@ -50,7 +54,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         },
         leases: leases(operator, now),
         traffic: operator.broker.metrics.traffic(),
-        wal: wal(&stats, operator.broker.config.storage.hot_tail_bytes),
+        wal: wal(&stats, &latencies, operator.broker.config.storage.hot_tail_bytes),
         store: StoreView {
             open_files: count(stats.open_files),
             disk_full: stats.disk_full,
@@ -67,6 +71,8 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         security: Some(security(operator)),
         transactions: Some(held::view(operator)),
         bucket: operator.broker.bucket.view(),
+        status: Some(Box::new(status::of(operator, &operator.state()))),
+        latencies: Some(latencies),
     }
 }
 
@@ -105,15 +111,15 @@ fn busiest(operator: &Operator, now: UptimeMs) -> Vec<Busy> {
     named.collect()
 }
 
-fn wal(stats: &StoreStats, hot_tail_max_bytes: u64) -> WalView {
+fn wal(stats: &StoreStats, now: &Latencies, hot_tail_max_bytes: u64) -> WalView {
     let WalStats { groups, entries, bytes, flush, ring_used_bytes, ring_bytes, .. } = &stats.wal;
     let used = flush.buckets.iter().rposition(|count| *count > 0).map_or(0, |last| last + 1);
     WalView {
         ring_bytes: *ring_bytes,
         used_bytes: *ring_used_bytes,
         flushes: *groups,
-        flush_p50_us: flush.quantile_us(0.5),
-        flush_p99_us: flush.quantile_us(0.99),
+        flush_p50_us: now.flush.as_ref().map_or(0, |it| it.p50_us),
+        flush_p99_us: now.flush.as_ref().map_or(0, |it| it.p99_us),
         hot_tail_bytes: stats.unwritten_bytes,
         hot_tail_max_bytes,
         entries: *entries,

@@ -2,12 +2,16 @@
 
 use std::sync::Arc;
 
-use walrus_broker::{Broker, tasks::Tasks};
+use parking_lot::Mutex;
+use walrus_admin_api::{ApiError, Code};
+use walrus_broker::{Broker, partition::follower_events::is_cut_off, tasks::Tasks};
 use walrus_frontend::Frontend;
+use walrus_types::NodeId;
 
 use crate::{
     bucket::tasks::BucketTasks, certificates::Certificates, events, lag::Lags,
-    node_stats::StatsCache, operations::Operations, transactions::held::Held,
+    node_stats::StatsCache, operations::Operations, state::State, transactions::held::Held,
+    windows::Windows,
 };
 
 /// A node that serves clients and operators.
@@ -19,6 +23,8 @@ pub struct Operator {
     pub frontend: Arc<Frontend>,
     /// The lag of consumer groups.
     pub lags: Lags,
+    /// Rates and latencies.
+    pub windows: Mutex<Windows>,
     /// The partitions that open transactions hold back.
     pub held: Held,
     /// The last stats of the other nodes.
@@ -48,6 +54,7 @@ impl Operator {
             broker: Arc::clone(&frontend.broker),
             frontend,
             lags: Lags::default(),
+            windows: Mutex::default(),
             held: Held::default(),
             node_stats: StatsCache::default(),
             operations: Operations::default(),
@@ -67,5 +74,40 @@ impl Operator {
     /// Why certificates that have changed cannot be used.
     pub fn certificate_problem(&self) -> Option<String> {
         self.certificates.as_ref()?.problem()
+    }
+
+    /// For how long no metadata quorum has answered, once that makes this node refuse clients.
+    pub fn silent_ms(&self) -> Option<u64> {
+        is_cut_off(&self.broker)
+            .then(|| self.broker.lease.since_contact_ms(self.broker.clock.uptime()))
+    }
+
+    /// The active controller. Raft remembers the last one for ever.
+    pub fn controller(&self) -> Option<NodeId> {
+        self.broker.raft.quorum().leader_node().filter(|_| self.silent_ms().is_none())
+    }
+
+    /// The state of a node that has started.
+    pub fn state(&self) -> State {
+        match self.silent_ms() {
+            _ if self.broker.is_draining() => State::Draining,
+            Some(_) => State::NoQuorum,
+            None => State::Ready,
+        }
+    }
+
+    /// Refuses what needs the metadata quorum while there is none.
+    ///
+    /// # Errors
+    /// Names the loss.
+    pub fn need_quorum(&self) -> Result<(), ApiError> {
+        let Some(ms) = self.silent_ms() else { return Ok(()) };
+        let what = format!(
+            "no metadata quorum has answered {} for {} s",
+            self.broker.identity.node,
+            ms / 1_000
+        );
+        Err(ApiError::new(Code::Unavailable, what)
+            .hint("start the nodes that walrusctl cluster health names"))
     }
 }

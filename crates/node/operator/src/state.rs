@@ -7,6 +7,8 @@ pub enum State {
     Starting(String),
     /// Serves clients.
     Ready,
+    /// Refuses clients, because no metadata quorum answers it.
+    NoQuorum,
     /// Accepts no new requests and finishes those in progress.
     Draining,
     /// Stopped serving for good. With the reason, like a failed flush or a lost task.
@@ -19,6 +21,7 @@ impl State {
         match self {
             Self::Starting(_) => "starting",
             Self::Ready => "ready",
+            Self::NoQuorum => "no_quorum",
             Self::Draining => "draining",
             Self::Failed(_) => "failed",
         }
@@ -29,6 +32,7 @@ impl State {
         match self {
             Self::Starting(what) => Some(format!("starting: {what}")),
             Self::Ready => None,
+            Self::NoQuorum => Some("no metadata quorum answers it, so it refuses clients".into()),
             Self::Draining => Some("draining: the node is stopping".into()),
             Self::Failed(why) => Some(format!("failed: {why}")),
         }

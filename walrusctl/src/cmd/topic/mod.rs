@@ -4,14 +4,15 @@ mod show;
 
 use std::collections::BTreeMap;
 
-use walrus_admin_api::bucket::BucketStatus;
+use serde::de::DeserializeOwned;
+use walrus_admin_api::{Kind, bucket::BucketStatus, escape, topic::TopicList};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
 use self::show::{Change, Described, Listed};
 use super::{bucket, kafka::connect};
 use crate::{
-    cli::{ConfigChanges, Consent, Topic},
+    cli::{Bootstrap, ConfigChanges, Consent, Topic},
     consent::confirm,
     failure::{Exit, Failure},
     out::Console,
@@ -23,18 +24,13 @@ use crate::{
 /// The topic does not exist, the user declined, or the cluster refused.
 pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
-        Topic::List { internal, bootstrap } => {
-            let topics = connect(client, &bootstrap).await?.topics().await?;
-            let topics = topics.iter().filter(|topic| internal || !topic.is_internal);
-            let list = show::TopicList { items: topics.map(Listed::of).collect() };
-            if list.items.is_empty() {
-                console.note("there are no topics yet; to create one: walrusctl topic create NAME");
-            }
-            console.show(&list, show::list)
-        }
+        Topic::List { internal, bootstrap } => list(client, console, &bootstrap, internal).await,
         Topic::Describe { topic, all_configs, bootstrap } => {
             let kafka = connect(client, &bootstrap).await?;
-            let described = describe(&kafka, &topic).await?;
+            let mut described = describe(&kafka, &topic).await?;
+            described.status =
+                figures(client, console, &bootstrap, &format!("/v1/topics/{}", escape(&topic)))
+                    .await;
             console.show(&described, |topic| show::described(topic, all_configs))
         }
         Topic::Create {
@@ -213,6 +209,48 @@ async fn delete(
         console.show(&change, show::change)?;
     }
     Ok(())
+}
+
+async fn list(
+    client: &Client,
+    console: &Console,
+    bootstrap: &Bootstrap,
+    internal: bool,
+) -> Result<(), Failure> {
+    let topics = connect(client, bootstrap).await?.topics().await?;
+    let mut known = TopicList { next: Some(String::new()), ..TopicList::default() };
+    while let Some(after) = known.next.take()
+        && let Some(page) =
+            figures::<TopicList>(client, console, bootstrap, &format!("/v1/topics?after={after}"))
+                .await
+    {
+        known.items.extend(page.items);
+        known.next = page.next;
+    }
+    let topics = topics.iter().filter(|topic| internal || !topic.is_internal);
+    let items = topics.map(|topic| Listed::of(topic, known.get(&topic.name).cloned()));
+    let list = show::TopicList { items: items.collect() };
+    if list.items.is_empty() {
+        console.note("there are no topics yet; to create one: walrusctl topic create NAME");
+    }
+    console.show(&list, show::list)
+}
+
+/// What only the admin API knows. With `--bootstrap` the admin port may be that of another cluster.
+async fn figures<T: Kind + DeserializeOwned>(
+    client: &Client,
+    console: &Console,
+    bootstrap: &Bootstrap,
+    path: &str,
+) -> Option<T> {
+    if !bootstrap.addresses.is_empty() {
+        return None;
+    }
+    client
+        .get(path)
+        .await
+        .inspect_err(|why| console.note(format_args!("sizes and rates are missing: {why}")))
+        .ok()
 }
 
 #[cfg(test)]

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use walrus_admin_api::Kind;
+use walrus_admin_api::{Kind, topic::TopicStatus, usage};
 use walrus_kafka_client::{Config, Partition, Topic};
+use walrus_types::{PartitionIndex, size::Size, time::Utc};
 
 use crate::out::{Flush, list as joined, table};
 
@@ -29,10 +30,13 @@ pub(super) struct Listed {
     leaderless: usize,
     /// Number of partitions with replicas that are not in sync.
     under_replicated: usize,
+    /// Size, rates, writers and readers; missing without the admin API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) status: Option<TopicStatus>,
 }
 
 impl Listed {
-    pub(super) fn of(topic: &Topic) -> Self {
+    pub(super) fn of(topic: &Topic, status: Option<TopicStatus>) -> Self {
         let count =
             |is: fn(&Partition) -> bool| topic.partitions.iter().filter(|one| is(one)).count();
         let copies = topic.partitions.iter().map(|partition| partition.replicas.len());
@@ -43,6 +47,7 @@ impl Listed {
             replication_factor: copies.max().unwrap_or(0),
             leaderless: count(|partition| partition.leader.is_none()),
             under_replicated: count(|partition| partition.in_sync.len() < partition.replicas.len()),
+            status,
         }
     }
 }
@@ -59,9 +64,40 @@ pub(super) fn list(list: &TopicList) -> String {
         let numbers =
             [one.partitions, one.replication_factor, one.leaderless, one.under_replicated];
         let numbers = numbers.iter().map(ToString::to_string);
-        [one.topic.clone()].into_iter().chain(numbers).collect()
+        [one.topic.clone()]
+            .into_iter()
+            .chain(numbers)
+            .chain(one.status.iter().flat_map(figures))
+            .collect()
     };
+    let more = FIGURES.iter().filter(|_| list.items.iter().any(|one| one.status.is_some()));
+    let head: Vec<_> = head.iter().chain(more).copied().collect();
     table(&head, &list.items.iter().map(row).collect::<Vec<_>>())
+}
+
+const FIGURES: [(&str, Flush); 8] = [
+    ("SIZE", Flush::Right),
+    ("RECORDS", Flush::Right),
+    ("IN/s", Flush::Right),
+    ("OUT/s", Flush::Right),
+    ("LAST WRITE", Flush::Left),
+    ("RETENTION", Flush::Left),
+    ("WRITERS", Flush::Left),
+    ("READERS", Flush::Left),
+];
+
+fn figures(status: &TopicStatus) -> [String; FIGURES.len()] {
+    let rate = |bytes| status.at_least(usage::size(bytes));
+    [
+        status.at_least(Size(status.bytes)),
+        status.at_least(status.records),
+        rate(status.now.bytes_in),
+        rate(status.now.bytes_out),
+        status.last_write_ms.map_or_else(|| "-".to_owned(), |at| Utc::from(at).to_string()),
+        status.retention(),
+        status.written_by(),
+        status.read_by(),
+    ]
 }
 
 /// Result of `topic describe`.
@@ -71,6 +107,9 @@ pub(super) struct Described {
     internal: bool,
     partitions: Vec<DescribedPartition>,
     configs: Vec<DescribedConfig>,
+    /// Size, rates, writers and readers; missing without the admin API.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) status: Option<TopicStatus>,
 }
 
 impl Kind for Described {
@@ -121,6 +160,7 @@ impl Described {
             internal: topic.is_internal,
             partitions: topic.partitions.iter().map(partition).collect(),
             configs: configs.iter().map(config).collect(),
+            status: None,
         }
     }
 
@@ -149,7 +189,7 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
     ];
     let number = |number: Option<i64>| number.map_or_else(String::new, |number| number.to_string());
     let row = |one: &DescribedPartition| {
-        vec![
+        let mut row = vec![
             one.partition.to_string(),
             number(one.leader.map(i64::from)),
             joined(&one.replicas),
@@ -157,9 +197,26 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
             number(one.begin),
             number(one.end),
             number(one.end.zip(one.begin).map(|(end, begin)| end - begin)),
-        ]
+        ];
+        if let Some(status) = &topic.status
+            && let Some(led) = status.partition(PartitionIndex(one.partition))
+        {
+            let skew = status.skew(led).map_or_else(|| "-".to_owned(), |skew| format!("{skew:.1}"));
+            let [size, taken, sent] =
+                [Size(led.bytes), usage::size(led.now.bytes_in), usage::size(led.now.bytes_out)]
+                    .map(|it| it.to_string());
+            row.extend([size, skew, taken, sent]);
+        }
+        row
     };
+    let more = ["SIZE", "SKEW", "IN/s", "OUT/s"].map(|title| (title, Flush::Right));
+    let head: Vec<_> =
+        head.iter().chain(more.iter().filter(|_| topic.status.is_some())).copied().collect();
     let mut text = table(&head, &topic.partitions.iter().map(row).collect::<Vec<_>>());
+    if let Some(status) = &topic.status {
+        text += "\n";
+        text += &table(&FIGURES, &[figures(status).into()]);
+    }
     let configs = topic.configs.iter().filter(|config| all_configs || !config.default);
     let rows: Vec<Vec<String>> = configs
         .map(|config| {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use axum::{
     Json,
     body::to_bytes,
-    extract::{FromRequest, FromRequestParts, Request},
+    extract::{FromRequest, FromRequestParts, Path, Request, rejection::PathRejection},
     http::{HeaderMap, StatusCode, Uri, header, request::Parts},
     response::{IntoResponse, Response},
 };
@@ -182,6 +182,11 @@ pub(super) fn parameter<T: std::str::FromStr>(
 
 pub(super) fn node_id(given: &str) -> Result<NodeId, ApiError> {
     given.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{why}")))
+}
+
+/// The names in the path.
+pub(super) fn named<T>(path: Result<Path<T>, PathRejection>) -> Result<T, ApiError> {
+    path.map(|Path(name)| name).map_err(|why| ApiError::new(Code::BadRequest, why.body_text()))
 }
 
 #[cfg(test)]

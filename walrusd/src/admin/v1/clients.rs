@@ -45,7 +45,13 @@ pub(super) async fn page(
         async move { (node, node_stats::others::clients_of(&operator, node, after, limit).await) }
     });
     let (items, next, missing) = joined(join_all(requests).await, limit);
-    Ok(ClientList { answered_by: operator.broker.identity.node, items, next, missing })
+    let mut usage = if after.is_none() {
+        walrus_operator::usage::clients(operator, None).await.0
+    } else {
+        Vec::new()
+    };
+    usage.retain(|one| only.is_none_or(|only| only == one.node));
+    Ok(ClientList { answered_by: operator.broker.identity.node, items, next, missing, usage })
 }
 
 fn after_of(given: &str) -> Result<After, ApiError> {

@@ -2,117 +2,59 @@
 
 use std::sync::Arc;
 
-use axum::{extract::State as Extract, http::Uri};
+use axum::{
+    extract::{Path, State as Extract, rejection::PathRejection},
+    http::Uri,
+};
 use tokio::task::spawn_blocking;
 use walrus_admin_api::{
     ApiError, Code,
-    cluster::{
-        BootstrapRequest, ClusterStatus, FormAnswer, Identity, JoinRequest, MetadataQuorum,
-        SelfStatus,
-    },
+    cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     features::{ClusterFeatures, FinishRequest},
-    health::{ClusterHealth, NodeCheck, judge},
+    finding::ObjectKind,
+    health::ClusterHealth,
+    why::Why,
 };
-use walrus_broker::gc;
 use walrus_config::HostPort;
-use walrus_metadata::FeatureLevel;
-use walrus_operator::{
-    Operator,
-    operations::{census_of, refusal::broken_off},
-    transactions::held,
-    views::{nodes, nodes::admin_address, raft},
-};
+use walrus_operator::{Operator, node_stats::status, operations::refusal::broken_off};
 
-use super::answer::{Answer, Live, Reply, Sent, live, parameters};
+use super::answer::{Answer, Live, Reply, Sent, live, named, parameters};
 use crate::{
     admin::{bootstrap, sources::Sources},
     features,
 };
 
 pub(super) async fn myself(Extract(sources): Extract<Sources>) -> Answer<SelfStatus> {
-    Ok(Reply(of_self(&sources, live(&sources).ok().as_deref())))
-}
-
-fn of_self(sources: &Sources, operator: Option<&Operator>) -> SelfStatus {
-    let state = sources.health.state();
-    SelfStatus {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        state: state.name().to_owned(),
-        reason: state.reason(),
-        awaits_bootstrap: sources.bootstrap.is_awaited(),
-        identity: operator.map(|operator| Identity {
-            node: operator.broker.identity.node,
-            storage: operator.broker.identity.storage,
-            cluster: operator.broker.identity.cluster.to_string(),
-            incarnation: operator.broker.identity.broker_epoch,
-        }),
-        disk_full: operator.is_some_and(|operator| operator.broker.store.stats().disk_full),
-        feature_level: FeatureLevel::NEWEST.0,
-        retention_pause: operator.and_then(|operator| gc::pause(&operator.broker)),
-        certificate_days: operator.and_then(|operator| operator.certificate_days()),
-        certificate_problem: operator.and_then(|operator| operator.certificate_problem()),
-        hanging: operator.map(held::hanging).unwrap_or_default(),
-        damaged: operator.map(|operator| operator.broker.scrubs.damaged()).unwrap_or_default(),
-        failing: operator.map(|operator| operator.broker.failing_partitions()).unwrap_or_default(),
-        compaction_problem: operator.and_then(|operator| operator.broker.compactions.problem()),
-        erasure_problem: operator.and_then(|operator| operator.broker.store.wal_erasure().problem),
-        bucket_problem: operator.and_then(|operator| operator.broker.bucket.problem()),
-        key_set_problem: operator.and_then(|operator| operator.frontend.provider.problem()),
-        awaits_restore: operator
-            .is_some_and(|operator| operator.frontend.awaits_restore(&operator.broker.metadata())),
-    }
+    let state = sources.state();
+    let own = live(&sources).map_or_else(|_| status::bare(&state), |it| status::of(&it, &state));
+    Ok(Reply(SelfStatus { awaits_bootstrap: sources.bootstrap.is_awaited(), ..own }))
 }
 
 pub(super) async fn status(Live(operator): Live) -> Answer<ClusterStatus> {
     Ok(Reply(look(operator).await?))
 }
 
-/// Health as this node knows it: the other nodes are judged by the metadata. `walrusctl cluster
-/// health` asks every node.
-pub(super) async fn health(
-    Extract(sources): Extract<Sources>,
+pub(super) async fn health(Live(operator): Live) -> Answer<ClusterHealth> {
+    Ok(Reply(walrus_operator::health::now(&operator).await?))
+}
+
+pub(super) async fn why(
     Live(operator): Live,
-) -> Answer<ClusterHealth> {
-    let me = operator.broker.identity.node;
-    let myself = NodeCheck {
-        node: me,
-        admin: admin_address(&operator, &operator.broker.metadata(), me),
-        answer: Some(of_self(&sources, Some(&operator))),
-        error: None,
-        relayed: None,
-    };
-    let status = look(operator).await?;
-    Ok(Reply(judge(&status, vec![myself])))
+    path: Result<Path<(ObjectKind, String)>, PathRejection>,
+    uri: Uri,
+) -> Answer<Why> {
+    parameters(&uri, &[])?;
+    let (kind, name) = named(path)?;
+    Ok(Reply(walrus_operator::why::explain(&operator, &kind.named(name)).await?))
 }
 
 /// Runs on a thread of its own, because large clusters have many segments to count.
 async fn look(operator: Arc<Operator>) -> Result<ClusterStatus, ApiError> {
-    let counted = spawn_blocking(move || of_cluster(&operator)).await;
+    let counted = spawn_blocking(move || {
+        walrus_operator::views::cluster::status(&operator, &operator.broker.metadata())
+    })
+    .await;
     counted.map_err(|why| broken_off(&why))
-}
-
-fn of_cluster(operator: &Operator) -> ClusterStatus {
-    let metadata = operator.broker.metadata();
-    let group = raft::group(operator);
-    let census = census_of(operator, &metadata);
-    let size = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
-    ClusterStatus {
-        cluster: operator.broker.identity.cluster.to_string(),
-        answered_by: operator.broker.identity.node,
-        metadata_version: metadata.applied(),
-        topics: size(metadata.topics_total()),
-        partitions: size(metadata.partitions_total()),
-        segments: census.segments,
-        affected: census.affected.clone(),
-        nodes: nodes::all(operator, &metadata, &census),
-        group: MetadataQuorum {
-            leader: group.leader,
-            term: group.term,
-            voters: group.voters,
-            quorum: group.quorum,
-        },
-        feature_level: metadata.features().level().0,
-    }
 }
 
 pub(super) async fn features(Live(operator): Live, uri: Uri) -> Answer<ClusterFeatures> {

@@ -17,7 +17,7 @@ use super::answer::{Answer, Live, Reply, Sent, parameters};
 
 pub(super) async fn status(Live(operator): Live, uri: Uri) -> Answer<GcStatus> {
     parameters(&uri, &[])?;
-    node_stats::others::gather(&operator).await;
+    node_stats::others::gather(&operator, node_stats::others::PATIENCE).await;
     // Reads the free space of this node's disk, which may block.
     let look = spawn_blocking(move || {
         let metadata = operator.broker.metadata();

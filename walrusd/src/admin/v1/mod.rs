@@ -3,11 +3,11 @@
 //!
 //! | file | routes |
 //! |---|---|
-//! | `cluster.rs` | `/v1/self`, `/v1/cluster` with health, features, upgrade, bootstrap and join |
+//! | `cluster.rs` | `/v1/self`, `/v1/why`, `/v1/cluster` with health, features, upgrade, bootstrap and join |
 //! | `snapshot.rs` | `/v1/snapshot`, `/v1/self/vitals` |
 //! | `events.rs`, `stream/` | `/v1/events`, `/v1/stream` |
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
-//! | `groups.rs`, `clients.rs` | `/v1/groups`, `/v1/clients` |
+//! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
@@ -35,6 +35,7 @@ mod raft;
 mod rules;
 mod snapshot;
 mod stream;
+mod topics;
 mod transactions;
 mod users;
 
@@ -78,6 +79,9 @@ routes! {
     POST "/v1/cluster/bootstrap" Admin cluster::bootstrap,
     POST "/v1/cluster/join" Admin cluster::join,
     GET "/v1/nodes" Viewer nodes::list,
+    GET "/v1/why/{kind}/{name}" Viewer cluster::why,
+    GET "/v1/topics" Viewer topics::list,
+    GET "/v1/topics/{topic}" Viewer topics::one,
     GET "/v1/partitions" Viewer partitions::list,
     GET "/v1/topics/{topic}/partitions/{partition}/segments" Viewer partitions::chain,
     GET "/v1/groups" Viewer groups::list,

@@ -21,7 +21,7 @@ pub(super) async fn vitals(Live(operator): Live, uri: Uri) -> Answer<NodeStats> 
 pub(super) async fn snapshot(Live(operator): Live, uri: Uri) -> Result<Response, Refused> {
     let given = parameters(&uri, &["since"])?;
     let known: Option<u64> = parameter(&given, "since")?;
-    node_stats::others::gather(&operator).await;
+    node_stats::others::gather(&operator, node_stats::others::PATIENCE).await;
     let look = spawn_blocking(move || {
         let look = Look::take(&operator, operator.broker.metadata());
         let known = known.and_then(|version| look.known(&operator, version));

@@ -4,24 +4,17 @@ use axum::{
     extract::{Path, rejection::PathRejection},
     http::Uri,
 };
-use walrus_admin_api::{
-    ApiError, Code,
-    transaction::{
-        AbortHangingRequest, AbortRequest, HangingTransaction, TRANSACTIONS_PAGE_MAX,
-        TransactionList, TransactionStatus,
-    },
+use walrus_admin_api::transaction::{
+    AbortHangingRequest, AbortRequest, HangingTransaction, TRANSACTIONS_PAGE_MAX, TransactionList,
+    TransactionStatus,
 };
 use walrus_operator::transactions;
 use walrus_types::TopicPartition;
 
 use super::{
-    answer::{Answer, Live, Reply, Sent, parameter, parameters},
+    answer::{Answer, Live, Reply, Sent, named, parameter, parameters},
     partitions::{index_of, partition_of, topic_of},
 };
-
-fn named<T>(path: Result<Path<T>, PathRejection>) -> Result<T, ApiError> {
-    path.map(|Path(name)| name).map_err(|why| ApiError::new(Code::BadRequest, why.body_text()))
-}
 
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<TransactionList> {
     let given = parameters(&uri, &["all", "after", "limit"])?;

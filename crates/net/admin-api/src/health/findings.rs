@@ -14,6 +14,7 @@ use walrus_types::{
 use super::{Finding, NodeCheck, Relayed, Severity, count};
 use crate::{
     cluster::{AffectedTopics, ClusterStatus, SelfStatus},
+    finding::{Object, ObjectKind, critical, finding, lasting, millis, note, warning},
     gc::RetentionPause,
     node::{Node, NodeState},
     partition::FailingPartition,
@@ -39,9 +40,15 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
             findings.push(full_disk(node, status.members().any(has_room)));
         }
     }
+    for finding in &mut findings {
+        finding.object = finding.subject.parse().ok().map(Object::node);
+    }
     findings.extend(of_quorum(status, checks));
     findings.extend(of_reach(status, checks));
-    findings.extend(of_segments(status));
+    // Without the quorum, the metadata only says what was.
+    if status.group.silent_ms.is_none() {
+        findings.extend(of_segments(status));
+    }
     if status.members().count() == 1 {
         let what = "the cluster has one node: no record has a second replica";
         findings.push(note("one_node", "cluster", what).next(ADD_NODE));
@@ -81,7 +88,12 @@ fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
             found.push(warning("node_fenced", id, what).next(start([id])));
         }
         NodeState::Draining => {
-            let what = format!("{id} is draining: its partitions move to other nodes");
+            let state = if node.holding.open == 0 {
+                "drained: it has no open segment"
+            } else {
+                "draining: its partitions move to other nodes"
+            };
+            let what = format!("{id} is {state}");
             let next = format!("to cancel this: walrusctl node undrain {}", id.0);
             found.push(note("node_draining", id, what).next(next));
         }
@@ -99,7 +111,7 @@ fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
 /// Findings from the response of a node, or from what another node reports about it.
 fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     let id = node.node;
-    let Some(answer) = &check.answer else {
+    let Some(answer) = check.status() else {
         if !node.state.serves() {
             return Vec::new();
         }
@@ -115,6 +127,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
     found.extend(answer.retention_pause.as_ref().map(|pause| paused(id, pause)));
     found.extend(answer.certificate_days.and_then(|days| expiring(id, days)));
     found.extend(answer.certificate_problem.as_ref().map(|why| unfit(id, why)));
+    found.extend(answer.slow_flush_us.map(|us| slow_disk(id, us)));
     found.extend(hanging(id, &answer.hanging));
     found.extend(damaged(id, &answer.damaged));
     found.extend(failing(id, &answer.failing));
@@ -129,6 +142,7 @@ fn of_check(node: &Node, check: &NodeCheck) -> Vec<Finding> {
 fn unreachable(id: NodeId, check: &NodeCheck) -> Finding {
     let admin = &check.admin;
     let why = check.error.as_deref().unwrap_or("no response");
+    let why = why.trim_start_matches(&format!("{id}: {admin}: "));
     let relayed = check.relayed.as_ref().and_then(|other| Some((other.by, other.error.as_ref()?)));
     let others = relayed.map(|(by, why)| format!("; {by} cannot reach it either: {why}"));
     let what = format!("{id} does not respond at {admin}: {why}{}", others.unwrap_or_default());
@@ -172,6 +186,15 @@ fn full_disk(node: &Node, others_have_room: bool) -> Finding {
     found.next(next)
 }
 
+fn slow_disk(id: NodeId, us: u64) -> Finding {
+    let what = format!("the disk of {id} is slow: a flush takes {}", millis(us));
+    let next = format!(
+        "check the device and what else uses it; to move its partitions away: walrusctl node drain {}",
+        id.0
+    );
+    warning("disk_slow", id, what).next(next)
+}
+
 fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
     let SelfStatus { state, reason, .. } = answer;
     if state == "ready" {
@@ -189,6 +212,8 @@ fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
             let next = format!("wait until it has stopped, then start walrusd on {id} again");
             warning("node_not_ready", id, what).next(next)
         }
+        "no_quorum" => warning("node_not_ready", id, what)
+            .next("check the other nodes, and the network between the peer ports"),
         _ => warning("node_not_ready", id, what).next("wait: it is starting"),
     })
 }
@@ -306,14 +331,7 @@ fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
 
 fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
     let group = &status.group;
-    if group.leader.is_none() {
-        let what = format!(
-            "{} knows no active controller: topics and partition leaders cannot change",
-            status.answered_by
-        );
-        let next = "check that a majority of the voters runs: walrusctl raft status";
-        return Some(critical("no_controller", "cluster", what).next(next));
-    }
+
     let is_silent =
         |node: &Node| checks.iter().any(|check| check.node == node.node && !check.runs());
     let votes = |node: &&Node| node.raft.as_ref().is_some_and(|raft| raft.votes);
@@ -328,9 +346,33 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
     let (voters, quorum) = (group.voters, group.quorum);
     let runs = format!("{live} of {voters} voters of the metadata quorum run");
     if live < quorum {
+        let names: Vec<String> = gone.iter().map(NodeId::to_string).collect();
+        let what = format!(
+            "no quorum ({} down or cut off): no client can write or read",
+            names.join(", ")
+        );
+        return Some(
+            critical("quorum_lost", "cluster", what)
+                .about(gone.first().copied().map(Object::node))
+                .next(start(gone)),
+        );
+    }
+    if let Some(ms) = group.silent_ms {
+        let (me, silent) = (status.answered_by, lasting(ms));
         let what =
-            format!("{runs}, {quorum} are needed: topics and partition leaders cannot change");
-        return Some(critical("quorum_lost", "cluster", what).next(start(gone)));
+            format!("no quorum has answered {me} for {silent}: no client can write or read there");
+        let next =
+            "check that a majority of the voters runs, and the network between their peer ports";
+        return Some(critical("quorum_lost", "cluster", what).next(next));
+    }
+    // Followers keep the leases alive during an election.
+    if group.leader.is_none() {
+        let what = format!(
+            "{} knows no active controller: topics and partition leaders cannot change",
+            status.answered_by
+        );
+        let next = "check that a majority of the voters runs: walrusctl raft status";
+        return Some(warning("no_controller", "cluster", what).next(next));
     }
     if live == quorum && live < voters {
         let what =
@@ -433,7 +475,9 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 3] {
             next: "wait: the missing replicas are being copied".to_owned(),
         },
         Row {
-            number: segments.below_target.saturating_sub(segments.repairable),
+            number: segments
+                .below_target
+                .saturating_sub(segments.repairable.saturating_add(segments.unreachable)),
             places: &affected.below_target,
             severity: Severity::Note,
             code: "below_target",
@@ -443,6 +487,9 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 3] {
                 "have fewer replicas than their topics ask for: there are too few nodes",
             ],
             next: match &affected.below_target.nodes[..] {
+                [] if status.members().any(|node| node.state != NodeState::Active) => {
+                    "wait: they are copied when all nodes are active again".to_owned()
+                }
                 [] => ADD_NODE.to_owned(),
                 nodes => start(nodes.iter().copied()),
             },
@@ -456,7 +503,8 @@ impl Row<'_> {
         let number = usize::try_from(number).unwrap_or(usize::MAX);
         let what = if number == 1 { one } else { more };
         let message = format!("{} {what}{}", count(number, noun), Topics(places));
-        finding(severity, code, "cluster", message).next(next)
+        let object = places.example.as_ref().map(|name| ObjectKind::Partition.named(name));
+        finding(severity, code, "cluster", message).next(next).about(object)
     }
 }
 
@@ -487,34 +535,4 @@ fn start(nodes: impl IntoIterator<Item = NodeId>) -> String {
         _ => (names.join(", "), "their disks are"),
     };
     format!("start walrusd on {them} again (if {disk} lost for good: docs/health.md)")
-}
-
-fn critical(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
-    finding(Severity::Critical, code, subject, message)
-}
-
-fn warning(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
-    finding(Severity::Warning, code, subject, message)
-}
-
-fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
-    finding(Severity::Note, code, subject, message)
-}
-
-fn finding(
-    severity: Severity,
-    code: &str,
-    subject: impl fmt::Display,
-    message: impl Into<String>,
-) -> Finding {
-    let (code, subject) = (code.to_owned(), subject.to_string());
-    Finding { severity, code, subject, message: message.into(), next: None }
-}
-
-impl Finding {
-    #[must_use]
-    fn next(mut self, next: impl Into<String>) -> Self {
-        self.next = Some(next.into());
-        self
-    }
 }

@@ -27,12 +27,19 @@ fn cluster(nodes: i32) -> ClusterStatus {
         raft: Some(RaftPart { leads: id == 1, votes: true, lag_entries: None }),
         holding: Holding::default(),
         fences: 0,
+        stale_ms: None,
     };
     ClusterStatus {
         cluster: "c".into(),
         answered_by: NodeId(1),
         metadata_version: 7,
-        group: MetadataQuorum { leader: Some(NodeId(1)), term: 1, voters, quorum: voters / 2 + 1 },
+        group: MetadataQuorum {
+            leader: Some(NodeId(1)),
+            term: 1,
+            voters,
+            quorum: voters / 2 + 1,
+            silent_ms: None,
+        },
         topics: 1,
         partitions: 4,
         segments: Segments { total: 4, open: 4, ..Segments::default() },
@@ -62,6 +69,8 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         bucket_problem: None,
         key_set_problem: None,
         awaits_restore: false,
+        slow_flush_us: None,
+        troubles: Vec::new(),
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
     NodeCheck { node: NodeId(node), admin, answer, error: None, relayed: None }
@@ -74,7 +83,8 @@ fn silent(node: i32) -> NodeCheck {
 /// The node does not respond to this program, and n1 reports `error` about it.
 fn relayed(node: i32, error: Option<&str>) -> NodeCheck {
     let error = error.map(str::to_owned);
-    let relayed = Relayed { by: NodeId(1), error, disk_full: false, retention_pause: None };
+    let relayed =
+        Relayed { by: NodeId(1), error, disk_full: false, retention_pause: None, status: None };
     NodeCheck { relayed: Some(relayed), ..silent(node) }
 }
 
@@ -345,10 +355,10 @@ fn every_finding_has_a_next_step_and_none_can_lose_data() {
 }
 
 #[test]
-fn without_a_leader_of_the_group_nothing_can_be_changed() {
+fn an_election_in_which_the_quorum_answers_is_no_failure() {
     let mut status = cluster(3);
     status.group.leader = None;
-    check(&status, vec![], Verdict::Failed, &["no_controller"]);
+    check(&status, vec![], Verdict::Degraded, &["no_controller"]);
 }
 
 #[test]

@@ -31,7 +31,7 @@ impl Client {
     /// [`ClientError`], if no node responds.
     pub async fn health(&self) -> Result<ClusterHealth, ClientError> {
         self.meet().await;
-        let status: ClusterStatus = self.get("/v1/cluster").await?;
+        let mut status: ClusterStatus = self.get("/v1/cluster").await?;
         let members: Vec<(NodeId, String)> =
             status.members().map(|node| (node.node, node.addresses.admin.clone())).collect();
         let asking = members.into_iter().map(|(node, admin)| {
@@ -39,6 +39,15 @@ impl Client {
             check(self.credentials.clone(), node, admin, at)
         });
         let mut checks = join_all(asking).await;
+        // A node that is cut off from the others cannot speak for them.
+        let is_ready =
+            |check: &&NodeCheck| check.answer.as_ref().is_some_and(|it| it.state == "ready");
+        if status.group.silent_ms.is_some()
+            && let Some(at) =
+                checks.iter().find(is_ready).and_then(|check| check.admin.parse().ok())
+        {
+            status = self.get_at(&at, "/v1/cluster").await?;
+        }
         relay(&self.credentials, &status, &mut checks).await;
         Ok(judge(&status, checks))
     }
@@ -113,14 +122,20 @@ fn best(node: NodeId, views: &[Snapshot]) -> Option<Relayed> {
 }
 
 fn relayed(by: NodeId, entry: &NodeEntry) -> Option<Relayed> {
-    let nothing = Relayed { by, error: None, disk_full: false, retention_pause: None };
+    let nothing =
+        Relayed { by, error: None, disk_full: false, retention_pause: None, status: None };
     if let Some(why) = &entry.silent {
         return Some(Relayed { error: Some(why.clone()), ..nothing });
     }
     let vitals = entry.vitals.as_ref()?;
     let is_fresh = entry.vitals_age_ms.is_some_and(|age| age <= FRESH_MS);
     let retention_pause = vitals.gc.as_ref().and_then(|gc| gc.pause);
-    is_fresh.then_some(Relayed { disk_full: vitals.store.disk_full, retention_pause, ..nothing })
+    is_fresh.then_some(Relayed {
+        disk_full: vitals.store.disk_full,
+        retention_pause,
+        status: vitals.status.clone(),
+        ..nothing
+    })
 }
 
 #[cfg(test)]
@@ -160,10 +175,12 @@ mod tests {
             since: None,
             gone: vec![],
             at_ms: TimestampMs(0),
-            group: MetadataQuorum { leader: None, term: 1, voters: 3, quorum: 2 },
+            group: MetadataQuorum { leader: None, term: 1, voters: 3, quorum: 2, silent_ms: None },
             nodes: vec![serde_json::from_value(n3).unwrap()],
             topics: vec![],
             operations: None,
+            every_ms: None,
+            health: None,
         }
     }
 

@@ -306,6 +306,7 @@ impl Partition {
             base,
             log_append_time: if stamped { timestamp } else { TimestampMs::NONE },
             log_start,
+            flushed_at: None,
         };
         match judged {
             Ok(Accepted::Fresh { base, end }) => {
@@ -397,6 +398,9 @@ impl Partition {
         }
         let advance = core.leader.flushed(epoch, end);
         core.flushed.reached(end);
+        if core.followers.is_some() {
+            core.committed.flushed(end);
+        }
         self.advance(&mut core, advance);
     }
 

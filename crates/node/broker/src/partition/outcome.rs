@@ -33,6 +33,8 @@ pub struct Appended {
     /// The broker's timestamp, or [`TimestampMs::NONE`] under `CreateTime`.
     pub log_append_time: TimestampMs,
     pub log_start: Offset,
+    /// When the leader had flushed it, if it then had to wait for the high watermark.
+    pub flushed_at: Option<Instant>,
 }
 
 /// Returns the outcome of an append, at once or later.
@@ -94,6 +96,6 @@ impl Receipt {
 impl Appended {
     #[cfg(test)]
     pub(super) fn at(base: Offset) -> Self {
-        Self { base, log_append_time: TimestampMs::NONE, log_start: Offset::ZERO }
+        Self { base, log_append_time: TimestampMs::NONE, log_start: Offset::ZERO, flushed_at: None }
     }
 }

@@ -39,6 +39,15 @@ impl AckQueue {
         }
     }
 
+    /// Notes the time in the requests at or below `mark`: from now on they wait for followers.
+    pub(super) fn flushed(&mut self, mark: Offset) {
+        let end = self.waiting.partition_point(|ack| ack.end <= mark);
+        let times = self.waiting.range_mut(..end).rev().map(|ack| &mut ack.appended.flushed_at);
+        for at in times.take_while(|at| at.is_none()) {
+            *at = Some(tokio::time::Instant::now());
+        }
+    }
+
     pub(super) fn fail(&mut self, failure: &AppendFailure) {
         for ack in self.waiting.drain(..) {
             drop(ack.answer.send(Err(failure.clone())));

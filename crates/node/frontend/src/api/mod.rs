@@ -26,7 +26,7 @@ pub(crate) mod topics;
 pub mod transactions;
 pub(crate) mod versions;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Instant};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -69,17 +69,35 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
             if request.api == Api::Produce {
                 throttle.charge(Kind::Produce, bytes);
             }
+            let (api, began) = (request.api, Instant::now());
             let author = changes::author(client, request.api);
             if !throttle.is_timed() {
-                return on_behalf_of(author, dispatch(frontend, client, request, throttle)).await;
+                let reply =
+                    on_behalf_of(author, dispatch(frontend, client, request, throttle)).await;
+                return measured(frontend, api, began, reply);
             }
             let work = on_behalf_of(author, dispatch(frontend, client, request, throttle.clone()));
-            match throttle.timed(work.boxed()).await {
+            match measured(frontend, api, began, throttle.timed(work.boxed()).await) {
                 Reply::Later(rest) => Reply::later(async move { throttle.timed(rest).await }),
                 reply => reply,
             }
         }
         Err(refused) => refuse(frontend, client, refused),
+    }
+}
+
+/// Records the time until the response is complete. Produce and Fetch do that themselves.
+fn measured(frontend: &Frontend, api: Api, began: Instant, reply: Reply) -> Reply {
+    match reply {
+        _ if matches!(api, Api::Produce | Api::Fetch) => reply,
+        Reply::Later(rest) => {
+            let metrics = frontend.broker.metrics.clone();
+            Reply::later(rest.inspect(move |_| metrics.request_took(api, began.elapsed())))
+        }
+        reply => {
+            frontend.broker.metrics.request_took(api, began.elapsed());
+            reply
+        }
     }
 }
 

@@ -14,13 +14,14 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use walrus_admin_api::connection::{Activity, Client, Protocol, Throttled};
 use walrus_broker::partition::SharedPipeline;
 use walrus_quotas::Applied;
 use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
+use super::tally::{Tallies, Tally};
 use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
 
 /// [`Connection::last`] before the first request.
@@ -33,6 +34,8 @@ const TEXT: i32 = -2;
 pub struct Clients {
     last: AtomicU64,
     open: Mutex<BTreeMap<u64, Arc<Connection>>>,
+    /// The counts of connections that were closed since the last sample, and of the text protocol.
+    loose: Mutex<Tallies>,
 }
 
 /// Statistics of one connection.
@@ -63,6 +66,9 @@ pub struct Connection {
     pub pipeline: SharedPipeline,
     /// Number of requests of each kind, in the order of [`ACTIVITIES`].
     did: [AtomicU64; ACTIVITIES.len()],
+    /// `None` while there is nothing in it.
+    tally: Mutex<Option<Box<Tally>>>,
+    transactional_id: OnceLock<Box<str>>,
 }
 
 const ACTIVITIES: [Activity; 4] =
@@ -93,6 +99,33 @@ impl Clients {
         let page: Vec<_> = rest.by_ref().take(limit).collect();
         (page, rest.next().is_some())
     }
+
+    /// Takes what all clients have done since the last call.
+    pub fn take_tallies(&self, now: UptimeMs) -> Tallies {
+        let mut all = std::mem::take(&mut *self.loose.lock());
+        for connection in self.page(None, usize::MAX).0 {
+            // A long pause has no requests.
+            if !connection.paused_for(now).is_zero() {
+                let quota = connection.paused_by().map(|(quota, _)| quota.kind.name());
+                connection.tally().throttled_by = quota;
+            }
+            connection.hand_in(&mut all);
+        }
+        all
+    }
+
+    /// The counts of the text protocol, whose clients have no ids.
+    pub fn text_tally(&self) -> MappedMutexGuard<'_, Tally> {
+        MutexGuard::map(self.loose.lock(), |all| all.of("(text protocol)"))
+    }
+
+    /// The client id of each connected producer with a transactional id.
+    pub fn transactional(&self) -> BTreeMap<String, String> {
+        let ids = |one: &Arc<Connection>| {
+            Some((one.transactional_id.get()?.to_string(), one.client_id.get()?.to_string()))
+        };
+        self.open.lock().values().filter_map(ids).collect()
+    }
 }
 
 impl Listed<'_> {
@@ -105,6 +138,7 @@ impl Listed<'_> {
 impl Drop for Listed<'_> {
     fn drop(&mut self) {
         self.clients.open.lock().remove(&self.connection.number);
+        self.connection.hand_in(&mut self.clients.loose.lock());
     }
 }
 
@@ -130,6 +164,8 @@ impl Connection {
             paused_by: Mutex::new(None),
             pipeline: SharedPipeline::default(),
             did: Default::default(),
+            tally: Mutex::default(),
+            transactional_id: OnceLock::new(),
         }
     }
 
@@ -155,6 +191,7 @@ impl Connection {
         if until > before {
             self.paused_ms.fetch_add(until - before, Relaxed);
             *self.paused_by.lock() = Some((quota.clone(), Arc::clone(client_id)));
+            self.tally().throttled_by = Some(quota.kind.name());
         }
     }
 
@@ -302,6 +339,20 @@ impl Connection {
     /// Counts a commit without membership, and returns when the one before it came.
     pub fn count_plain_commit(&self, now: UptimeMs) -> Option<UptimeMs> {
         self.plain_commit_at.lock().replace(now)
+    }
+
+    /// Where its requests are counted.
+    pub fn tally(&self) -> MappedMutexGuard<'_, Tally> {
+        MutexGuard::map(self.tally.lock(), |tally| &mut **tally.get_or_insert_default())
+    }
+
+    fn hand_in(&self, all: &mut Tallies) {
+        let Some(tally) = self.tally.lock().take() else { return };
+        all.of(self.client_id.get().map_or("(no client id)", |id| id)).add(&tally);
+    }
+
+    pub fn set_transactional_id(&self, id: &str) {
+        self.transactional_id.get_or_init(|| shown(id));
     }
 }
 

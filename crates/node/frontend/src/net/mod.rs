@@ -12,3 +12,4 @@ pub(crate) mod held_reply;
 pub mod listener;
 pub mod local_endpoint;
 pub(crate) mod replies;
+pub mod tally;

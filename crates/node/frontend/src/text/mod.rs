@@ -206,7 +206,12 @@ async fn get(frontend: &Arc<Frontend>, name: &str) -> Frames {
     let until = Instant::now() + GET_MAX;
     loop {
         match get_once(frontend, &topic).await {
-            Ok(Some(entry)) => return text::Reply::Payload(&entry).encode().into(),
+            Ok(Some(entry)) => {
+                // It counts for the topic, and for no partition.
+                let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(-1) };
+                frontend.clients.text_tally().read(id, 1, entry.len());
+                return text::Reply::Payload(&entry).encode().into();
+            }
             Ok(None) => return text::Reply::Empty.encode().into(),
             Err(RequestError::NotHere(_)) if Instant::now() < until => {
                 wait_for_change(frontend).await;

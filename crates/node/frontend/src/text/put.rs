@@ -140,6 +140,7 @@ pub(super) async fn begin_here(
     }
     let header = BatchHeader::parse(&bytes).map_err(|why| RequestError::Failed(why.to_string()))?;
     frontend.broker.metrics.produced(1, bytes.len());
+    frontend.clients.text_tally().wrote(led.id(), 1, bytes.len());
     let batch = Prepared { header, bytes: BytesMut::from(&bytes[..]), stamped: false };
     Ok(led.append(batch, Acks::All, frontend.broker.clock.uptime()))
 }

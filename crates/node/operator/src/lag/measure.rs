@@ -20,7 +20,7 @@ use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, TopicPartition, 
 
 use super::{
     log_end::End,
-    requests::{self, RecordAt},
+    requests::{self, RecordAt, Spot},
 };
 use crate::operator::Operator;
 
@@ -80,13 +80,6 @@ pub(super) struct MeasuredLag {
     pub(super) backlog: Option<ConsumerLag>,
 }
 
-/// Measures only how fast partitions grow and groups read.
-pub(super) async fn note(operator: &Arc<Operator>, groups: &[GroupOffsets]) {
-    let ids = partitions_of(&operator.broker.metadata(), groups);
-    let found = find(operator, &ids).await;
-    drop(reads(operator, groups, &found));
-}
-
 /// Measures all partitions of `groups`, in the same order.
 pub(super) async fn measure(
     operator: &Arc<Operator>,
@@ -95,14 +88,30 @@ pub(super) async fn measure(
     let ids = partitions_of(&operator.broker.metadata(), groups);
     let found = find(operator, &ids).await;
     let reads = reads(operator, groups, &found);
-    let spots = spots(operator, groups, &found).await;
+    let mut spots = Spots::new();
+    for _ in 0..LOOKS_MAX {
+        let more = spots_of(operator, groups, &found, &spots).await;
+        let mut is_complete = true;
+        for ((id, at), spot) in &more {
+            if let Ok(Spot { next: Some(next), .. }) = spot {
+                operator.lags.rates().note_markers(*id, *at, *next, operator.broker.clock.uptime());
+                is_complete = false;
+            }
+        }
+        spots.extend(more);
+        if is_complete {
+            break;
+        }
+    }
     let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.now());
     let look = Measurements { metadata, found, reads, spots, now };
     let places = |group: &GroupOffsets| {
-        group.places.iter().map(|(key, place)| look.see(group, key, place)).collect()
+        group.places.iter().map(|(key, place)| look.see(operator, group, key, place)).collect()
     };
     groups.iter().map(places).collect()
 }
+
+type Spots = BTreeMap<(TopicPartition, Offset), Known<Spot>>;
 
 /// All measurements.
 struct Measurements {
@@ -110,12 +119,18 @@ struct Measurements {
     found: HashMap<TopicPartition, Arc<PartitionState>>,
     reads: HashMap<(Arc<str>, TopicPartition), Known<Rate>>,
     /// By the offset of the next record.
-    spots: HashMap<(TopicPartition, Offset), Known<NextBatch>>,
+    spots: Spots,
     now: TimestampMs,
 }
 
 impl Measurements {
-    fn see(&self, group: &GroupOffsets, key: &(String, i32), place: &Position) -> MeasuredLag {
+    fn see(
+        &self,
+        operator: &Operator,
+        group: &GroupOffsets,
+        key: &(String, i32),
+        place: &Position,
+    ) -> MeasuredLag {
         let id = match id_of(&self.metadata, key) {
             Ok(id) => id,
             Err(why) => {
@@ -132,18 +147,30 @@ impl Measurements {
         let reads = reads.unwrap_or_else(|| Err("the group has committed no offset".into()));
         let outlook = found.as_ref().ok().and_then(|found| found.outlook.as_ref().ok());
         let backlog = outlook.map(|outlook| {
-            let spot = self.spots.get(&(id, next(place, outlook))).cloned();
+            let (committed, next) = next(operator, id, place, outlook);
+            let spot = self.spots.get(&(id, next)).cloned();
             let spot =
                 spot.unwrap_or_else(|| Err("no running node has a replica of the segment".into()));
-            let reader = Reader { committed: place.offset(), spot, reads: reads.clone() };
+            let spot =
+                spot.map(|Spot { position, timestamp, .. }| NextBatch { position, timestamp });
+            let reader = Reader { committed, spot, reads: reads.clone() };
             consumer_lag::judge(outlook, &reader, self.now)
         });
         MeasuredLag { found, reads, backlog }
     }
 }
 
-fn next(place: &Position, outlook: &Outlook) -> Offset {
-    consumer_lag::next_of(place.offset(), outlook.log_start(), outlook.high_watermark())
+/// The committed offset, moved past transaction markers, and the offset to read next.
+fn next(
+    operator: &Operator,
+    id: TopicPartition,
+    place: &Position,
+    outlook: &Outlook,
+) -> (Option<Offset>, Offset) {
+    let (now, end) = (operator.broker.clock.uptime(), outlook.high_watermark());
+    let committed =
+        place.offset().map(|at| operator.lags.rates().past_markers(id, at, now).min(end).max(at));
+    (committed, consumer_lag::next_of(committed, outlook.log_start(), end))
 }
 
 fn id_of(metadata: &Metadata, (topic, partition): &(String, i32)) -> Known<TopicPartition> {
@@ -281,11 +308,12 @@ fn reads(
 }
 
 /// The positions of the next records, for groups that are behind.
-async fn spots(
+async fn spots_of(
     operator: &Arc<Operator>,
     groups: &[GroupOffsets],
     found: &HashMap<TopicPartition, Arc<PartitionState>>,
-) -> HashMap<(TopicPartition, Offset), Known<NextBatch>> {
+    known: &Spots,
+) -> Spots {
     let metadata = operator.broker.metadata();
     let mut places_of: BTreeMap<NodeId, BTreeMap<(TopicPartition, Offset), RecordAt>> =
         BTreeMap::new();
@@ -294,8 +322,8 @@ async fn spots(
         let Some(outlook) = found.get(&id).and_then(|found| found.outlook.as_ref().ok()) else {
             continue;
         };
-        let next = next(place, outlook);
-        if next >= outlook.high_watermark() {
+        let (_, next) = next(operator, id, place, outlook);
+        if next >= outlook.high_watermark() || known.contains_key(&(id, next)) {
             continue;
         }
         if let Some((node, at)) = whom(operator, &metadata, id, next, outlook.high_watermark()) {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Mutex as LongLock;
-use walrus_admin_api::group::GroupStatus;
+use walrus_admin_api::{finding::Finding, group::GroupStatus};
 use walrus_types::UptimeMs;
 
-use super::rates::Rates;
+use super::{progress::Progress, rates::Rates};
 
 /// The groups of this node with their lag, ordered by name.
 pub type Statuses = Vec<GroupStatus>;
@@ -18,10 +18,23 @@ pub struct Lags {
     rates: Mutex<Rates>,
     /// The last result. Locked while the next one is measured, so that only one measurement runs.
     pub(super) last: LongLock<Option<(UptimeMs, Arc<Statuses>)>>,
+    pub(super) progress: Mutex<Progress>,
+    pub(super) watched: Mutex<Arc<Watched>>,
 }
 
 impl Lags {
     pub(super) fn rates(&self) -> MutexGuard<'_, Rates> {
         self.rates.lock()
     }
+
+    pub(crate) fn watched(&self) -> Arc<Watched> {
+        Arc::clone(&self.watched.lock())
+    }
+}
+
+/// The last of the measurements that the node makes by itself.
+#[derive(Debug, Default)]
+pub(crate) struct Watched {
+    pub(crate) statuses: Arc<Statuses>,
+    pub(crate) troubles: Vec<Finding>,
 }

@@ -4,11 +4,12 @@
 //! [`walrus_controller::consumer_lag`] decides what that means. The coordinator of a group knows
 //! its committed offsets and requests the rest from the leaders ([`requests`]). `measure.rs`
 //! measures groups, `status.rs` has the results. Lists and metrics share a result for [`FRESH_MS`].
-//! Every [`TICK`] the groups that are loaded anyway are measured, for the rates alone.
+//! The groups that are loaded anyway are measured all the time, for their rates and their troubles.
 
 mod log_end;
 mod measure;
 mod memory;
+mod progress;
 mod rates;
 pub mod requests;
 mod scrape;
@@ -17,8 +18,11 @@ mod status;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::join_all};
-use tokio::time::MissedTickBehavior;
-use walrus_admin_api::group::{GroupList, GroupStatus, GroupSummary, Missing};
+use walrus_admin_api::{
+    finding::Severity,
+    group::{GroupList, GroupStatus, GroupSummary, Missing},
+    health::troubles,
+};
 use walrus_frontend::groups;
 use walrus_types::NodeId;
 
@@ -26,10 +30,11 @@ pub use self::{
     memory::{Lags, Statuses},
     scrape::{SCRAPED_MAX, scraped},
 };
-use crate::{operator::Operator, unavailable::Unavailable};
+use crate::{obstacles, operator::Operator, unavailable::Unavailable};
 
-/// The interval of measurements for the rates.
-const TICK: Duration = Duration::from_secs(10);
+/// The pause between two measurements grows with the partitions, so that their cost stays the same.
+const PAUSE_MS_PER_PARTITION: u64 = 5;
+const PAUSE_MS: (u64, u64) = (1_500, 30_000);
 /// A newer result than this is reused.
 const FRESH_MS: u64 = 2_000;
 
@@ -136,18 +141,36 @@ pub async fn group(operator: &Arc<Operator>, name: &str) -> Result<GroupStatus, 
     status.map_err(NoStatus::Unavailable)?.ok_or(NoStatus::NoSuchGroup)
 }
 
-/// Measures how fast groups read and partitions grow, until the broker stops.
+/// Measures the groups and looks for their troubles, until the broker stops.
 pub async fn run(operator: Arc<Operator>) {
-    let mut ticks = tokio::time::interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
-            () = operator.broker.draining() => return,
+    let watching = async {
+        loop {
+            let partitions = watch(&operator).await;
+            let pause_ms = (partitions * PAUSE_MS_PER_PARTITION).clamp(PAUSE_MS.0, PAUSE_MS.1);
+            tokio::time::sleep(Duration::from_millis(pause_ms)).await;
         }
-        let shards = operator.frontend.groups.loaded();
-        let groups = status::groups_of(&shards).await;
-        measure::note(&operator, &groups).await;
-        operator.lags.rates().forget(operator.broker.clock.uptime());
+    };
+    tokio::select! {
+        () = watching => {}
+        () = operator.broker.draining() => {}
     }
+}
+
+/// Returns the number of partitions.
+async fn watch(operator: &Arc<Operator>) -> u64 {
+    let groups = status::groups_of(&operator.frontend.groups.loaded()).await;
+    let statuses = Arc::new(status::measured(operator, &groups).await);
+    let mut own = obstacles::here(operator);
+    own.holds.retain(|hold| hold.for_ms >= troubles::HOLD_MS_MIN);
+    let holds = own.named(operator).await.holds;
+    let causes = statuses.iter().filter_map(|one| one.group.cause.clone());
+    let found = causes
+        .filter(|cause| cause.severity > Severity::Note)
+        .chain(holds.iter().filter_map(troubles::holding));
+    let troubles = troubles::merged(found.collect());
+    *operator.lags.watched.lock() = Arc::new(memory::Watched { statuses, troubles });
+    let now = operator.broker.clock.uptime();
+    operator.lags.rates().forget(now);
+    operator.lags.progress.lock().forget(now);
+    groups.iter().map(|group| group.places.len() as u64 + 1).sum()
 }

@@ -20,6 +20,9 @@ pub(super) const WATCHED_MAX: usize = 20_000;
 pub(super) struct Rates {
     reads: HashMap<(Arc<str>, TopicPartition), History>,
     appends: HashMap<TopicPartition, Appends>,
+    /// The next record behind a committed offset at which there are transaction markers, and when that
+    /// was last of use. Retention may delete the markers, and the group has lost nothing then.
+    markers: HashMap<(TopicPartition, Offset), (Offset, UptimeMs)>,
 }
 
 /// The growth of a partition.
@@ -74,11 +77,38 @@ impl Rates {
         Ok(Growth { records, bytes })
     }
 
+    /// The offset of the first record from `at` on, as far as is known.
+    pub(super) fn past_markers(
+        &mut self,
+        id: TopicPartition,
+        mut at: Offset,
+        now: UptimeMs,
+    ) -> Offset {
+        while let Some((next, used_at)) = self.markers.get_mut(&(id, at)) {
+            (at, *used_at) = (*next, now);
+        }
+        at
+    }
+
+    /// There is no record from `at` to `next`.
+    pub(super) fn note_markers(
+        &mut self,
+        id: TopicPartition,
+        at: Offset,
+        next: Offset,
+        now: UptimeMs,
+    ) {
+        if next > at && self.markers.len() < 4 * WATCHED_MAX {
+            self.markers.insert((id, at), (next, now));
+        }
+    }
+
     /// Removes entries without a recent observation.
     pub(super) fn forget(&mut self, now: UptimeMs) {
         let is_new = |history: &History| {
             history.last_at().is_some_and(|at| now.since(at) <= pace::WINDOW_MS)
         };
+        self.markers.retain(|_, (_, used_at)| now.since(*used_at) <= 60_000);
         self.reads.retain(|_, history| is_new(history));
         self.appends.retain(|_, appends| is_new(&appends.records));
     }

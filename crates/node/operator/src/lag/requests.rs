@@ -16,9 +16,10 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use walrus_admin_api::group::{GroupList, GroupStatus};
 use walrus_broker::rpc::{self, Answer, NodeRequest};
-use walrus_controller::consumer_lag::{Known, NextBatch};
+use walrus_controller::consumer_lag::Known;
+use walrus_metadata::features::Feature;
 use walrus_storage::segment::Purpose;
-use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{NodeId, Offset, SegmentId, TimestampMs, TopicPartition, batch::BatchHeader};
 
 use super::{log_end::End, status};
 use crate::{operator::Operator, unavailable::Unavailable};
@@ -31,6 +32,8 @@ const LOOK_MAX: Duration = Duration::from_secs(2);
 const GROUPS_MAX: Duration = Duration::from_secs(6);
 /// Partitions that a node checks in parallel for one request.
 const SIDE_BY_SIDE: usize = 64;
+/// Transaction markers in a row that one request passes over.
+const MARKERS_MAX: usize = 64;
 
 /// A record whose position is requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +42,15 @@ pub(super) struct RecordAt {
     pub(super) offset: Offset,
     /// The search ends here.
     pub(super) end: Offset,
+}
+
+/// What there is at an offset.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Spot {
+    pub(super) position: u64,
+    pub(super) timestamp: TimestampMs,
+    /// Where the next record is, if the batches up to there have none.
+    pub(super) next: Option<Offset>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -52,6 +64,8 @@ enum Request {
     },
     /// One of these groups, as JSON.
     Group(String),
+    /// As `Spots`, without transaction markers.
+    Records(Vec<RecordAt>),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -63,6 +77,7 @@ enum Response {
     Json(Option<String>),
     /// The receiver cannot answer, or not now.
     Unavailable(Unavailable),
+    Records(Vec<Result<Spot, Unavailable>>),
 }
 
 /// Handles a request of another node.
@@ -73,7 +88,11 @@ pub fn answer<'a>(operator: &'a Arc<Operator>, request: &'a [u8]) -> BoxFuture<'
 async fn respond(operator: &Arc<Operator>, request: &[u8]) -> Bytes {
     let response = match postcard::from_bytes(request) {
         Ok(Request::Ends(of)) => Response::Ends(ends_here(operator, &of).await),
-        Ok(Request::Spots(at)) => Response::Spots(spots_here(operator, at).await),
+        Ok(Request::Spots(at)) => {
+            let spots = spots_here(operator, at).await.into_iter();
+            Response::Spots(spots.map(|it| it.map(|it| (it.position, it.timestamp))).collect())
+        }
+        Ok(Request::Records(at)) => Response::Records(spots_here(operator, at).await),
         Ok(Request::List { after, limit }) => {
             let limit = usize::try_from(limit).unwrap_or(usize::MAX);
             let list = status::list_here(operator, after.as_deref(), limit).await;
@@ -99,7 +118,7 @@ async fn ask(
     request: &Request,
 ) -> Result<Response, Unavailable> {
     let patience = match request {
-        Request::Ends(_) | Request::Spots(_) => LOOK_MAX,
+        Request::Ends(_) | Request::Spots(_) | Request::Records(_) => LOOK_MAX,
         Request::List { .. } | Request::Group(_) => GROUPS_MAX,
     };
     let request = postcard::to_stdvec(request).expect("plain data");
@@ -139,20 +158,26 @@ pub(super) async fn spots(
     operator: &Arc<Operator>,
     node: NodeId,
     at: Vec<RecordAt>,
-) -> Vec<Known<NextBatch>> {
+) -> Vec<Known<Spot>> {
+    let skips = operator.broker.metadata().features().allows(Feature::LagWithoutMarkers);
+    let request = if skips { Request::Records } else { Request::Spots };
+    let spot = |(position, timestamp)| Spot { position, timestamp, next: None };
     let mut found = Vec::with_capacity(at.len());
     for part in at.chunks(ITEMS_MAX) {
         if node == operator.broker.identity.node {
             found.extend(spots_here(operator, part.to_vec()).await);
             continue;
         }
-        match ask(operator, node, &Request::Spots(part.to_vec())).await {
-            Ok(Response::Spots(spots)) if spots.len() == part.len() => found.extend(spots),
+        match ask(operator, node, &request(part.to_vec())).await {
+            Ok(Response::Spots(spots)) if spots.len() == part.len() => {
+                found.extend(spots.into_iter().map(|it| it.map(spot)));
+            }
+            Ok(Response::Records(spots)) if spots.len() == part.len() => found.extend(spots),
             other => found.resize(found.len() + part.len(), Err(reason(node, other))),
         }
     }
-    let spot = |(position, timestamp)| NextBatch { position, timestamp };
-    found.into_iter().map(|one| one.map(spot).map_err(Into::into)).collect()
+
+    found.into_iter().map(|one| one.map_err(Into::into)).collect()
 }
 
 fn of(node: NodeId, why: impl fmt::Display) -> Unavailable {
@@ -235,21 +260,29 @@ async fn end_here(operator: &Arc<Operator>, id: TopicPartition) -> Result<End, U
 
 /// The positions of records in segments that this node has. Searches the index and reads one batch
 /// for each, on a thread that may block.
-async fn spots_here(
-    operator: &Arc<Operator>,
-    at: Vec<RecordAt>,
-) -> Vec<Result<(u64, TimestampMs), Unavailable>> {
+async fn spots_here(operator: &Arc<Operator>, at: Vec<RecordAt>) -> Vec<Result<Spot, Unavailable>> {
     let (store, count) = (operator.broker.store.clone(), at.len().min(ITEMS_MAX));
     let found = spawn_blocking(move || {
         let find = |RecordAt { segment, offset, end }: RecordAt| {
-            let found = store.segment_for(segment, Purpose::Lookup, None).batch_at(offset, end);
+            let stored = store.segment_for(segment, Purpose::Lookup, None);
+            let found = stored.batch_at(offset, end);
             let (position, header) = found.map_err(Unavailable::because)?.ok_or_else(|| {
                 let why = format_args!("this node has no record at offset {offset} of {segment}");
                 Unavailable::because(why)
             })?;
             // With LogAppendTime, the timestamp of the first record is still the producer's.
             let appended = header.is_log_append_time();
-            Ok((position, if appended { header.max_timestamp } else { header.base_timestamp }))
+            let timestamp = if appended { header.max_timestamp } else { header.base_timestamp };
+            let after = |header: &BatchHeader| Some(stored.batch_at(header.end(), end).ok()??.1);
+            let has_none = |header: &BatchHeader| header.is_control() || header.record_count == 0;
+            let empty = std::iter::successors(Some(header).filter(has_none), |it| {
+                after(it).filter(has_none)
+            });
+            Ok(Spot {
+                position,
+                timestamp,
+                next: empty.take(MARKERS_MAX).last().map(|it| it.end()),
+            })
         };
         at.into_iter().take(ITEMS_MAX).map(find).collect()
     });

@@ -2,19 +2,24 @@
 
 use std::sync::Arc;
 
-use walrus_admin_api::group::{
-    self, Deletion, GroupList, GroupMember, GroupStatus, PartitionLag, ReadState, Risk,
+use walrus_admin_api::{
+    group::{self, Deletion, GroupList, GroupMember, GroupStatus, PartitionLag, ReadState, Risk},
+    why,
 };
 use walrus_controller::consumer_lag::{self, ConsumerLag, DeletionTime, Rate, State};
 use walrus_frontend::groups::Shard;
 use walrus_groups::{Coordinator, Described, DescribedMember};
-use walrus_types::{NodeId, Offset, PartitionIndex};
+use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, hash::hash_64};
 
 use super::{
     measure::{self, Committed, GroupOffsets, MeasuredLag, Position, Positions},
     memory::Statuses,
 };
-use crate::{operator::Operator, unavailable::Unavailable};
+use crate::{
+    obstacles::{self, Obstacles},
+    operator::Operator,
+    unavailable::Unavailable,
+};
 
 /// Partitions that are measured at once, at most. Further partitions of a group count as unknown.
 const PLACES_MAX: usize = 20_000;
@@ -23,13 +28,51 @@ const PLACES_MAX: usize = 20_000;
 pub(super) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailable> {
     let shards =
         operator.frontend.groups.all(&operator.broker).await.map_err(Unavailable::because)?;
-    let groups = groups_of(&shards).await;
-    let seen = measure::measure(operator, &groups).await;
+    Ok(measured(operator, &groups_of(&shards).await).await)
+}
+
+/// The lag of these groups, with its cause.
+pub(super) async fn measured(operator: &Arc<Operator>, groups: &[GroupOffsets]) -> Statuses {
+    let seen = measure::measure(operator, groups).await;
     let me = operator.broker.identity.node;
     let mut statuses: Statuses =
         groups.iter().zip(&seen).map(|(group, seen)| status(me, group, seen)).collect();
     statuses.sort_by(|one, other| one.group.group.cmp(&other.group.group));
-    Ok(statuses)
+    let (uptime, now) = (operator.broker.clock.uptime(), operator.broker.clock.now());
+    for status in &mut statuses {
+        operator.lags.progress.lock().observe(status, uptime);
+    }
+    let waits = |one: &GroupStatus| {
+        (one.group.members > 0 && one.items.iter().any(|lag| lag.stuck_ms.is_some()))
+            || why::is_too_slow(one, now)
+    };
+    let obstacles = if statuses.iter().any(waits) {
+        obstacles::all(operator).await
+    } else {
+        Obstacles::default()
+    };
+    for status in &mut statuses {
+        explain(operator, status, &obstacles, now);
+    }
+    statuses
+}
+
+fn explain(operator: &Operator, status: &mut GroupStatus, obstacles: &Obstacles, now: TimestampMs) {
+    for lag in status.items.iter_mut().filter(|lag| lag.stuck_ms.is_some()) {
+        let at = (lag.next(), lag.partition, &lag.topic);
+        lag.held_by = obstacles
+            .holds
+            .iter()
+            .find(|it| (Some(it.first_offset), it.partition, &it.topic) == at)
+            .cloned();
+    }
+    for member in &mut status.member_list {
+        member.throttled_by = obstacles.throttled.get(&member.client_id).cloned();
+    }
+    if let Some(rebalances) = &mut status.rebalances {
+        rebalances.joiner = operator.windows.lock().joiner(hash_64(status.group.group.as_bytes()));
+    }
+    status.group.cause = Some(why::group(status, now).cause);
 }
 
 /// The groups of these partitions of the offsets topic, with [`PLACES_MAX`] partitions in total.
@@ -118,10 +161,7 @@ pub(super) async fn group_here(
     let mut room = PLACES_MAX;
     let group = shard.ask_now(|coordinator, _, _| group_of(coordinator, name, &mut room)).await;
     let Some(group) = group.map_err(Unavailable::because)? else { return Ok(None) };
-    let groups = [group];
-    let seen = measure::measure(operator, &groups).await;
-    let me = operator.broker.identity.node;
-    Ok(groups.first().zip(seen.first()).map(|(group, seen)| status(me, group, seen)))
+    Ok(measured(operator, &[group]).await.pop())
 }
 
 fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus {
@@ -135,6 +175,7 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         client_id: member.client_id.clone(),
         client_host: member.client_host.clone(),
         partitions: count(member.partitions().len()),
+        throttled_by: None,
     };
     let whole = group::GroupSummary {
         group: group.name.to_string(),
@@ -149,6 +190,7 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         lag_ms: 0,
         lost_records: 0,
         risk: None,
+        cause: None,
     };
     let mut whole = whole.sum(&items);
     whole.partitions += group.left_out;
@@ -159,6 +201,7 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         generation: *generation,
         member_list: members.iter().map(member).collect(),
         items,
+        rebalances: None,
     }
 }
 
@@ -195,6 +238,9 @@ fn partition(
         deleted: None,
         risk: None,
         unknown: Vec::new(),
+        growing_ms: None,
+        held_by: None,
+        stuck_ms: None,
     };
     match (found, backlog) {
         (Ok(found), Some(backlog)) => {
@@ -264,7 +310,6 @@ fn set_backlog(lag: &mut PartitionLag, backlog: &ConsumerLag) {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use walrus_types::TimestampMs;
 
     use super::*;
 

@@ -1,8 +1,10 @@
 //! The state of the node's parts, for a scrape.
 
 use walrus_admin_api::{
-    bucket::BucketView, compaction::CompactionView, scrub::ScrubView, transaction::TransactionsView,
+    bucket::BucketView, compaction::CompactionView, health::ClusterHealth, scrub::ScrubView,
+    transaction::TransactionsView, usage::Flow,
 };
+use walrus_frontend::net::tally::Times;
 use walrus_storage::{store::DirectStats, wal::WalStats};
 use walrus_types::{NodeId, PartitionIndex};
 
@@ -73,6 +75,14 @@ pub struct NodeFacts {
     pub bucket: Option<BucketView>,
     /// How often each quota was exceeded, by its name.
     pub throttled: Vec<(&'static str, u64)>,
+    pub health: Option<ClusterHealth>,
+    pub disk_full_in_ms: Option<u64>,
+    /// Sums since the start, by name.
+    pub topic_flows: Vec<(String, Flow)>,
+    /// The size of the partitions that the node leads, by name.
+    pub topic_bytes: Vec<(String, u64)>,
+    /// Of Produce and of Fetch, since the start.
+    pub times: Vec<(&'static str, Times)>,
 }
 
 /// The lag of consumer groups.

@@ -10,7 +10,9 @@ mod bucket;
 mod clients;
 mod cluster;
 mod ecosystem;
+mod health;
 mod storage;
+mod topics;
 
 use super::{
     family::{Family, Scrape},
@@ -18,9 +20,11 @@ use super::{
 };
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 13] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 15] = [
+    ("Health", health::HEALTH),
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
+    ("Topics", topics::TOPICS),
     ("Write-ahead log", storage::WAL),
     ("Storage", storage::STORAGE),
     ("Segments", storage::SEGMENTS),

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use walrus_admin_api::snapshot::NodeStats;
 use walrus_types::{NodeId, UptimeMs};
 
@@ -13,7 +14,7 @@ const FRESH_MS: u64 = 700;
 
 /// The last stats of the other nodes. One entry for each node of the metadata.
 #[derive(Debug, Default)]
-pub struct StatsCache(Mutex<BTreeMap<NodeId, Cached>>);
+pub struct StatsCache(Mutex<BTreeMap<NodeId, Cached>>, Notify);
 
 /// The last stats of one node.
 #[derive(Debug, Clone, Default)]
@@ -23,6 +24,7 @@ pub struct Cached {
     /// Why the last request failed, if it did.
     pub error: Option<Unavailable>,
     requested_at: Option<UptimeMs>,
+    is_awaited: bool,
 }
 
 impl StatsCache {
@@ -39,6 +41,7 @@ impl StatsCache {
         let is_due = cached.requested_at.is_none_or(|at| now.since(at) >= FRESH_MS);
         if is_due {
             cached.requested_at = Some(now);
+            cached.is_awaited = true;
         }
         is_due
     }
@@ -46,9 +49,22 @@ impl StatsCache {
     pub fn received(&self, node: NodeId, stats: Result<NodeStats, Unavailable>, now: UptimeMs) {
         let mut all = self.0.lock();
         let cached = all.entry(node).or_default();
+        cached.is_awaited = false;
+        self.1.notify_waiters();
         match stats {
             Ok(stats) => (cached.stats, cached.error) = (Some((Arc::new(stats), now)), None),
             Err(why) => cached.error = Some(why),
+        }
+    }
+
+    /// Waits until no request to a `wanted` node is under way, whoever has sent it.
+    pub async fn settled(&self, wanted: impl Fn(NodeId) -> bool) {
+        loop {
+            let received = self.1.notified();
+            if !self.0.lock().iter().any(|(node, cached)| cached.is_awaited && wanted(*node)) {
+                return;
+            }
+            received.await;
         }
     }
 
@@ -107,6 +123,8 @@ mod tests {
             busiest: None,
             security: None,
             transactions: None,
+            latencies: None,
+            status: None,
         }
     }
 }

@@ -7,42 +7,21 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
-use futures::future::join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::{sync::oneshot, task::spawn_blocking};
 use walrus_admin_api::connection::{CLIENTS_PAGE_MAX, Client};
 use walrus_broker::rpc::NodeRequest;
 use walrus_types::{Epoch, NodeId, Offset, TimestampMs, TopicPartition};
 
 use crate::{
     Operator,
-    ask::{self, ANSWER_MAX},
-    node_stats::of_self,
+    ask::{self, ANSWER_MAX, Question},
     unavailable::Unavailable,
 };
 
 /// How long a snapshot waits for the stats of other nodes.
-const PATIENCE: Duration = Duration::from_millis(300);
+pub const PATIENCE: Duration = Duration::from_millis(300);
 /// How long a list of segments waits for the end of the open one.
 const END_MAX: Duration = Duration::from_millis(500);
-
-/// A request to another node. As JSON, so the names of the variants are part of the protocol.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-enum Question {
-    /// Its stats. The response is [`NodeStats`] as JSON.
-    #[serde(rename = "Vitals")]
-    NodeStats,
-    /// The open segment of a partition that it leads. The response is an [`Option`] of [`Open`].
-    Open(TopicPartition),
-    /// Its client connections. The response is a [`ClientPage`].
-    Clients {
-        /// Only connections with greater numbers.
-        after: Option<u64>,
-        /// Connections in the page, at most.
-        limit: usize,
-    },
-}
 
 /// A page of the client connections of one node, oldest first.
 #[derive(Debug, Serialize, Deserialize)]
@@ -64,8 +43,9 @@ pub struct Open {
     pub max_timestamp: TimestampMs,
 }
 
-/// Updates the cache, as far as the nodes respond within [`PATIENCE`].
-pub async fn gather(operator: &Arc<Operator>) {
+/// Updates the cache, as far as the nodes respond within `patience`. Does not wait for nodes
+/// that are fenced .
+pub async fn gather(operator: &Arc<Operator>, patience: Duration) {
     let metadata = operator.broker.metadata();
     let nodes: Vec<NodeId> = metadata.nodes().iter().map(|(id, _)| *id).collect();
     operator.node_stats.keep_only(&nodes);
@@ -75,10 +55,8 @@ pub async fn gather(operator: &Arc<Operator>) {
     let now = operator.broker.clock.uptime();
     let due: Vec<NodeId> =
         others.map(|(id, _)| *id).filter(|id| operator.node_stats.is_due(*id, now)).collect();
-    let mut responses = Vec::with_capacity(due.len());
+
     for node in due {
-        let (done, response) = oneshot::channel::<()>();
-        responses.push(response);
         let (asks, mut stopping) = (Arc::clone(operator), operator.tasks.stopping());
         // A task of its own, so that a response is cached even if it comes too late for this call.
         operator.tasks.spawn("node stats", async move {
@@ -88,10 +66,10 @@ pub async fn gather(operator: &Arc<Operator>) {
                 }
                 () = stopping.requested() => {}
             }
-            drop(done);
         });
     }
-    drop(tokio::time::timeout(PATIENCE, join_all(responses)).await);
+    let serves = |id| metadata.node(id).is_some_and(|node| node.state.serves());
+    drop(tokio::time::timeout(patience, operator.node_stats.settled(serves)).await);
 }
 
 /// The open segment of a partition, from its leader. `None` if the leader does not respond in time
@@ -103,7 +81,7 @@ pub async fn open_at(operator: &Operator, leader: NodeId, id: TopicPartition) ->
     ask(operator, leader, Question::Open(id), END_MAX).await.ok().flatten()
 }
 
-fn open_here(operator: &Operator, id: TopicPartition) -> Option<Open> {
+pub(crate) fn open_here(operator: &Operator, id: TopicPartition) -> Option<Open> {
     let led = operator.broker.partitions().loaded(id)?;
     let (epoch, facts) = led.with_leader(|leader| (leader.epoch(), leader.facts()));
     let (bytes, max_timestamp) = (facts.bytes, facts.max_timestamp);
@@ -126,7 +104,7 @@ pub async fn clients_of(
     ask(operator, node, Question::Clients { after, limit }, ANSWER_MAX).await
 }
 
-fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> ClientPage {
+pub(crate) fn clients_here(operator: &Operator, after: Option<u64>, limit: usize) -> ClientPage {
     let (page, more) = operator.frontend.clients.page(after, limit.min(CLIENTS_PAGE_MAX));
     let (node, now) = (operator.broker.identity.node, operator.broker.clock.uptime());
     ClientPage { items: page.iter().map(|one| one.statistics(node, now)).collect(), more }
@@ -139,21 +117,4 @@ async fn ask<T: DeserializeOwned>(
     patience: Duration,
 ) -> Result<T, Unavailable> {
     ask::node(operator, node, NodeRequest::Vitals, question, patience).await
-}
-
-/// Handles a request of another node. The response is empty if this version does not know it.
-pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
-    let response = match serde_json::from_slice(question) {
-        Ok(Question::NodeStats) => {
-            let operator = Arc::clone(operator);
-            let look = spawn_blocking(move || of_self(&operator)).await;
-            look.ok().and_then(|vitals| serde_json::to_vec(&vitals).ok())
-        }
-        Ok(Question::Clients { after, limit }) => {
-            serde_json::to_vec(&clients_here(operator, after, limit)).ok()
-        }
-        Ok(Question::Open(id)) => serde_json::to_vec(&open_here(operator, id)).ok(),
-        Err(_of_a_later_version) => None,
-    };
-    response.unwrap_or_default().into()
 }

@@ -240,7 +240,8 @@ fn count(
     let needs = Needs {
         insync: is_open && live < min_insync,
         any: live == 0,
-        copies: live < target.min(active),
+        // Without a live replica there is nothing to copy.
+        copies: live > 0 && live < target.min(active),
         nodes: live < target && live >= target.min(active),
     };
     let all = &mut census.segments;

@@ -73,6 +73,6 @@ pub fn census_of(operator: &Operator, metadata: &Metadata) -> Arc<Census> {
 }
 
 /// The topic's `min.insync.replicas`.
-fn min_insync(operator: &Operator, topic: &Arc<Topic>) -> usize {
+pub(crate) fn min_insync(operator: &Operator, topic: &Arc<Topic>) -> usize {
     usize::try_from(operator.broker.view(topic).config.min_insync_replicas).unwrap_or(1)
 }

@@ -55,6 +55,7 @@ pub enum Answer {
 /// # Errors
 /// The controller rejects the request, or does not respond.
 pub async fn ask(operator: &Arc<Operator>, question: Question) -> Result<Answer, ApiError> {
+    operator.need_quorum()?;
     if operator.broker.controller.is_controller() {
         return here(operator, question).await;
     }
@@ -128,7 +129,7 @@ async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
     if node == operator.broker.identity.node {
         return Some(operator.broker.metrics.traffic().connections);
     }
-    others::gather(operator).await;
+    others::gather(operator, others::PATIENCE).await;
     let cached = operator.node_stats.of(node);
     let stats = cached.stats.filter(|_| cached.error.is_none());
     stats.map(|(stats, _)| stats.traffic.connections)

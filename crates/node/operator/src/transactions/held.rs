@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use walrus_admin_api::transaction::{HANGING_MAX, HangingTransaction, TransactionsView};
+use walrus_admin_api::transaction::{HANGING_MAX, HangingTransaction, Hold, TransactionsView};
 use walrus_types::{Offset, TopicPartition, UptimeMs, marker::Producer};
 
 use crate::operator::Operator;
@@ -56,6 +56,25 @@ pub fn look(operator: &Operator) {
 pub fn hanging(operator: &Operator) -> Vec<HangingTransaction> {
     let hanging = operator.held.hanging(operator.broker.clock.uptime());
     hanging.into_iter().filter_map(|one| named(operator, one)).collect()
+}
+
+/// The transactions that have held a partition of this node back for at least this time.
+pub fn holds(operator: &Operator, ms_min: u64) -> Vec<Hold> {
+    let (metadata, now) = (operator.broker.metadata(), operator.broker.clock.uptime());
+    let held = operator.held.0.lock();
+    let old = held.iter().filter(|(_, one)| now.since(one.since) >= ms_min).take(SUSPECTS_MAX);
+    let holds = old.filter_map(|(id, one)| {
+        Some(Hold {
+            topic: metadata.topic(id.topic)?.name.to_string(),
+            partition: id.partition,
+            producer_id: one.open.producer.id.0,
+            first_offset: one.open.first,
+            for_ms: now.since(one.since),
+            id: None,
+            client: None,
+        })
+    });
+    holds.collect()
 }
 
 pub fn named(

@@ -11,8 +11,9 @@ use crate::{events::node_state as state, operations::census::Census, operator::O
 
 /// All nodes, including removed ones.
 pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Node> {
+    let stale_ms = operator.silent_ms();
     let group = operator.broker.raft.quorum();
-    let (members, leader) = (group.members(), group.leader());
+    let (members, leader) = (group.members(), group.leader().filter(|_| stale_ms.is_none()));
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
         Node {
@@ -35,6 +36,7 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
             }),
             holding: census.holding(*id),
             fences: node.fences.count,
+            stale_ms,
         }
     };
     metadata.nodes().iter().map(of).collect()

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use walrus_admin_api::{
     Document,
     cluster::MetadataQuorum,
+    health::{ClusterHealth, judge},
+    node::NodeState,
     operation::{Operation, OperationState},
     snapshot::{
         Keeps, NodeEntry, NodeStats, NodeStatsEntry, NodeStatsList, OPERATIONS_MAX, PartitionEntry,
@@ -17,10 +19,7 @@ use walrus_frontend::groups;
 use walrus_metadata::{Metadata, Partition, Topic};
 use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
 
-use super::{
-    changes::{self, Changed},
-    nodes, raft,
-};
+use super::changes::{self, Changed};
 use crate::{
     node_stats,
     operations::{census::Census, census_of, documents, node_change::Facts},
@@ -35,7 +34,8 @@ pub struct Look {
     pub at: UptimeMs,
     pub group: MetadataQuorum,
     at_ms: TimestampMs,
-    nodes: Vec<NodeEntry>,
+    pub(crate) nodes: Vec<NodeEntry>,
+    pub health: ClusterHealth,
     census: Arc<Census>,
 }
 
@@ -50,7 +50,7 @@ pub struct Known {
 impl Look {
     /// Counts segments and queries the file system: do not call it on a thread that serves clients.
     pub fn take(operator: &Arc<Operator>, metadata: Arc<Metadata>) -> Self {
-        let group = raft::group(operator);
+        let status = super::cluster::status(operator, &metadata);
         let census = census_of(operator, &metadata);
         let now = operator.broker.clock.uptime();
         let entry = |node: walrus_admin_api::node::Node| {
@@ -63,20 +63,22 @@ impl Look {
             let vitals = cached.stats.map(|(stats, _)| NodeStats::clone(&stats));
             NodeEntry { node, vitals, vitals_age_ms: age, silent: cached.error.map(Into::into) }
         };
-        let nodes = nodes::all(operator, &metadata, &census).into_iter().map(entry);
+        let nodes: Vec<NodeEntry> = status.nodes.iter().cloned().map(entry).collect();
+        let members = nodes.iter().filter(|entry| entry.node.state != NodeState::Removed);
+        let health = judge(&status, members.filter_map(NodeEntry::check).collect());
         Self {
             at: now,
             at_ms: operator.broker.clock.now(),
-            group: MetadataQuorum {
-                leader: group.leader,
-                term: group.term,
-                voters: group.voters,
-                quorum: group.quorum,
-            },
-            nodes: nodes.collect(),
+            group: status.group,
+            nodes,
+            health,
             census,
             metadata,
         }
+    }
+
+    fn verdict(&self) -> Arc<ClusterHealth> {
+        Arc::new(ClusterHealth { checks: Vec::new(), ..self.health.clone() })
     }
 
     pub fn version(&self) -> u64 {
@@ -111,6 +113,8 @@ impl Look {
             at_ms: self.at_ms,
             group: self.group.clone(),
             nodes: self.nodes.clone(),
+            health: Some(self.verdict()),
+            every_ms: None,
             topics,
             operations,
         }
@@ -129,6 +133,7 @@ impl Look {
             metadata_version: self.metadata.applied(),
             at_ms: self.at_ms,
             items: self.nodes.iter().map(of).collect(),
+            health: Some(self.verdict()),
         }
     }
 }
@@ -196,7 +201,7 @@ fn topics(
     topics
 }
 
-fn topic_of<'a>(
+pub(crate) fn topic_of<'a>(
     metadata: &Metadata,
     topic: &Topic,
     partitions: impl Iterator<Item = (&'a PartitionIndex, &'a Arc<Partition>)>,
@@ -226,13 +231,17 @@ fn topic_of<'a>(
     Arc::new(TopicEntry {
         topic: topic.name.to_string(),
         replicas_target: topic.replicas_target,
-        keeps: Some(Keeps {
-            ms: keep.ms,
-            bytes: keep.bytes,
-            segments: keep.generations.map(|segments| u64::try_from(segments).unwrap_or(u64::MAX)),
-        }),
+        keeps: Some(keeps_of(&keep)),
         partitions: partitions.map(partition).collect(),
     })
+}
+
+pub(crate) fn keeps_of(keep: &retention::Keep) -> Keeps {
+    Keeps {
+        ms: keep.ms,
+        bytes: keep.bytes,
+        segments: keep.generations.map(|segments| u64::try_from(segments).unwrap_or(u64::MAX)),
+    }
 }
 
 #[cfg(test)]

@@ -118,6 +118,9 @@ impl Route {
                 "operation" | "run" => {
                     json!({ "type": "integer", "format": "int64", "minimum": 0 })
                 }
+                "kind" => {
+                    json!({ "type": "string", "enum": walrus_admin_api::finding::ObjectKind::ALL })
+                }
                 "plan" => json!({ "type": "string", "pattern": "^[0-9a-fA-F]{12}$" }),
                 _ => json!({ "type": "string", "minLength": 1 }),
             };

@@ -20,9 +20,11 @@ use walrus_admin_api::{
         TokenList, TokenRequest, User, UserList, UserRequest,
     },
     snapshot::{NodeStats, NodeStatsList, Snapshot},
+    topic::{TopicList, TopicStatus},
     transaction::{
         AbortHangingRequest, AbortRequest, HangingTransaction, TransactionList, TransactionStatus,
     },
+    why::Why,
 };
 
 use super::describe::{Query, Route};
@@ -38,7 +40,12 @@ const fn text(name: &'static str, what: &'static str) -> Query {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    of_the_cluster().into_iter().chain(of_the_bucket()).chain(of_security()).collect()
+    of_the_cluster()
+        .into_iter()
+        .chain(of_diagnosis())
+        .chain(of_the_bucket())
+        .chain(of_security())
+        .collect()
 }
 
 #[rustfmt::skip]
@@ -65,7 +72,7 @@ fn of_the_cluster() -> Vec<Route> {
             .streams::<GroupList>("groups").streams::<ClientList>("clients"),
         Route::get("/v1/openapi.json", "This description").returns_itself(),
         Route::get("/v1/cluster", "State of the cluster, from this node's metadata").returns::<ClusterStatus>(),
-        Route::get("/v1/cluster/health", "Health of the cluster, as this node knows it: verdict and findings").returns::<ClusterHealth>(),
+        Route::get("/v1/cluster/health", "Health of the cluster: verdict, findings, and trouble of clients").returns::<ClusterHealth>(),
         Route::get("/v1/cluster/features", "Progress of an upgrade: the feature level of the cluster and those that its nodes support").returns::<ClusterFeatures>(),
         Route::post("/v1/cluster/upgrade/finish", "Finishes an upgrade: raises the cluster to the newest feature level that all nodes support").takes::<FinishRequest>().returns::<ClusterFeatures>(),
         Route::post("/v1/cluster/bootstrap", "Creates a new cluster with a node that was started with --await-bootstrap").takes::<BootstrapRequest>().returns::<FormAnswer>(),
@@ -135,5 +142,17 @@ fn of_security() -> Vec<Route> {
         Route::get("/v1/tokens", "Tokens of the admin API, without their secrets").returns::<TokenList>(),
         Route::put("/v1/tokens/{token}", "Creates a token, or replaces the one with this name; only this response has the secret").takes::<TokenRequest>().returns::<Token>(),
         Route::post("/v1/tokens/{token}/delete", "Deletes a token").takes::<DeleteRequest>().returns::<Token>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_diagnosis() -> Vec<Route> {
+    vec![
+        Route::get("/v1/why/{kind}/{name}", "Why a group, client, topic, partition or node is as it is").returns::<Why>(),
+        Route::get("/v1/topics", "Topics with sizes, rates, writers and readers")
+            .query(text("after", "the `next` of the previous page"))
+            .query(number("limit", (1, 10_000), "topics in the page, at most"))
+            .returns::<TopicList>(),
+        Route::get("/v1/topics/{topic}", "The same for one topic, with its partitions").returns::<TopicStatus>(),
     ]
 }

@@ -104,7 +104,7 @@ impl Hub {
         {
             return Ok(Arc::clone(look));
         }
-        node_stats::others::gather(operator).await;
+        node_stats::others::gather(operator, node_stats::others::PATIENCE).await;
         // The view must not be newer than the events that were derived.
         let derived = operator.events.watch().borrow().clone();
         let metadata = derived.unwrap_or_else(|| operator.broker.metadata());

@@ -114,7 +114,7 @@ fn settings_are_told_by_what_is_another() {
         (
             vec![("a", "1"), ("c", "3")],
             vec![("a", "2"), ("b", "5")],
-            Some("a changed from 1 to 2; b set to 5; c removed"),
+            Some("a changed from 1 to 2; b set to 5; c removed, was 3"),
         ),
         (
             vec![],

@@ -6,6 +6,7 @@ use tokio::{
     sync::{Notify, OwnedSemaphorePermit},
     time::Instant,
 };
+use walrus_admin_api::usage::Stage;
 use walrus_broker::{
     TopicView,
     partition::{
@@ -39,7 +40,7 @@ use crate::{
     api::Head,
     codes::Refusal,
     frontend::Frontend,
-    net::{local_endpoint::LocalEndpoint, replies::Frames},
+    net::{clients::Connection, local_endpoint::LocalEndpoint, replies::Frames},
 };
 
 /// Largest response, whatever the client requests (Kafka's broker config `fetch.max.bytes`).
@@ -60,6 +61,7 @@ pub(super) struct Gathering {
     local: LocalEndpoint,
     /// The client, to attribute the memory of its records to.
     whose: HeldFor,
+    connection: Arc<Connection>,
     head: Head,
     scope: Scope,
     bytes_min: usize,
@@ -88,6 +90,7 @@ struct Records {
     pieces: Vec<bytes::Bytes>,
     /// The size that counts for `min_bytes` and `max_bytes`.
     total: usize,
+    offsets: u64,
     commit: Offset,
     last_stable: Offset,
     aborted: Vec<Aborted>,
@@ -115,7 +118,7 @@ impl Gathering {
     pub(super) fn new(
         frontend: Arc<Frontend>,
         local: LocalEndpoint,
-        whose: HeldFor,
+        connection: Arc<Connection>,
         head: Head,
         request: &FetchRequest,
         scope: Scope,
@@ -126,7 +129,8 @@ impl Gathering {
         Self {
             frontend,
             local,
-            whose,
+            whose: Arc::<Connection>::clone(&connection),
+            connection,
             head,
             rack: request.rack_id.clone(),
             scope,
@@ -140,8 +144,13 @@ impl Gathering {
     }
 
     /// Reads until there is enough or `wait_ended` completes, and encodes the response.
-    pub(super) async fn answer(mut self, wait_ended: impl Future<Output = ()>) -> Frames {
+    pub(super) async fn answer(
+        mut self,
+        received: Instant,
+        wait_ended: impl Future<Output = ()>,
+    ) -> Frames {
         let mut wait_ended = pin!(wait_ended);
+        let began = Instant::now();
         let wanted = match &self.scope {
             Scope::Full(wanted) => wanted.clone(),
             Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
@@ -153,6 +162,7 @@ impl Gathering {
             }
         }
         let mut pass = self.pass(&wanted).await;
+        let mut reading = began.elapsed();
         while !self.is_enough(&pass) && Instant::now() < self.deadline {
             let news = Arc::new(Notify::new());
             // `watch` also reports commits since the partitions were read.
@@ -170,9 +180,33 @@ impl Gathering {
             }
             drop(pass);
             self.patience = EpochDeadline::new();
+            let again = Instant::now();
             pass = self.pass(&wanted).await;
+            reading += again.elapsed();
         }
-        self.build(pass)
+        self.count(&pass);
+        let frames = self.build(pass);
+        self.frontend.broker.metrics.request_took(self.head.api, received.elapsed());
+        let stages = [
+            (Stage::Quota, self.head.throttle.pause()),
+            (Stage::Queue, began - received),
+            (Stage::Read, reading),
+        ];
+        self.connection.tally().fetch.record(&stages);
+        frames
+    }
+
+    fn count(&self, pass: &ReadPass) {
+        let mut tally = self.connection.tally();
+        for PartitionRead { key, topic, outcome, .. } in &pass.found {
+            let topic = topic.as_ref().map(TopicView::id).unwrap_or_default();
+            let id = TopicPartition { topic, partition: walrus_types::PartitionIndex(key.1) };
+            match outcome {
+                Ok(Records { total: 0, .. }) => {}
+                Ok(records) => tally.read(id, records.offsets, records.total),
+                Err(refusal) => tally.read_failed(id, refusal.code),
+            }
+        }
     }
 
     fn is_enough(&self, pass: &ReadPass) -> bool {
@@ -469,6 +503,7 @@ impl Records {
             self.pieces = labelled(vec![bridge], shown);
         } else {
             self.total = chunk.total;
+            self.offsets = chunk.next.since(from);
             self.pieces = if shown == stored { chunk.bytes } else { labelled(chunk.bytes, shown) };
         }
     }

@@ -11,7 +11,6 @@ pub(crate) mod sessions;
 
 use std::{sync::Arc, time::Instant};
 
-use walrus_storage::segment::HeldFor;
 use walrus_types::Offset;
 use walrus_wire::{
     fetch::{FetchReply, Fetched},
@@ -28,7 +27,6 @@ use crate::{
     frontend::Frontend,
     net::{
         client::Client,
-        clients::Connection,
         replies::{Frames, Reply},
     },
 };
@@ -58,11 +56,12 @@ pub(crate) fn begin(
     ) {
         Ok(scope) => {
             let (frontend, local) = (Arc::clone(frontend), client.local);
-            let whose: HeldFor = Arc::<Connection>::clone(&client.connection);
+            let (connection, received) =
+                (Arc::clone(&client.connection), tokio::time::Instant::now());
             let wait_ended = Arc::clone(&client.end_fetch_waits).notified_owned();
             Reply::later(async move {
-                let gathering = Gathering::new(frontend, local, whose, head, &request, scope);
-                gathering.answer(wait_ended).await
+                let gathering = Gathering::new(frontend, local, connection, head, &request, scope);
+                gathering.answer(received, wait_ended).await
             })
         }
         Err(error) => {

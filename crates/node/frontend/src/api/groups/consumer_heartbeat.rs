@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_groups::{Answer, Assignor, Heartbeat, Reconciled};
 use walrus_metadata::Feature;
-use walrus_types::{PartitionIndex, TopicId, TopicPartition};
+use walrus_types::{PartitionIndex, TopicId, TopicPartition, hash::hash_64};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -43,6 +43,9 @@ pub async fn consumer_heartbeat(
         },
         Err(refusal) => return head.ready(&refused(&refusal)),
     };
+    if request.member_epoch == 0 {
+        client.connection.tally().joined(hash_64(request.group_id.as_bytes()), 1);
+    }
     let asked = ask(frontend, &head, &heartbeat).await;
     Reply::later(async move {
         head.frames(&match answer(asked).await {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 use walrus_groups::{Answer, GroupError, Join, JoinRefusal, Joined, Protocol};
-use walrus_types::limits::CLIENT_ID_BYTES_MAX;
+use walrus_types::{hash::hash_64, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::kafka_protocol::{
     messages::{JoinGroupRequest, JoinGroupResponse, join_group_response::JoinGroupResponseMember},
     protocol::StrBytes,
@@ -37,6 +37,9 @@ pub async fn join(
 ) -> Reply {
     if let Err(refusal) = head.access.group(&request.group_id) {
         return head.ready(&refused(head.version, &refusal, request.member_id));
+    }
+    if request.member_id.is_empty() {
+        client.connection.tally().joined(hash_64(request.group_id.as_bytes()), 1);
     }
     let join = wanted(client, client_id, head.version, &request);
     let asked = match frontend.groups.shard(&frontend.broker, &join.group).await {

@@ -12,10 +12,11 @@ mod check;
 mod timestamps_in_seconds;
 mod transactional;
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use tokio::time::Instant;
+use walrus_admin_api::usage::Stage;
 use walrus_broker::{
     TopicView,
     partition::{Acks, AppendFailure, Appended, Origin, Prepared, Receipt, registry::Unavailable},
@@ -39,7 +40,7 @@ use super::{Head, topics};
 use crate::{
     codes::Refusal,
     frontend::Frontend,
-    net::{client::Client, local_endpoint::LocalEndpoint, replies::Reply},
+    net::{client::Client, clients::Connection, local_endpoint::LocalEndpoint, replies::Reply},
 };
 
 /// Batches of this size or more are not copied out of the request's buffer.
@@ -63,7 +64,14 @@ struct Sender<'a> {
 struct PartitionAppend {
     topic: usize,
     partition: TopicPartition,
-    receipt: Result<Receipt, Refusal>,
+    receipt: Result<Sent, Refusal>,
+}
+
+/// A batch that its partition has got.
+struct Sent {
+    receipt: Receipt,
+    records: i32,
+    bytes: usize,
 }
 
 /// Appends the batches. The response is sent when they are acknowledged as `acks` requires.
@@ -73,15 +81,10 @@ pub(crate) async fn begin(
     head: Head,
     request: ProduceRequest,
 ) -> Reply {
-    let acks = match request.acks {
-        0 => Ok(Acks::None),
-        1 => Ok(Acks::Leader),
-        -1 => Ok(Acks::All),
-        other => Err(Refusal::new(
-            ResponseError::InvalidRequiredAcks,
-            format!("invalid acks {other}: use 0, 1 or -1 (all)"),
-        )),
-    };
+    let (began, acks) = (Instant::now(), acks_of(&request));
+    if let Some(id) = &request.transactional_id {
+        client.connection.set_transactional_id(id);
+    }
     let (acks, mut unconfirmed) = match acks {
         Ok(acks) => match transactional::confirm(frontend, &head, &request).await {
             Ok(unconfirmed) => (Ok(acks), unconfirmed),
@@ -93,7 +96,7 @@ pub(crate) async fn begin(
     let sender = Sender {
         client,
         version: head.version,
-        patient_until: Instant::now() + timeout.min(CROWDED_WAIT_MAX),
+        patient_until: began + timeout.min(CROWDED_WAIT_MAX),
     };
     let mut answers = Vec::with_capacity(request.topic_data.len());
     let mut parts = Vec::new();
@@ -127,23 +130,57 @@ pub(crate) async fn begin(
         }
     }
     if request.acks == 0 {
-        return without_response(frontend, client.peer, &answers, parts).await;
+        return without_response(frontend, client, &answers, parts).await;
     }
     let (frontend, local) = (Arc::clone(frontend), client.local);
-    let (pipeline, number) =
-        (Arc::clone(&client.connection.pipeline), client.connection.request_number());
+    let connection = Arc::clone(&client.connection);
+    let (number, appended) = (connection.request_number(), Instant::now());
     Reply::later(async move {
-        let answer = collect(&frontend, head.version, local, answers, parts, timeout).await;
-        pipeline.lock().answered(number, frontend.broker.clock.uptime());
+        let (answer, flushed) =
+            collect(&frontend, &connection, head.version, local, answers, parts, timeout).await;
+        connection.pipeline.lock().answered(number, frontend.broker.clock.uptime());
+        measure(&frontend, &connection, &head, began..appended, flushed);
         head.frames(&answer.with_throttle_time_ms(head.throttle.time_ms()))
     })
+}
+
+/// Records where the time of a request went, which ends now.
+fn measure(
+    frontend: &Frontend,
+    connection: &Connection,
+    head: &Head,
+    queued: Range<Instant>,
+    flushed: Option<Instant>,
+) {
+    let now = Instant::now();
+    let flushed = flushed.unwrap_or(now).max(queued.end);
+    frontend.broker.metrics.request_took(head.api, now - queued.start);
+    let stages = [
+        (Stage::Quota, head.throttle.pause()),
+        (Stage::Queue, queued.end - queued.start),
+        (Stage::Flush, flushed - queued.end),
+        (Stage::Followers, now - flushed),
+    ];
+    connection.tally().produce.record(&stages);
+}
+
+fn acks_of(request: &ProduceRequest) -> Result<Acks, Refusal> {
+    match request.acks {
+        0 => Ok(Acks::None),
+        1 => Ok(Acks::Leader),
+        -1 => Ok(Acks::All),
+        other => Err(Refusal::new(
+            ResponseError::InvalidRequiredAcks,
+            format!("invalid acks {other}: use 0, 1 or -1 (all)"),
+        )),
+    }
 }
 
 /// Handles a request with acks=0, which has no response. As in Kafka, an error closes the
 /// connection, so that the client connects again and requests metadata.
 async fn without_response(
     frontend: &Frontend,
-    client: SocketAddr,
+    client: &Client,
     topics: &[TopicProduceResponse],
     parts: Vec<PartitionAppend>,
 ) -> Reply {
@@ -151,18 +188,22 @@ async fn without_response(
     let mut reply = Reply::Silent;
     for PartitionAppend { topic, partition, receipt } in parts {
         let refusal = match receipt {
-            Ok(receipt) => match receipt.wait(deadline).await {
+            Ok(Sent { receipt, records, bytes }) => match receipt.wait(deadline).await {
                 // `Unknown`: the batch still waits for a roll, which is not an error.
-                Ok(_) | Err(AppendFailure::Unknown) => continue,
+                Ok(_) | Err(AppendFailure::Unknown) => {
+                    client.connection.tally().wrote(partition, records, bytes);
+                    continue;
+                }
                 Err(failure) => Refusal::from(&failure),
             },
             Err(refusal) => refusal,
         };
         frontend.broker.metrics.produce_refused(refusal.code);
+        client.connection.tally().write_failed(partition, refusal.code);
         let by_id = topics[topic].topic_id.to_string();
         let name = Some(topics[topic].name.as_str()).filter(|name| !name.is_empty());
         frontend.acks_zero_errors.refused(
-            client,
+            client.peer,
             name.unwrap_or(&by_id),
             partition.partition.0,
             &refusal,
@@ -183,7 +224,7 @@ async fn append(
     named_as: u64,
     data: PartitionProduceData,
     acks: Acks,
-) -> Result<Receipt, Refusal> {
+) -> Result<Sent, Refusal> {
     let bytes = data.records.unwrap_or_default();
     let origin = Origin::of(
         &client.connection.pipeline,
@@ -227,8 +268,9 @@ async fn append(
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
     frontend.broker.store.room().await;
-    let batch = Prepared { header, bytes, stamped };
-    Ok(partition.append_from(origin, batch, acks, frontend.broker.clock.uptime()))
+    let (bytes, batch) = (bytes.len(), Prepared { header, bytes, stamped });
+    let receipt = partition.append_from(origin, batch, acks, frontend.broker.clock.uptime());
+    Ok(Sent { receipt, records: header.record_count, bytes })
 }
 
 /// The failure of a batch whose partition is unavailable; `None` if the partition does not exist.
@@ -256,26 +298,36 @@ fn own(batch: Bytes) -> BytesMut {
     }
 }
 
-/// Waits for all acknowledgements, at most for `timeout`, and builds the response.
+/// Waits for all acknowledgements, at most for `timeout`, and builds the response. Also
+/// returns since when only followers were missing.
 async fn collect(
     frontend: &Frontend,
+    connection: &Connection,
     version: i16,
     local: LocalEndpoint,
     mut topics: Vec<TopicProduceResponse>,
     parts: Vec<PartitionAppend>,
     timeout: Duration,
-) -> ProduceResponse {
+) -> (ProduceResponse, Option<Instant>) {
     let deadline = Instant::now() + timeout;
-    let mut endpoints = false;
+    let (mut endpoints, mut flushed_at) = (false, None);
     for PartitionAppend { topic, partition, receipt } in parts {
         let outcome = match receipt {
-            Ok(receipt) => receipt.wait(deadline).await.map_err(|failure| Refusal::from(&failure)),
+            Ok(Sent { receipt, records, bytes }) => receipt
+                .wait(deadline)
+                .await
+                .inspect(|_| connection.tally().wrote(partition, records, bytes))
+                .map_err(|failure| Refusal::from(&failure)),
             Err(refusal) => Err(refusal),
         };
         let index = partition.partition.0;
         let answer = match outcome {
-            Ok(appended) => accepted(index, appended),
+            Ok(appended) => {
+                flushed_at = flushed_at.max(appended.flushed_at);
+                accepted(index, appended)
+            }
             Err(refusal) => {
+                connection.tally().write_failed(partition, refusal.code);
                 frontend.broker.metrics.produce_refused(refusal.code);
                 let answer = refused(index, version, &refusal);
                 match frontend.leader_hint(refusal.code, partition) {
@@ -293,7 +345,8 @@ async fn collect(
         topics[topic].partition_responses.push(answer);
     }
     let response = ProduceResponse::default().with_responses(topics);
-    if endpoints { response.with_node_endpoints(endpoints_of(frontend, local)) } else { response }
+    let endpoints = if endpoints { endpoints_of(frontend, local) } else { Vec::new() };
+    (response.with_node_endpoints(endpoints), flushed_at)
 }
 
 fn accepted(index: i32, appended: Appended) -> PartitionProduceResponse {

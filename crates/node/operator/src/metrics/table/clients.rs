@@ -1,5 +1,6 @@
 //! Metrics of the node and of its clients.
 
+use walrus_admin_api::usage::Stage;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{Family, Samples, Scrape};
@@ -14,7 +15,7 @@ pub(super) const NODE: &[Family] = &[
     Family::old("walrus_build", "walrus_build_info", |_, out| out.of(&[VERSION], 1))
         .by(&["version"]),
     Family::gauge("walrus_state", "1 for the state of the node, 0 for the others", |node, out| {
-        for name in ["starting", "ready", "draining", "failed"] {
+        for name in ["starting", "ready", "no_quorum", "draining", "failed"] {
             out.of(&[name], u64::from(name == node.state.name()));
         }
     })
@@ -51,7 +52,8 @@ pub(super) const CLIENTS: &[Family] = &[
         },
     )
     .by(&["api"]),
-    Family::counter(
+    Family::counter("walrus_request_stage_seconds_total", "Time that Produce and Fetch have spent in each stage: quota, queue, flush, followers, read",
+|node, out| { for (api, times) in &node.facts.times { for (stage, took) in Stage::ALL.iter().zip(times.stages) { out.of(&[api, stage.name()], took.as_secs_f64()); } } }).by(&["api", "stage"]), Family::counter(
         "walrus_request_errors_total",
         "Errors in responses to Produce and Fetch, one for each partition, by Kafka's error name",
         |node, out| {

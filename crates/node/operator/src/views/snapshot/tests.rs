@@ -123,9 +123,11 @@ fn whole(
         gone: gone.into_iter().collect(),
         operations: None,
         at_ms: TimestampMs(0),
-        group: MetadataQuorum { leader: None, term: 1, voters: 3, quorum: 2 },
+        group: MetadataQuorum { leader: None, term: 1, voters: 3, quorum: 2, silent_ms: None },
         nodes: vec![],
         topics: topics(metadata, changed, |_| retention::Keep::default()),
+        every_ms: None,
+        health: None,
     }
 }
 

@@ -1,0 +1,202 @@
+//! A finding: one sentence about a node, a topic, a group or a client, with the next step.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{NodeId, Offset, PartitionIndex};
+
+use crate::escape::{escape, in_shell};
+
+/// The severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Intended, or harmless.
+    Note,
+    /// The next failure may affect clients.
+    Warning,
+    /// Clients are affected now.
+    Critical,
+}
+
+impl Severity {
+    /// The name in JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Note => "note",
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+}
+
+/// A problem, or a state that an operator should know of.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Finding {
+    pub severity: Severity,
+    /// For programs. Codes are never renamed; `docs/health.md` lists them.
+    pub code: String,
+    /// A node, a group, a client, a partition, or `cluster`.
+    pub subject: String,
+    /// One sentence.
+    pub message: String,
+    /// What to do next.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+    /// What to look at.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<Object>,
+    /// The code of the finding above of which this one is a consequence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caused_by: Option<String>,
+    /// The record that a group has to read next, where it is furthest behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub record: Option<RecordAt>,
+}
+
+/// The kinds of what `walrusctl why` explains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ObjectKind {
+    Group,
+    Client,
+    Topic,
+    Partition,
+    Node,
+}
+
+impl ObjectKind {
+    pub const ALL: [Self; 5] =
+        [Self::Group, Self::Client, Self::Topic, Self::Partition, Self::Node];
+
+    /// The name in JSON and in commands.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Group => "group",
+            Self::Client => "client",
+            Self::Topic => "topic",
+            Self::Partition => "partition",
+            Self::Node => "node",
+        }
+    }
+
+    pub fn named(self, name: impl Into<String>) -> Object {
+        Object { kind: self, name: name.into() }
+    }
+}
+
+impl std::str::FromStr for ObjectKind {
+    type Err = &'static str;
+
+    fn from_str(given: &str) -> Result<Self, Self::Err> {
+        let found = Self::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(given));
+        found.ok_or("use group, client, topic, partition or node")
+    }
+}
+
+/// What a finding is about.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Object {
+    pub kind: ObjectKind,
+    /// A `group.id`, a `client.id`, `orders`, `orders/0` or `n1`.
+    pub name: String,
+}
+
+impl Object {
+    pub fn node(node: NodeId) -> Self {
+        ObjectKind::Node.named(node.to_string())
+    }
+
+    /// The route that explains it.
+    pub fn path(&self) -> String {
+        format!("/v1/why/{}/{}", self.kind.name(), escape(&self.name))
+    }
+
+    /// The command that explains it.
+    pub fn command(&self) -> String {
+        format!("walrusctl why {} {}", self.kind.name(), in_shell(&self.name))
+    }
+
+    /// A finding whose sentence begins with its name.
+    pub(crate) fn says(&self, severity: Severity, code: &str, rest: impl fmt::Display) -> Finding {
+        finding(severity, code, &self.name, format!("{} {rest}", self.name))
+            .about(Some(self.clone()))
+    }
+}
+
+impl Finding {
+    pub(crate) fn next(self, next: impl Into<String>) -> Self {
+        Self { next: Some(next.into()), ..self }
+    }
+
+    pub(crate) fn about(self, object: Option<Object>) -> Self {
+        Self { object, ..self }
+    }
+}
+
+pub(crate) fn critical(
+    code: &str,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
+    finding(Severity::Critical, code, subject, message)
+}
+
+pub(crate) fn warning(
+    code: &str,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
+    finding(Severity::Warning, code, subject, message)
+}
+
+pub(crate) fn note(code: &str, subject: impl fmt::Display, message: impl Into<String>) -> Finding {
+    finding(Severity::Note, code, subject, message)
+}
+
+pub(crate) fn finding(
+    severity: Severity,
+    code: &str,
+    subject: impl fmt::Display,
+    message: impl Into<String>,
+) -> Finding {
+    let (code, subject) = (code.to_owned(), subject.to_string());
+    Finding {
+        severity,
+        code,
+        subject,
+        message: message.into(),
+        next: None,
+        object: None,
+        caused_by: None,
+        record: None,
+    }
+}
+
+/// `1 node`, `2 nodes`.
+pub fn count(number: impl fmt::Display, noun: &str) -> String {
+    if number.to_string() == "1" { format!("1 {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// A duration in a sentence: whole seconds, or its two largest units.
+pub(crate) fn lasting(ms: u64) -> String {
+    walrus_types::time::short_span(std::time::Duration::from_secs(ms / 1_000))
+}
+
+/// A latency in a sentence.
+pub(crate) fn millis(us: u64) -> String {
+    format!("{:.*} ms", usize::from(us < 10_000), us as f64 / 1e3)
+}
+
+/// The place of a record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RecordAt {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    pub offset: Offset,
+}

@@ -1,0 +1,175 @@
+//! Topics with their sizes, rates, writers and readers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
+
+use crate::{document::Kind, group::Missing, snapshot::Keeps, usage::Flow};
+
+/// Topics in one page, at most.
+pub const TOPICS_PAGE_MAX: usize = 10_000;
+
+/// `GET /v1/topics`: a page of topics, ordered by name.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct TopicList {
+    pub items: Vec<TopicStatus>,
+    /// The value of `after` for the next page; missing on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+    /// Nodes that did not report their partitions, clients and groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<Missing>,
+}
+
+impl Kind for TopicList {
+    const KIND: &'static str = "TopicStatusList";
+}
+
+impl TopicList {
+    pub fn get(&self, topic: &str) -> Option<&TopicStatus> {
+        self.items.get(self.items.binary_search_by(|one| one.topic.as_str().cmp(topic)).ok()?)
+    }
+}
+
+/// `GET /v1/topics/{topic}`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct TopicStatus {
+    pub topic: String,
+    pub partitions: u64,
+    /// Partitions whose leaders have reported. The sums lack the others.
+    pub known: u64,
+    /// With the open segments; counted once and not per replica.
+    pub bytes: u64,
+    /// Offsets from the log start offsets to the high watermarks.
+    pub records: u64,
+    /// The greatest timestamp of the newest segments.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_write_ms: Option<TimestampMs>,
+    /// The last 10 seconds.
+    pub now: Flow,
+    /// The last five minutes.
+    pub minutes: Flow,
+    pub keeps: Keeps,
+    /// Client ids of the last five minutes.
+    pub writers: BTreeSet<String>,
+    pub readers: BTreeSet<String>,
+    /// The lag of each group in this topic.
+    pub groups: BTreeMap<String, TopicLag>,
+    /// Those that are set for this topic.
+    pub configs: BTreeMap<String, String>,
+    /// The known partitions; missing in a list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub items: Vec<PartitionStatus>,
+}
+
+impl Kind for TopicStatus {
+    const KIND: &'static str = "TopicStatus";
+}
+
+/// How far a group is behind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct TopicLag {
+    pub lag_records: u64,
+    pub lag_ms: u64,
+    /// Partitions that the figures lack.
+    pub unknown: u64,
+}
+
+/// A partition, from its leader.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PartitionStatus {
+    pub partition: PartitionIndex,
+    pub leader: NodeId,
+    pub log_start: Offset,
+    /// The high watermark.
+    pub end: Offset,
+    pub bytes: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_write_ms: Option<TimestampMs>,
+    /// The last 10 seconds, without reads from followers.
+    pub now: Flow,
+}
+
+impl TopicStatus {
+    /// Adds a partition to the sums.
+    pub fn count(&mut self, partition: &PartitionStatus) {
+        self.known += 1;
+        self.bytes += partition.bytes;
+        self.records += partition.end.since(partition.log_start.min(partition.end));
+        self.last_write_ms = self.last_write_ms.max(partition.last_write_ms);
+    }
+
+    /// Adds what one node has reported.
+    pub fn add(&mut self, part: Self) {
+        self.known = self.known.saturating_add(part.known);
+        self.bytes = self.bytes.saturating_add(part.bytes);
+        self.records = self.records.saturating_add(part.records);
+        self.last_write_ms = self.last_write_ms.max(part.last_write_ms);
+        self.now += part.now;
+        self.minutes += part.minutes;
+        self.writers.extend(part.writers);
+        self.readers.extend(part.readers);
+        self.groups.extend(part.groups);
+        self.items.extend(part.items);
+        self.items.sort_by_key(|one| one.partition);
+    }
+
+    pub fn partition(&self, index: PartitionIndex) -> Option<&PartitionStatus> {
+        self.items.get(self.items.binary_search_by_key(&index, |one| one.partition).ok()?)
+    }
+
+    /// The size of a partition, where 1 is the mean.
+    pub fn skew(&self, partition: &PartitionStatus) -> Option<f64> {
+        (self.bytes > 0).then(|| partition.bytes as f64 * self.known as f64 / self.bytes as f64)
+    }
+
+    /// A sum, marked if it lacks partitions.
+    pub fn at_least(&self, sum: impl std::fmt::Display) -> String {
+        match self.known {
+            0 => "?".to_owned(),
+            known if known < self.partitions => format!(">{sum}"),
+            _ => sum.to_string(),
+        }
+    }
+
+    /// `7 d, 1.0 GiB`, `compact` or `for ever`.
+    pub fn retention(&self) -> String {
+        let compacts = self.configs.get("cleanup.policy").filter(|it| it.contains("compact"));
+        let Keeps { ms, bytes, segments } = self.keeps;
+        let limits = [
+            compacts.map(|_| "compact".to_owned()),
+            ms.map(crate::finding::lasting),
+            bytes.map(|bytes| walrus_types::size::Size(bytes).to_string()),
+            segments.map(|segments| crate::finding::count(segments, "segment")),
+        ];
+        listed(limits.into_iter().flatten(), "for ever")
+    }
+
+    pub fn written_by(&self) -> String {
+        listed(self.writers.iter().cloned(), "-")
+    }
+
+    /// The groups with their lag, the worst first; without any, the clients that read.
+    pub fn read_by(&self) -> String {
+        let mut groups: Vec<_> = self.groups.iter().collect();
+        groups.sort_by_key(|(_, lag)| std::cmp::Reverse(lag.lag_records));
+        let groups = groups.into_iter().map(|(name, lag)| {
+            format!("{name} (lag {}{})", if lag.unknown > 0 { ">" } else { "" }, lag.lag_records)
+        });
+        listed(groups, &listed(self.readers.iter().cloned(), "-"))
+    }
+}
+
+/// The first few, and the number of the others.
+pub(crate) fn listed(mut names: impl Iterator<Item = String>, none: &str) -> String {
+    match (names.by_ref().take(4).collect::<Vec<_>>().join(", "), names.count()) {
+        (first, _) if first.is_empty() => none.to_owned(),
+        (first, 0) => first,
+        (first, more) => format!("{first} and {more} more"),
+    }
+}

@@ -1,0 +1,25 @@
+//! The document of `walrusctl why`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{document::Kind, finding::Finding};
+
+/// `GET /v1/why/{kind}/{name}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Why {
+    /// One sentence and the next step. The severity is `note` if nothing is wrong.
+    pub cause: Finding,
+    /// What was measured, a line each.
+    pub evidence: Vec<String>,
+}
+
+impl Kind for Why {
+    const KIND: &'static str = "Why";
+}
+
+impl Why {
+    pub const fn new(cause: Finding, evidence: Vec<String>) -> Self {
+        Self { cause, evidence }
+    }
+}

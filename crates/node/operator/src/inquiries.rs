@@ -1,0 +1,38 @@
+//! Answers what other nodes ask for their operators.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use tokio::task::spawn_blocking;
+
+use crate::{
+    Operator,
+    ask::Question,
+    node_stats::{self, others},
+    obstacles, topics, usage,
+    windows::Window,
+};
+
+/// The response is empty if this version does not know the question.
+pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
+    let Ok(question) = serde_json::from_slice(question) else { return Bytes::new() };
+    match question {
+        Question::NodeStats => {
+            let operator = Arc::clone(operator);
+            spawn_blocking(move || json(&node_stats::of_self(&operator))).await.unwrap_or_default()
+        }
+        Question::Clients { after, limit } => json(&others::clients_here(operator, after, limit)),
+        Question::Open(id) => json(&others::open_here(operator, id)),
+        Question::Usage => {
+            json(&[Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
+        }
+        Question::ClientUsage(only) => json(&usage::clients_here(operator, only.as_deref())),
+        Question::Obstacles => json(&obstacles::here(operator)),
+        Question::Topics(ids, depth) => json(&topics::here(operator, ids, depth).await),
+    }
+}
+
+fn json(answer: &impl Serialize) -> Bytes {
+    serde_json::to_vec(answer).expect("plain data").into()
+}

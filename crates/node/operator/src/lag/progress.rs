@@ -1,0 +1,127 @@
+//! Whether groups stand still, fall behind or rebalance, from one measurement to the next. Pure.
+
+use std::collections::{HashMap, VecDeque};
+
+use walrus_admin_api::group::{GroupStatus, PartitionLag, Rebalances};
+use walrus_types::{Offset, PartitionIndex, UptimeMs};
+
+use super::rates::WATCHED_MAX;
+
+/// Records wait for this long at least before a group is stuck: clients commit every 5 s.
+const STUCK_MS_MIN: u64 = 8_000;
+/// What is older is forgotten.
+const WINDOW_MS: u64 = 300_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    places: HashMap<(String, String, PartitionIndex), Place>,
+    groups: HashMap<String, Group>,
+}
+
+#[derive(Debug, Default)]
+struct Place {
+    seen_at: UptimeMs,
+    committed: Option<Offset>,
+    /// Since when records wait behind that commit, and how long they did behind the one before.
+    waits_since: Option<UptimeMs>,
+    usual_ms: u64,
+    /// The lag at that commit, and since when each commit had a greater one.
+    lag: u64,
+    grows_since: Option<UptimeMs>,
+}
+
+#[derive(Debug, Default)]
+struct Group {
+    seen_at: UptimeMs,
+    generation: Option<i32>,
+    members_max: u64,
+    /// At most one entry a second.
+    rebalances: VecDeque<UptimeMs>,
+}
+
+impl Progress {
+    /// Compares a group with its earlier measurements, and writes the result into it.
+    pub(super) fn observe(&mut self, status: &mut GroupStatus, now: UptimeMs) {
+        let name = status.group.group.clone();
+        for lag in &mut status.items {
+            let key = (name.clone(), lag.topic.clone(), lag.partition);
+            if self.places.len() < WATCHED_MAX || self.places.contains_key(&key) {
+                self.places.entry(key).or_default().observe(lag, now);
+            }
+        }
+        if self.groups.len() < WATCHED_MAX || self.groups.contains_key(&name) {
+            status.rebalances = self.groups.entry(name).or_default().observe(status, now);
+        }
+    }
+
+    pub(super) fn forget(&mut self, now: UptimeMs) {
+        self.places.retain(|_, place| now.since(place.seen_at) <= WINDOW_MS);
+        self.groups.retain(|_, group| now.since(group.seen_at) <= WINDOW_MS);
+    }
+}
+
+impl Place {
+    fn observe(&mut self, lag: &mut PartitionLag, now: UptimeMs) {
+        let Some(records) = lag.lag_records else { return };
+        self.seen_at = now;
+        if self.committed != lag.committed || records == 0 {
+            self.usual_ms = self.waits_since.take().map_or(self.usual_ms, |since| now.since(since));
+            self.grows_since = self.grows_since.filter(|_| records > self.lag).or(Some(now));
+            (self.committed, self.lag) = (lag.committed, records);
+        }
+        if records > 0 {
+            let since = *self.waits_since.get_or_insert(now);
+            let unusual_ms = (2 * self.usual_ms).clamp(STUCK_MS_MIN, 2 * WINDOW_MS);
+            lag.stuck_ms = Some(now.since(since)).filter(|ms| *ms >= unusual_ms);
+            lag.growing_ms = self.grows_since.map(|from| since.since(from)).filter(|ms| *ms > 0);
+        }
+    }
+}
+
+impl Group {
+    fn observe(&mut self, status: &GroupStatus, now: UptimeMs) -> Option<Rebalances> {
+        self.seen_at = now;
+        self.rebalances.retain(|at| now.since(*at) <= WINDOW_MS);
+        if self.generation.replace(status.generation) != Some(status.generation) {
+            let is_apart = self.rebalances.back().is_none_or(|last| now.since(*last) >= 1_000);
+            if self.members_max > 0 && status.group.members <= self.members_max && is_apart {
+                self.rebalances.push_back(now);
+            }
+            self.members_max = self.members_max.max(status.group.members);
+        }
+        let (first, last) = (*self.rebalances.front()?, *self.rebalances.back()?);
+        Some(Rebalances {
+            count: self.rebalances.len() as u64,
+            first_ms: now.since(first),
+            last_ms: now.since(last),
+            joiner: None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_is_stuck_when_records_wait_unusually_long() {
+        // Seconds, the committed offset and the lag of each measurement.
+        for (what, steps, stuck_ms) in [
+            ("no commit comes", &[(0, 1, 5), (9, 1, 9)][..], Some(9_000)),
+            ("the first record after an hour", &[(0, 1, 0), (3_600, 1, 1)], None),
+            ("it commits every 30 s", &[(0, 1, 5), (30, 9, 5), (59, 9, 9)], None),
+            ("and then stops", &[(0, 1, 5), (30, 9, 5), (90, 9, 9)], Some(60_000)),
+            ("it goes on", &[(0, 1, 5), (20, 1, 5), (21, 2, 4)], None),
+        ] {
+            let (mut place, mut found) = (Place::default(), None);
+            for (seconds, committed, records) in steps {
+                let lag = serde_json::json!({"topic": "t", "partition": 0, "state": "behind",
+                    "committed": committed, "lag_records": records});
+                let mut lag = serde_json::from_value(lag).unwrap();
+                place.observe(&mut lag, UptimeMs(seconds * 1_000));
+                found = lag.stuck_ms;
+            }
+            assert_eq!(found, stuck_ms, "{what}");
+        }
+    }
+}

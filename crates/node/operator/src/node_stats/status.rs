@@ -1,0 +1,63 @@
+//! What this node says of itself in the health check.
+
+use std::time::Duration;
+
+use walrus_admin_api::{
+    cluster::{Identity, SelfStatus},
+    health::troubles,
+};
+use walrus_broker::gc;
+use walrus_metadata::features::FeatureLevel;
+
+use crate::{Operator, State, transactions::held};
+
+/// A flush that takes longer counts before it ends.
+const HANGS: Duration = Duration::from_secs(3);
+
+/// The status of a node that has not opened its data.
+pub fn bare(state: &State) -> SelfStatus {
+    SelfStatus {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        state: state.name().to_owned(),
+        reason: state.reason(),
+        feature_level: FeatureLevel::NEWEST.0,
+        ..SelfStatus::default()
+    }
+}
+
+pub fn of(operator: &Operator, state: &State) -> SelfStatus {
+    let (broker, me) = (&operator.broker, &operator.broker.identity);
+    let disk_full = broker.store.stats().disk_full;
+    let (throttled, full_in_ms, slow_flush_us) = {
+        let windows = operator.windows.lock();
+        (windows.throttled(), windows.full_in_ms().filter(|_| !disk_full), windows.slow_flush_us())
+    };
+    let mut found: Vec<_> =
+        full_in_ms.and_then(|ms| troubles::disk_filling(me.node, ms)).into_iter().collect();
+    found.extend(throttled.iter().map(|(client, quota)| troubles::throttled(client, quota)));
+    found.extend(operator.lags.watched().troubles.iter().cloned());
+    let hangs = Some(broker.flush_age()).filter(|age| *age >= HANGS);
+    SelfStatus {
+        identity: Some(Identity {
+            node: me.node,
+            storage: me.storage,
+            cluster: me.cluster.to_string(),
+            incarnation: me.broker_epoch,
+        }),
+        disk_full,
+        retention_pause: gc::pause(broker),
+        certificate_days: operator.certificate_days(),
+        certificate_problem: operator.certificate_problem(),
+        hanging: held::hanging(operator),
+        damaged: broker.scrubs.damaged(),
+        failing: broker.failing_partitions(),
+        compaction_problem: broker.compactions.problem(),
+        erasure_problem: broker.store.wal_erasure().problem,
+        bucket_problem: broker.bucket.problem(),
+        key_set_problem: operator.frontend.provider.problem(),
+        awaits_restore: operator.frontend.awaits_restore(&broker.metadata()),
+        slow_flush_us: slow_flush_us.max(hangs.and_then(|age| age.as_micros().try_into().ok())),
+        troubles: troubles::merged(found),
+        ..bare(state)
+    }
+}

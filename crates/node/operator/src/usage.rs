@@ -1,0 +1,89 @@
+//! Takes the counts of the connections and the disk once a second, and reports those of clients.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::task::spawn_blocking;
+use walrus_admin_api::{
+    group::Missing,
+    usage::{CLIENTS_MAX, ClientUsage, Flow},
+};
+use walrus_broker::disk;
+
+use crate::{
+    Operator,
+    ask::{self, Question},
+    windows::{Disk, Window},
+};
+
+const EVERY: Duration = Duration::from_secs(1);
+/// Topics that are named for a client.
+const TOPICS_MAX: usize = 20;
+
+/// Samples until the node stops.
+pub async fn run(operator: Arc<Operator>) {
+    let mut last = operator.broker.clock.uptime();
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(EVERY) => {}
+            () = operator.broker.draining() => return,
+        }
+        let (now, of) = (operator.broker.clock.uptime(), Arc::clone(&operator));
+        let ms = now.since(std::mem::replace(&mut last, now));
+        if spawn_blocking(move || sample(&of, ms)).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn sample(operator: &Operator, ms: u64) {
+    let broker = &operator.broker;
+    let (stats, metadata) = (broker.store.stats(), broker.metadata());
+    let (free, total_bytes) =
+        disk::space(broker).map_or((0, 0), |it| (it.free_bytes, it.total_bytes));
+    let disk = Disk {
+        flushes: stats.wal.flush,
+        written_bytes: stats.wal.bytes + stats.direct.bytes,
+        free_bytes: free.saturating_sub(broker.config.storage.disk_reserve_bytes),
+        total_bytes,
+    };
+    let clients = operator.frontend.clients.take_tallies(broker.clock.uptime());
+    operator.windows.lock().push(ms, clients, disk, |id| metadata.partition(id).is_some());
+}
+
+/// The clients of all nodes, the busiest first, or one client id.
+pub async fn clients(operator: &Operator, only: Option<&str>) -> (Vec<ClientUsage>, Vec<Missing>) {
+    let question = Question::ClientUsage(only.map(str::to_owned));
+    let (others, missing) = ask::others::<Vec<ClientUsage>>(operator, &question, ask::QUICK).await;
+    let mut all = clients_here(operator, only);
+    all.extend(others.into_iter().flatten());
+    let bytes = |one: &ClientUsage| one.now.flow.bytes_in + one.now.flow.bytes_out;
+    all.sort_by(|one, other| bytes(other).total_cmp(&bytes(one)));
+    all.truncate(CLIENTS_MAX);
+    (all, missing)
+}
+
+pub(crate) fn clients_here(operator: &Operator, only: Option<&str>) -> Vec<ClientUsage> {
+    let (metadata, windows) = (operator.broker.metadata(), operator.windows.lock());
+    let (mut seconds, minutes) = (windows.clients(Window::Now), windows.clients(Window::Minutes));
+    let wanted = minutes.0.iter().filter(|(client, _)| only.is_none_or(|only| *only == ***client));
+    let usage = wanted.map(|(client, tally)| {
+        let topics = |is: fn(&Flow) -> bool| {
+            let used = tally.flows.iter().filter(|(_, flow)| is(flow));
+            used.filter_map(|(id, _)| Some(metadata.topic(id.topic)?.name.to_string()))
+                .take(TOPICS_MAX)
+                .collect()
+        };
+        let now = seconds.0.remove(client).unwrap_or_default();
+        ClientUsage {
+            client: client.to_string(),
+            node: operator.broker.identity.node,
+            now: windows.usage(Window::Now, &now),
+            minutes: windows.usage(Window::Minutes, tally),
+            writes: topics(|flow| flow.bytes_in + flow.errors_in > 0.0),
+            reads: topics(|flow| flow.bytes_out + flow.errors_out > 0.0),
+            throttled_by: now.throttled_by.map(str::to_owned),
+            error: now.error.map(|error| format!("{error:?}")),
+        }
+    });
+    usage.collect()
+}

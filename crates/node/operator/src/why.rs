@@ -1,0 +1,115 @@
+//! Collects what `walrus_admin_api::why` needs to explain one thing.
+
+use std::sync::Arc;
+
+use walrus_admin_api::{
+    ApiError, Code,
+    finding::{Object, ObjectKind},
+    why::{self, Why},
+};
+use walrus_broker::rpc::NodeRequest;
+use walrus_controller::retention::Keep;
+use walrus_types::NodeId;
+
+use crate::{
+    Operator,
+    ask::{self, Question},
+    health,
+    lag::{self, NoStatus},
+    node_stats::others::PATIENCE,
+    operations::min_insync,
+    topics, usage,
+    views::snapshot::{Look, topic_of},
+    windows::Window,
+};
+
+/// # Errors
+/// There is no such thing, or the node that knows it does not respond.
+pub async fn explain(operator: &Arc<Operator>, object: &Object) -> Result<Why, ApiError> {
+    let look = health::look(operator, PATIENCE).await?;
+    if let Some((lost, rest)) =
+        look.health.findings.split_first().filter(|(it, _)| it.code == "quorum_lost")
+    {
+        return Ok(Why::new(lost.clone(), rest.iter().map(|one| one.message.clone()).collect()));
+    }
+    let Object { kind, name } = object;
+    let found = match kind {
+        ObjectKind::Group => match lag::group(operator, name).await {
+            Ok(status) => Some(why::group(&status, operator.broker.clock.now())),
+            Err(NoStatus::NoSuchGroup) => None,
+            Err(NoStatus::Unavailable(why)) => return Err(unavailable(why.into())),
+        },
+        ObjectKind::Client => return client(operator, &look, name).await,
+        ObjectKind::Topic => topic(operator, &look, name, None).await,
+        ObjectKind::Partition => {
+            let (name, index) = name.rsplit_once('/').ok_or_else(|| {
+                ApiError::new(
+                    Code::BadRequest,
+                    format!("{name:?} is not TOPIC/PARTITION, like orders/0"),
+                )
+            })?;
+            topic(operator, &look, name, Some(index)).await
+        }
+        ObjectKind::Node => node(operator, &look, name).await,
+    };
+    let listed = if *kind == ObjectKind::Partition { "topic" } else { kind.name() };
+    found.ok_or_else(|| {
+        ApiError::new(Code::NotFound, format!("there is no {} {name:?}", kind.name()))
+            .hint(format!("walrusctl {listed} list"))
+    })
+}
+
+fn unavailable(why: String) -> ApiError {
+    ApiError::new(Code::Unavailable, why).hint("walrusctl cluster health")
+}
+
+async fn client(operator: &Operator, look: &Look, name: &str) -> Result<Why, ApiError> {
+    let (usage, missing) = usage::clients(operator, Some(name)).await;
+    let mut missing = missing
+        .into_iter()
+        .map(|it| format!("{} has not reported its clients: {}", it.node, it.why));
+    if usage.is_empty() {
+        let none =
+            format!("no client with the id {name:?} has written or read in the last five minutes");
+        return Err(missing.next().map_or_else(
+            || ApiError::new(Code::NotFound, none).hint("walrusctl client list"),
+            unavailable,
+        ));
+    }
+    let mut why = why::client(name, &usage, &look.health);
+    why.evidence.splice(..0, missing);
+    Ok(why)
+}
+
+async fn topic(
+    operator: &Arc<Operator>,
+    look: &Look,
+    name: &str,
+    index: Option<&str>,
+) -> Option<Why> {
+    let topic = look.metadata.topic_named(name)?;
+    let (status, least) = (topics::one(operator, topic).await, min_insync(operator, topic));
+    let entry = topic_of(&look.metadata, topic, topic.partitions().iter(), Keep::default());
+    Some(match index {
+        None => why::topic(&status, &entry.partitions, least, &look.health),
+        Some(index) => why::partition(
+            &status,
+            entry.partitions.get(index.parse::<usize>().ok()?)?,
+            least,
+            &look.health,
+        ),
+    })
+}
+
+async fn node(operator: &Operator, look: &Look, name: &str) -> Option<Why> {
+    let id: NodeId = name.parse().ok()?;
+    let entry = look.nodes.iter().find(|entry| entry.node.node == id)?;
+    let usage = if id == operator.broker.identity.node {
+        Some([Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
+    } else if entry.node.state.serves() {
+        ask::node(operator, id, NodeRequest::Vitals, Question::Usage, ask::QUICK).await.ok()
+    } else {
+        None
+    };
+    Some(why::node(entry, usage.as_ref(), &look.health))
+}
