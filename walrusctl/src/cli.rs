@@ -216,6 +216,8 @@ Examples:
 Examples:
   walrusctl consume greetings
   walrusctl consume orders --from -10 --follow
+  walrusctl consume orders --key customer-17
+  walrusctl consume orders --grep timeout --where '@.amount > 100' --count 5
   walrusctl consume orders --from 2026-01-31T08:00:00Z --count 100
   walrusctl consume orders --format json | jq -r '[.partition, .offset, .key] | @tsv'
   walrusctl consume orders --group import --format json >> orders.json

@@ -19,6 +19,9 @@ pub struct Produce {
     /// Text between key and value in each line; \t is a tab [default: lines have no key]
     #[arg(short, long, value_name = "TEXT", value_parser = separator)]
     pub key_separator: Option<String>,
+    /// What a line is: text is the value, json a record as consume --format json writes it
+    #[arg(long, value_name = "FORMAT", value_parser = ["text", "json"], ignore_case = true, conflicts_with = "key_separator")]
+    pub format: Option<String>,
     /// Add a header to every record; may be repeated
     #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = header)]
     pub headers: Vec<(String, String)>,

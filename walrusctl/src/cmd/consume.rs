@@ -13,14 +13,15 @@ use tokio::{
     time::{Instant, interval, sleep_until},
 };
 use walrus_admin_client::Client;
-use walrus_kafka_client::{At, Client as Kafka, Reader};
+use walrus_kafka_client::{At, Client as Kafka, Filter, Page, Reader};
 
 use super::kafka::connect;
 use crate::{
     cli::{Consume, Format, Isolation, Start},
     failure::{Exit, Failure},
-    lines::{PrintError, Printed, Shape, print},
+    lines::{Newest, PrintError, Printed, Search, Shape, print},
     out::Console,
+    progress::Progress,
     tally::{Tally, records},
 };
 
@@ -29,6 +30,9 @@ const COMMIT_EVERY: Duration = Duration::from_secs(5);
 /// How long an interrupted command waits for the reader of its output.
 const GRACE: Duration = Duration::from_secs(2);
 
+/// How often a search says how far it is.
+const PROGRESS_EVERY: Duration = Duration::from_secs(3);
+
 /// The next offset of each partition.
 type Offsets = BTreeMap<i32, i64>;
 
@@ -36,7 +40,18 @@ type Offsets = BTreeMap<i32, i64>;
 ///
 /// # Errors
 /// The records cannot be read, or standard output is closed.
-pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Result<(), Failure> {
+pub(super) async fn run(
+    mut what: Consume,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    if let Some((topic, index)) = what.topic.rsplit_once('/') {
+        what.partitions.extend(index.parse::<i32>());
+        what.topic = topic.to_owned();
+    }
+    if what.latest {
+        what.isolation = Isolation::Committed;
+    }
     let kafka = connect(client, &what.bootstrap).await?;
     let partitions = partitions(&kafka, &what).await?;
     let ends = kafka.offsets(&what.topic, &partitions, At::End).await?;
@@ -51,10 +66,23 @@ pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Re
         kafka.commit_offsets(group, &what.topic, &from).await?;
     }
     let until = (!what.follow).then_some(&readable);
-    let reader = Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into()));
-    let mut reading =
-        Reading { records: 0, bytes: 0, next: from, committed: true, has_warned: false };
-    let shown = show(&kafka, &what, console, reader, &mut reading).await;
+    let search = search(&kafka, &what, console, &from, &readable).await?;
+    let first = search.filter.first_partition(from.len()).filter(|_| !what.follow);
+    let (first, rest): (Offsets, Offsets) =
+        from.iter().partition(|(index, _)| Some(**index) == first);
+    let readers = [first, rest]
+        .map(|from| Reader::new(&kafka, &what.topic, &from, until, Some(what.isolation.into())));
+    let total = (!search.is_for_all() && !what.follow).then(|| between(&from, &readable));
+    let mut reading = Reading {
+        records: 0,
+        bytes: 0,
+        next: from,
+        committed: true,
+        has_warned: false,
+        passed: 0,
+        total,
+    };
+    let shown = show(&kafka, &what, console, readers, search, &mut reading).await;
     // After a closed pipe it is unknown which records the reader received.
     let committed = if shown.as_ref().is_err_and(|failure| failure.exit == Exit::Pipe) {
         Ok(())
@@ -70,10 +98,65 @@ pub(super) async fn run(what: Consume, client: &Client, console: &Console) -> Re
             "{topic}/{index}: an open transaction holds back the records from offset {stable} on; \
              walrusctl txn list shows it"
         ));
+    } else if let Some(total) = total {
+        console.note(format_args!(
+            "{} found in {} of {total} offsets",
+            records(reading.records),
+            reading.passed
+        ));
     } else if reading.records == 0 {
         console.note(format_args!(
             "{topic} has no records from there on; --follow waits for new records"
         ));
+    }
+    Ok(())
+}
+
+/// For `--latest`, this reads all records a first time.
+async fn search(
+    kafka: &Kafka,
+    what: &Consume,
+    console: &Console,
+    from: &Offsets,
+    until: &Offsets,
+) -> Result<Search, Failure> {
+    let mut filter = Filter::containing(what.grep.as_deref());
+    (filter.key, filter.headers, filter.condition) =
+        (what.key.clone(), what.headers.clone(), what.condition.clone());
+    if !what.latest {
+        return Ok(Search { filter, newest: None });
+    }
+    let mut reader =
+        Reader::new(kafka, &what.topic, from, Some(until), Some(what.isolation.into()));
+    let mut progress = Progress::new(console, "reading the keys", between(from, until));
+    let (mut newest, mut next) = (Newest::default(), from.clone());
+    while let Some(page) = reader.next().await? {
+        if !newest.add(&page, what.key.as_deref())? {
+            return Err(Failure::new(Exit::Refused, "--latest", "the keys take more than 1 GiB")
+                .next("read one partition at a time: --partition N"));
+        }
+        next.insert(page.partition, page.next);
+        progress.at(between(from, &next), "");
+    }
+    Ok(Search { filter, newest: Some(newest) })
+}
+
+/// The number of offsets.
+fn between(from: &Offsets, until: &Offsets) -> u64 {
+    from.iter().filter_map(|(index, from)| u64::try_from(until.get(index)? - from).ok()).sum()
+}
+
+/// Passes on the pages of one reader after the other.
+async fn read(
+    readers: [Reader; 2],
+    to_print: mpsc::Sender<Page>,
+) -> Result<(), walrus_kafka_client::Error> {
+    for mut reader in readers {
+        while let Some(page) = reader.next().await? {
+            if to_print.send(page).await.is_err() {
+                return Ok(());
+            }
+        }
     }
     Ok(())
 }
@@ -157,6 +240,9 @@ struct Reading {
     committed: bool,
     /// Whether a note has named an uncommitted record.
     has_warned: bool,
+    /// Offsets that were read, and for a search how many there are.
+    passed: u64,
+    total: Option<u64>,
 }
 
 impl Reading {
@@ -177,7 +263,7 @@ impl Reading {
         }
         self.records += records;
         self.bytes += bytes;
-        self.next.insert(partition, next);
+        self.passed += self.next.insert(partition, next).map_or(0, |before| next.abs_diff(before));
         self.committed = false;
     }
 
@@ -195,7 +281,8 @@ async fn show(
     kafka: &Kafka,
     what: &Consume,
     console: &Console,
-    mut reader: Reader,
+    readers: [Reader; 2],
+    search: Search,
     reading: &mut Reading,
 ) -> Result<(), Failure> {
     let to_terminal = io::stdout().is_terminal();
@@ -205,19 +292,13 @@ async fn show(
         separator: what.key_separator.clone(),
         escapes: to_terminal,
     };
-    let tally = Tally::new(console, !to_terminal);
+    let tally = Tally::new(console, !to_terminal && reading.total.is_none());
+    let mut said = Instant::now();
     let (to_print, pages) = mpsc::channel(1);
     let (tell, mut told) = mpsc::channel(1);
     let count = what.count;
-    let reads = tokio::spawn(async move {
-        while let Some(page) = reader.next().await? {
-            if to_print.send(page).await.is_err() {
-                break;
-            }
-        }
-        Ok::<(), walrus_kafka_client::Error>(())
-    });
-    thread::spawn(move || print(&shape, count, pages, &tell));
+    let reads = tokio::spawn(read(readers, to_print));
+    thread::spawn(move || print(&shape, &search, count, pages, &tell));
     let failed = |why| Failure::new(Exit::Failed, "cannot listen for signals", why);
     let mut interrupts = signal(SignalKind::interrupt()).map_err(failed)?;
     let mut commits = interval(COMMIT_EVERY);
@@ -243,6 +324,12 @@ async fn show(
             _ = commits.tick() => reading.commit(kafka, what).await?,
         }
         tally.at(reading.records, reading.bytes);
+        // Lines and not a bar, because the records may go to the same terminal.
+        if let Some(total) = reading.total.filter(|_| said.elapsed() >= PROGRESS_EVERY) {
+            said = Instant::now();
+            console
+                .note(format_args!("searched {} of {total} offsets; Ctrl-C stops", reading.passed));
+        }
     }
     if until.is_some() {
         return Err(interrupted(reading.records));

@@ -127,6 +127,7 @@ async fn send(
     tally: &Tally,
 ) -> Result<(), Failure> {
     let mut sender = Sender::new(what.key_separator.as_deref(), &what.headers);
+    sender.is_json = what.format.as_ref().is_some_and(|it| it.eq_ignore_ascii_case("json"));
     let mut bytes = 0_u64;
     let mut pushed = Instant::now();
     while let Some(block) = next(blocks, producer).await? {
@@ -134,6 +135,9 @@ async fn send(
             block.map_err(|why| Failure::new(Exit::Failed, "cannot read the input", why))?;
         sender.send(&block, SystemTime::now().into(), producer).await.map_err(|why| match why {
             SendError::NoSeparator => no_key(sender.line(), what),
+            SendError::NotARecord(why) => {
+                Failure::new(Exit::Usage, format_args!("line {}", sender.line()), why)
+            }
             SendError::Kafka(why) => why.into(),
         })?;
         bytes += u64::try_from(block.len()).unwrap_or(0);

@@ -6,11 +6,14 @@
 //!  input ── read ── Block ── Sender ── Producer        Reader ── Page ── print ── standard output
 //! ```
 
+mod exported;
 mod input;
 mod printer;
+mod search;
 mod sender;
 mod shape;
 
+pub(crate) use self::search::{Newest, Search};
 pub(crate) use input::{BLOCKS_AHEAD, Block, read};
 pub(crate) use printer::{PrintError, Printed, print};
 pub(crate) use sender::{SendError, Sender};

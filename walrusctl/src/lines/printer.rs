@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use tokio::sync::mpsc;
 use walrus_kafka_client::{Page, Uncommitted};
 
-use super::shape::Shape;
+use super::{search::Search, shape::Shape};
 
 /// Size of the write buffer.
 const WRITE_BYTES: usize = 256 << 10;
@@ -39,6 +39,7 @@ pub(crate) struct Printed {
 /// Writes records until `count` are written or `pages` is closed.
 pub(crate) fn print(
     shape: &Shape,
+    search: &Search,
     count: Option<u64>,
     mut pages: mpsc::Receiver<Page>,
     results: &mpsc::Sender<Result<Printed, PrintError>>,
@@ -46,7 +47,7 @@ pub(crate) fn print(
     let mut left = count.unwrap_or(u64::MAX);
     let mut out = Vec::with_capacity(WRITE_BYTES);
     while let Some(page) = pages.blocking_recv().filter(|_| left > 0) {
-        let printed = print_page(shape, &page, &mut left, &mut out);
+        let printed = print_page(shape, search, &page, &mut left, &mut out);
         let failed = printed.is_err();
         if results.blocking_send(printed).is_err() || failed || left == 0 {
             return;
@@ -56,6 +57,7 @@ pub(crate) fn print(
 
 fn print_page(
     shape: &Shape,
+    search: &Search,
     page: &Page,
     left: &mut u64,
     out: &mut Vec<u8>,
@@ -65,6 +67,9 @@ fn print_page(
         Printed { partition, next: page.next, records: 0, bytes: 0, deleted, uncommitted: None };
     let mut written = Ok(());
     let visited = page.visit(|record, outcome| {
+        if !search.wants(partition, record) {
+            return true;
+        }
         shape.write(&page.topic, partition, record, outcome, out);
         printed.uncommitted = printed.uncommitted.or(outcome.map(|it| (record.offset.0, it)));
         printed.records += 1;

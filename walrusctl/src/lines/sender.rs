@@ -4,13 +4,15 @@ use memchr::memmem::Finder;
 use walrus_kafka_client::{NewRecord, Producer};
 use walrus_types::TimestampMs;
 
-use super::input::lines;
+use super::{exported::Exported, input::lines};
 
 /// Why a line did not become a record.
 #[derive(Debug)]
 pub(crate) enum SendError {
     /// The line does not contain the separator between key and value.
     NoSeparator,
+    /// The line is not a record as JSON.
+    NotARecord(String),
     /// The producer failed.
     Kafka(walrus_kafka_client::Error),
 }
@@ -21,13 +23,20 @@ pub(crate) struct Sender<'a> {
     separator: Option<Finder<'a>>,
     headers: Vec<(&'a str, Option<&'a [u8]>)>,
     line: u64,
+    /// Whether each line is a record as JSON.
+    pub is_json: bool,
 }
 
 impl<'a> Sender<'a> {
     /// With a `separator`, the text before it is the key. Each record gets all `headers`.
     pub(crate) fn new(separator: Option<&'a str>, headers: &'a [(String, String)]) -> Self {
         let headers = headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes())));
-        Self { separator: separator.map(Finder::new), headers: headers.collect(), line: 0 }
+        Self {
+            separator: separator.map(Finder::new),
+            headers: headers.collect(),
+            line: 0,
+            is_json: false,
+        }
     }
 
     /// The number of the last line that was read, from 1.
@@ -47,6 +56,12 @@ impl<'a> Sender<'a> {
     ) -> Result<(), SendError> {
         for line in lines(block) {
             self.line += 1;
+            if self.is_json {
+                if !line.trim_ascii().is_empty() {
+                    self.send_exported(line, timestamp, producer).await?;
+                }
+                continue;
+            }
             let (key, value) = match &self.separator {
                 None => (None, line),
                 Some(separator) => {
@@ -58,6 +73,25 @@ impl<'a> Sender<'a> {
             producer.send(&record).await.map_err(SendError::Kafka)?;
         }
         Ok(())
+    }
+
+    async fn send_exported(
+        &self,
+        line: &[u8],
+        now: TimestampMs,
+        producer: &mut Producer,
+    ) -> Result<(), SendError> {
+        let Exported { timestamp, key, value, headers } =
+            Exported::parse(line).map_err(SendError::NotARecord)?;
+        let own = headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
+        let headers: Vec<_> = own.chain(self.headers.iter().copied()).collect();
+        let record = NewRecord {
+            timestamp: timestamp.unwrap_or(now),
+            key: key.as_deref(),
+            value: value.as_deref(),
+            headers: &headers,
+        };
+        producer.send(&record).await.map_err(SendError::Kafka)
     }
 }
 

@@ -24,6 +24,7 @@ mod client;
 mod codes;
 mod connection;
 mod error;
+mod filter;
 mod groups;
 mod leaders;
 mod offsets;
@@ -39,6 +40,7 @@ mod versions;
 
 pub use client::{Client, Limits};
 pub use error::Error;
+pub use filter::{Condition, Filter};
 pub use groups::GroupOffset;
 pub use offsets::At;
 pub use outcomes::{Isolation, Uncommitted};

@@ -13,8 +13,8 @@ use super::{
 /// Arguments of `walrusctl consume`.
 #[derive(Debug, clap::Args)]
 pub struct Consume {
-    /// Topic to read
-    #[arg(value_name = "TOPIC", value_parser = topic)]
+    /// Topic to read, or one partition like orders/2
+    #[arg(value_name = "TOPIC", value_parser = topic_or_partition)]
     pub topic: String,
     /// Where to start: beginning, end, an offset, -N for the last N records of each partition, a
     /// time like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago
@@ -34,6 +34,21 @@ pub struct Consume {
     /// Read only this partition; may be repeated
     #[arg(short, long = "partition", value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partitions: Vec<i32>,
+    /// Only records with this key; its usual partition is read first
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true, conflicts_with = "group")]
+    pub key: Option<String>,
+    /// Only records with this text in the key, the value or a header
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "group")]
+    pub grep: Option<String>,
+    /// Only records with this header; may be repeated
+    #[arg(long = "header", value_name = "NAME[=VALUE]", conflicts_with = "group")]
+    pub headers: Vec<String>,
+    /// Only JSON values that meet this JSONPath condition, like '@.amount > 100'
+    #[arg(long = "where", value_name = "CONDITION", conflicts_with = "group")]
+    pub condition: Option<walrus_kafka_client::Condition>,
+    /// Only the newest committed record of each key, unless it is a tombstone; reads twice
+    #[arg(long, conflicts_with_all = ["group", "follow", "isolation"])]
+    pub latest: bool,
     /// Which records of transactions to read
     #[arg(long, value_name = "LEVEL", default_value = "read_uncommitted")]
     pub isolation: Isolation,
@@ -87,4 +102,9 @@ impl From<Format> for crate::lines::Format {
             Format::Raw => Self::Raw,
         }
     }
+}
+
+fn topic_or_partition(given: &str) -> Result<String, String> {
+    let name = given.rsplit_once('/').filter(|(_, index)| index.parse::<i32>().is_ok());
+    topic(name.map_or(given, |(name, _)| name)).map(|_| given.to_owned())
 }
