@@ -315,15 +315,16 @@ fn click(terminal: &mut Terminal, (column, row): (usize, usize)) -> Result<()> {
 
 #[test]
 fn a_mouse_that_is_taken_chooses_opens_and_orders() -> Result<()> {
-    let arguments = words(&["--demo", "--screen", "topics"]);
+    let arguments = words(&["--demo", "--screen", "leases"]);
     let mut terminal = Terminal::start(&console()?, &arguments, (120, 40))?;
-    terminal.until("partitions", |shows| shows.contains("audit/3"))?;
+    terminal.until("partitions", |shows| shows.contains("audit/4"))?;
     let place = |shows: &str, text: &str| {
         let row = shows.lines().position(|line| line.contains(text))?;
         let line = shows.lines().nth(row)?;
         Some((line.chars().count() - line[line.find(text)?..].chars().count() + 1, row + 1))
     };
-    let at = place(&terminal.shows(), "audit/3").context("it is there")?;
+    let at = place(&terminal.shows(), "TOPIC/P").context("it is there")?;
+    let at = (at.0, at.1 + 2);
     click(&mut terminal, at)?;
     click(&mut terminal, at)?;
     terminal.types("m")?;
@@ -334,8 +335,8 @@ fn a_mouse_that_is_taken_chooses_opens_and_orders() -> Result<()> {
     terminal.until("another order", |shows| shows.contains("partitions by segments"))?;
     click(&mut terminal, title)?;
     terminal.until("turned around", |shows| shows.contains("reversed"))?;
-    click(&mut terminal, (8, 5))?;
-    click(&mut terminal, (8, 5))?;
+    click(&mut terminal, at)?;
+    click(&mut terminal, at)?;
     terminal.until("a chain", |shows| shows.contains("write quorum"))?;
     terminal.types("m\x03")?;
     let (status, _) = terminal.ended()?;

@@ -9,7 +9,7 @@ pub enum Screen {
     Overview,
     /// State, load and disk of each node
     Nodes,
-    /// Partitions with leaders and replicas
+    /// Topics with sizes, rates, writers and readers
     Topics,
     /// Partition leaders, and the load of each node
     Leases,

@@ -79,23 +79,23 @@ fn readings(effects: &[Effect]) -> Vec<Option<i64>> {
 #[test]
 fn records_are_read_only_when_a_key_asks_for_them() {
     let mut world = World::new(true);
-    world.press("3/orders/3\nR");
+    world.press("4/orders/3\nR");
     let end = world.app.records.as_ref().unwrap().page.as_ref().unwrap().end;
     let before = |pages: i64| Some(end - pages * PAGE_OFFSETS);
     for (keys, expected) in [
-        ("3/orders/3\nR", vec![None]),
-        ("3/orders/3\n\nR", vec![None]),
-        ("3/orders/3\nRR", vec![None]),
-        ("3/orders/3\nRr", vec![None, None]),
-        ("3/orders/3\nRg", vec![None]),
-        ("3/orders/3\nRgk", vec![None, before(1)]),
-        ("3/orders/3\nRggkgg", vec![None, before(1), before(2)]),
-        ("3/orders/3\nR\nkkkk", vec![None]),
-        ("3/orders/3\nRf/x\n", vec![None]),
+        ("4/orders/3\nR", vec![None]),
+        ("4/orders/3\n\nR", vec![None]),
+        ("4/orders/3\nRR", vec![None]),
+        ("4/orders/3\nRr", vec![None, None]),
+        ("4/orders/3\nRg", vec![None]),
+        ("4/orders/3\nRgk", vec![None, before(1)]),
+        ("4/orders/3\nRggkgg", vec![None, before(1), before(2)]),
+        ("4/orders/3\nR\nkkkk", vec![None]),
+        ("4/orders/3\nRf/x\n", vec![None]),
         ("1R", vec![]),
         ("2R", vec![]),
         (" 3/orders/3\nR", vec![]),
-        ("3/orders/3\nR [", vec![None]),
+        ("4/orders/3\nR [", vec![None]),
     ] {
         let mut world = World::new(true);
         assert_eq!(readings(&world.press(keys)), expected, "{keys:?}");
@@ -116,7 +116,7 @@ fn records_are_forgotten_when_their_screen_is_left() {
     ] {
         for answers in [true, false] {
             let mut world = World::new(answers);
-            let asked = world.press("3/orders/3\nR");
+            let asked = world.press("4/orders/3\nR");
             let left = world.press(keys);
             let stops = left.contains(&Effect::StopReading);
             assert_eq!(stops, is_left && !answers, "{keys:?}: what is being read is not wanted");
@@ -135,7 +135,7 @@ fn records_are_forgotten_when_their_screen_is_left() {
 #[test]
 fn back_closes_the_record_then_clears_the_filter_then_leaves() {
     let mut world = World::new(true);
-    world.press("3/orders/3\nR/paid\n\n");
+    world.press("4/orders/3\nR/paid\n\n");
     let state = |world: &World| {
         let records = world.app.records.as_ref();
         records.map(|records| (records.open.is_some(), !records.filter.is_empty()))
@@ -149,7 +149,7 @@ fn back_closes_the_record_then_clears_the_filter_then_leaves() {
 #[test]
 fn the_chosen_record_stays_chosen_while_older_ones_come_and_go() {
     let mut world = World::new(true);
-    world.press("3/orders/3\nR");
+    world.press("4/orders/3\nR");
     let chosen = |world: &World| world.app.records.as_ref().unwrap().chosen().unwrap().offset;
     let end = world.app.records.as_ref().unwrap().page.as_ref().unwrap().end;
     // Keys, and how far before the end the chosen record is then.
@@ -162,7 +162,7 @@ fn the_chosen_record_stays_chosen_while_older_ones_come_and_go() {
 #[test]
 fn there_is_a_most_of_records_and_the_console_says_so() {
     let mut world = World::new(true);
-    world.press("3/orders/3\nR");
+    world.press("4/orders/3\nR");
     let pages = (0..99).map(|_| readings(&world.press("gk")).len()).sum::<usize>();
     assert_eq!(world.app.records.as_ref().unwrap().items().len(), RECORDS_MAX);
     assert_eq!(pages + 1, RECORDS_MAX / 100);
@@ -180,10 +180,10 @@ fn a_reading_that_fails_leaves_what_was_read() {
         world.shows()
     };
     let failed = || Err(ReadError { why: "node 2 is gone".to_owned(), next: Some("Start it.") });
-    let shows = answer(&mut world, "3/orders/3\nR", failed());
+    let shows = answer(&mut world, "4/orders/3\nR", failed());
     assert!(shows.contains("node 2 is gone") && shows.contains("Start it."), "{shows}");
     let of = world.app.records.as_ref().unwrap().of.clone();
-    let reading = Reading { number: 0, of, before: None };
+    let reading = Reading { number: 0, of, before: None, search: None };
     let page = world.simulated.read(&reading);
     let shows = answer(&mut world, "r", page);
     assert!(!shows.contains("gone") && shows.contains("customer-"), "{shows}");

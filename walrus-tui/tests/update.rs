@@ -153,5 +153,5 @@ fn the_mouse_chooses_opens_orders_and_scrolls_only_where_it_is_taken() {
     point(&mut app, click, 10, 6, later(1_000));
     assert_eq!(app.place(), &Place::Screen(Screen::Topics), "another row");
     point(&mut app, click, 10, 6, later(1_200));
-    assert!(matches!(app.place(), Place::Partition(_)), "{:?}", app.place());
+    assert!(matches!(app.place(), Place::Topic(_)), "{:?}", app.place());
 }

@@ -1,8 +1,8 @@
 //! Parses and completes commands after `:`, such as a screen, a partition or `drain n2`.
 
 use clap::ValueEnum as _;
-
 use walrus_admin_api::{
+    finding::{Object, ObjectKind},
     operation::OperationState,
     plan::{ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };
@@ -33,6 +33,8 @@ pub enum Goal {
     Shut,
     /// End the console.
     Quit,
+    /// `why KIND NAME`.
+    Why(Object),
 }
 
 /// Prefix of the command that switches the context.
@@ -54,6 +56,9 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     if let Some(name) = typed.strip_prefix(CONTEXT).map(str::trim) {
         let known = contexts.iter().find(|context| *context == name);
         return known.map(|name| Goal::Context(name.clone()));
+    }
+    if let Some((kind, name)) = typed.strip_prefix("why ").and_then(|rest| rest.split_once(' ')) {
+        return Some(Goal::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
     }
     if let Some(wish) = wish(model, typed) {
         return Some(Goal::Do(wish));

@@ -2,13 +2,14 @@
 
 mod partitions;
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use walrus_admin_api::{
     group::{GroupList, GroupSummary},
     operation::Operation,
     playbook::PlaybookRun,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
+    usage,
 };
 use walrus_types::{NodeId, OperationId};
 
@@ -24,6 +25,7 @@ use crate::{
 /// The content of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Listing {
+    Topics,
     /// Partitions of all topics.
     Partitions,
     Nodes,
@@ -45,7 +47,8 @@ impl Listing {
     #[must_use]
     pub const fn of(screen: Screen) -> Option<Self> {
         match screen {
-            Screen::Topics | Screen::Leases => Some(Self::Partitions),
+            Screen::Topics => Some(Self::Topics),
+            Screen::Leases => Some(Self::Partitions),
             Screen::Nodes => Some(Self::Nodes),
             Screen::Groups => Some(Self::Groups),
             Screen::Events => Some(Self::Changes),
@@ -61,6 +64,7 @@ impl Listing {
     #[must_use]
     pub const fn orders(self) -> &'static [&'static str] {
         match self {
+            Self::Topics => &["name", "bytes in", "bytes out", "bytes", "record lag"],
             Self::Partitions => &["name", "leader", "segments", "bytes"],
             Self::Nodes => &["number", "leaders", "bytes in", "CPU"],
             Self::Groups => &["name", "record lag", "time lag", "risk"],
@@ -74,13 +78,15 @@ impl Listing {
     #[must_use]
     pub fn order_of(self, title: &str) -> Option<usize> {
         let order = match (self, title) {
-            (Self::Partitions, "TOPIC/P") => "name",
+            (Self::Topics, "OUT/s") => "bytes out",
+            (Self::Topics, "READERS") => "record lag",
+            (Self::Topics, "TOPIC") | (Self::Partitions, "TOPIC/P") => "name",
             (Self::Partitions, "LEADER") => "leader",
             (Self::Partitions, "SEGMENTS") => "segments",
-            (Self::Partitions, "SEALED") => "bytes",
+            (Self::Topics, "SIZE") | (Self::Partitions, "SEALED") => "bytes",
             (Self::Nodes, "ID") => "number",
             (Self::Nodes, "LEADS") => "leaders",
-            (Self::Nodes, "IN/s") => "bytes in",
+            (Self::Nodes | Self::Topics, "IN/s") => "bytes in",
             (Self::Nodes, "CPU") => "CPU",
             (Self::Groups, "GROUP") => "name",
             (Self::Groups, "RECORDS") => "record lag",
@@ -103,6 +109,7 @@ impl Listing {
 /// Identity of a row. The selected row stays selected when its position changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RowOf {
+    Topic(String),
     Partition(PartitionName),
     Node(NodeId),
     Group(String),
@@ -130,12 +137,15 @@ pub struct Listed {
     /// Text that a row must contain; after `!`, must not contain.
     pub filter: String,
     pub chosen: Option<RowOf>,
+    /// Whether internal topics are shown, or each routine event.
+    pub is_toggled: bool,
     /// The inputs of the current list of partitions.
     made: Option<partitions::Made>,
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
+    topics: Listed,
     partitions: Listed,
     nodes: Listed,
     groups: Listed,
@@ -150,6 +160,7 @@ impl Lists {
     #[must_use]
     pub const fn of(&self, listing: Listing) -> &Listed {
         match listing {
+            Listing::Topics => &self.topics,
             Listing::Partitions => &self.partitions,
             Listing::Nodes => &self.nodes,
             Listing::Groups => &self.groups,
@@ -163,6 +174,7 @@ impl Lists {
 
     pub const fn of_mut(&mut self, listing: Listing) -> &mut Listed {
         match listing {
+            Listing::Topics => &mut self.topics,
             Listing::Partitions => &mut self.partitions,
             Listing::Nodes => &mut self.nodes,
             Listing::Groups => &mut self.groups,
@@ -212,13 +224,14 @@ impl Listed {
         let Self { order, reversed, filter, .. } = &*self;
         let mut rows = match listing {
             Listing::Partitions => return partitions::refresh(self, model),
+            Listing::Topics => topics(model, filter, *order, self.is_toggled),
             Listing::Nodes => nodes(model, filter, *order),
             Listing::Groups => groups(model, filter, *order),
             Listing::Clients => connected::rows(model.client_list(), filter, *order),
             Listing::Deletions => {
                 model.seen().map_or_else(Vec::new, |seen| deletions::rows(seen, filter, *order))
             }
-            Listing::Changes => changes(model, filter),
+            Listing::Changes => changes(model, filter, self.folds()),
             Listing::Operations => operations(model, filter),
             Listing::Playbooks => playbooks(model, filter),
         };
@@ -226,6 +239,11 @@ impl Listed {
             rows.reverse();
         }
         self.rows = rows;
+    }
+
+    /// Whether routine events with one cause share a row. A filter looks at each.
+    pub const fn folds(&self) -> bool {
+        !self.is_toggled && self.filter.is_empty()
     }
 }
 
@@ -236,6 +254,7 @@ fn row_of(listing: Listing, model: &Model, at: (usize, usize)) -> Option<RowOf> 
             let (topic, partition) = (topic.topic.clone(), partition.partition);
             RowOf::Partition(PartitionName { topic, partition })
         }
+        Listing::Topics => RowOf::Topic(model.seen()?.topics.get(at.0)?.topic.clone()),
         Listing::Nodes => RowOf::Node(model.seen()?.nodes.get(at.0)?.node.node),
         Listing::Groups => RowOf::Group(model.group_list()?.items.get(at.0)?.group.clone()),
         Listing::Clients => {
@@ -262,6 +281,26 @@ pub fn partition_at(
 ) -> Option<(&TopicEntry, &PartitionEntry)> {
     let topic = snapshot.topics.get(topic)?;
     Some((topic, topic.partitions.get(partition)?))
+}
+
+fn topics(model: &Model, filter: &str, order: usize, has_internal: bool) -> Vec<(usize, usize)> {
+    let Some(Snapshot { topics, .. }) = model.seen() else { return Vec::new() };
+    let is_kept = |name: &str| {
+        (has_internal || !name.starts_with("__")) && passes(filter, |text| name.contains(text))
+    };
+    let mut rows: Vec<_> =
+        (0..topics.len()).filter(|at| is_kept(&topics[*at].topic)).map(|at| (at, 0)).collect();
+    if order > 0 {
+        rows.sort_by_cached_key(|row| {
+            Reverse(model.topic_status(&topics[row.0].topic).map(|it| match order {
+                1 => usage::size(it.now.bytes_in).0,
+                2 => usage::size(it.now.bytes_out).0,
+                3 => it.bytes,
+                _ => it.groups.values().map(|lag| lag.lag_records).max().unwrap_or(0),
+            }))
+        });
+    }
+    rows
 }
 
 fn nodes(model: &Model, filter: &str, order: usize) -> Vec<(usize, usize)> {
@@ -306,14 +345,20 @@ fn groups(model: &Model, filter: &str, order: usize) -> Vec<(usize, usize)> {
     rows
 }
 
-fn changes(model: &Model, filter: &str) -> Vec<(usize, usize)> {
-    let kept = model.changes.iter().enumerate().rev().filter(|(_, change)| {
+fn changes(model: &Model, filter: &str, folds: bool) -> Vec<(usize, usize)> {
+    let mut lines = BTreeSet::new();
+    let kept = model.changes.iter().enumerate().filter(|(_, change)| {
         let Change { level, subject, text, .. } = change;
-        passes(filter, |wanted| {
-            level.name() == wanted || subject.to_string().contains(wanted) || text.contains(wanted)
-        })
+        (!folds || lines.insert(change.line))
+            && passes(filter, |wanted| {
+                level.name() == wanted
+                    || subject.to_string().contains(wanted)
+                    || text.contains(wanted)
+            })
     });
-    kept.map(|(at, _)| (at, 0)).collect()
+    let mut rows: Vec<_> = kept.map(|(at, _)| (at, 0)).collect();
+    rows.reverse();
+    rows
 }
 
 /// The operations of the snapshot, newest first.
@@ -356,6 +401,6 @@ pub(super) fn passes(filter: &str, has: impl Fn(&str) -> bool) -> bool {
 pub fn leads_to(change: &Change) -> Option<PartitionName> {
     match &change.subject {
         Subject::Partition(name) => Some(name.clone()),
-        Subject::Cluster | Subject::Node(_) | Subject::Topic(_) => None,
+        Subject::Cluster | Subject::Node(_) | Subject::Topic(_) | Subject::Other(_) => None,
     }
 }

@@ -4,10 +4,12 @@
 //! carries out the effects.
 
 pub mod actions;
+mod chosen;
 pub mod command;
 mod connected;
 pub mod deletions;
 pub mod dialog;
+mod finding;
 pub mod guard;
 pub mod lists;
 mod message;
@@ -210,7 +212,7 @@ impl App {
             Message::Update(told) => self.told(told),
             Message::Said(what) => self.tell(what),
             Message::ChangeResponse(response) => return self.response(response),
-            Message::Read(reading, read) => self.read(&reading, read),
+            Message::Read(reading, read) => return self.read(&reading, read).into_iter().collect(),
             Message::SeekResult(seek_result) => self.seek_result(*seek_result),
         }
         Vec::new()
@@ -317,6 +319,10 @@ impl App {
                 self.reorder(|listed, orders| listed.order = (listed.order + 1) % orders);
             }
             Action::Reverse => self.reorder(|listed, _| listed.reversed = !listed.reversed),
+            Action::Why => return self.explain(),
+            Action::Internal => self.reorder(|listed, _| listed.is_toggled = !listed.is_toggled),
+            Action::Find => self.ask_what_to_find(),
+            Action::Live if self.records.is_some() => return self.find("follow"),
             Action::Freeze
             | Action::SampleBack
             | Action::SampleOn

@@ -1,12 +1,14 @@
 //! Navigation between screens.
 
+use walrus_admin_api::finding::{Object, ObjectKind};
+
 use super::{
     App, Effect,
-    lists::{self, Listing, RowOf},
+    lists::{Listing, RowOf},
     records::Records,
 };
 use crate::{
-    model::{Fetched, PartitionName},
+    model::{Fetched, PartitionName, verdict::verdict},
     screen::Screen,
     source::{DataRequest, Detail},
 };
@@ -19,6 +21,9 @@ pub enum Place {
     /// The segments of a partition.
     Partition(PartitionName),
     Group(String),
+    Topic(String),
+    /// An explanation.
+    Why(Object),
     /// The latest records of a partition.
     Records(PartitionName),
 }
@@ -30,7 +35,8 @@ impl Place {
         match self {
             Self::Screen(screen) => screen.title().to_owned(),
             Self::Partition(name) => name.to_string(),
-            Self::Group(name) => name.clone(),
+            Self::Group(name) | Self::Topic(name) => name.clone(),
+            Self::Why(object) => format!("why {}", object.name),
             Self::Records(_) => "records".to_owned(),
         }
     }
@@ -51,7 +57,7 @@ impl App {
     pub fn listing(&self) -> Option<Listing> {
         match self.place() {
             Place::Screen(screen) => Listing::of(*screen),
-            Place::Partition(_) | Place::Group(_) | Place::Records(_) => None,
+            _ => None,
         }
     }
 
@@ -61,6 +67,9 @@ impl App {
             // Leaving the records returns to the partition.
             Place::Partition(name) | Place::Records(name) => Some(Detail::Chain(name.clone())),
             Place::Group(name) => Some(Detail::Group(name.clone())),
+            Place::Topic(name) => Some(Detail::Topic(name.clone())),
+            Place::Why(object) => Some(Detail::Why(object.clone())),
+            Place::Screen(Screen::Topics) => Some(Detail::Topics),
             Place::Screen(Screen::Groups) => Some(Detail::Groups),
             Place::Screen(Screen::Clients) => Some(Detail::Clients),
             Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
@@ -75,7 +84,7 @@ impl App {
         Effect::Ask(DataRequest { detail: self.detail(), refreshes: self.refreshes })
     }
 
-    /// Number of rows on the screen of a partition or a group.
+    /// Number of rows on a screen without a list.
     pub(super) fn links(&self) -> usize {
         match self.place() {
             Place::Partition(_) => {
@@ -86,13 +95,20 @@ impl App {
                 let group = self.model.group.as_ref().and_then(Fetched::known);
                 group.map_or(0, |group| group.items.len())
             }
+            Place::Topic(name) => {
+                self.model.topic_entry(name).map_or(0, |topic| topic.partitions.len())
+            }
+            Place::Why(_) => {
+                self.model.why.as_ref().and_then(Fetched::known).map_or(0, |why| why.evidence.len())
+            }
+            Place::Screen(Screen::Overview) => verdict(&self.model, self.now).facts.len(),
             Place::Screen(_) | Place::Records(_) => 0,
         }
     }
 
     pub(super) fn go(&mut self, screen: Screen) -> Vec<Effect> {
         self.places = vec![Place::Screen(screen)];
-        self.typing = None;
+        (self.typing, self.link) = (None, 0);
         self.look_up();
         self.relist();
         vec![self.ask()]
@@ -103,43 +119,39 @@ impl App {
             records.open = records.open.or(records.chosen().map(|_| 0));
             return Vec::new();
         }
-        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.clone());
-        let partition = |index: usize| {
-            let change = self.model.changes.get(index)?;
-            lists::leads_to(change)
+        let place = match (self.chosen_partition(), self.chosen_object()) {
+            (Some(name), _) => Place::Partition(name),
+            (_, Some(Object { kind: ObjectKind::Group, name })) => Place::Group(name),
+            (_, Some(Object { kind: ObjectKind::Topic, name })) => Place::Topic(name),
+            (_, Some(object)) => Place::Why(object),
+            (None, None) => return Vec::new(),
         };
-        let place = match (chosen, self.place()) {
-            (Some(RowOf::Partition(name) | RowOf::Deletions(_, _, Some(name))), _) => {
-                Place::Partition(name)
-            }
-            (Some(RowOf::Group(name)), _) => Place::Group(name),
-            (Some(RowOf::Change(number)), _) => {
-                let index = number.checked_sub(self.model.changes_dropped);
-                let index = index.and_then(|index| usize::try_from(index).ok());
-                match index.and_then(partition) {
-                    Some(name) => Place::Partition(name),
-                    None => return Vec::new(),
-                }
-            }
-            (
-                Some(
-                    RowOf::Node(_)
-                    | RowOf::Operation(_)
-                    | RowOf::Playbook(_)
-                    | RowOf::Client(..)
-                    | RowOf::Deletions(..),
-                )
-                | None,
-                _,
-            ) => return Vec::new(),
+        self.open_new(place)
+    }
+
+    pub(super) fn explain(&mut self) -> Vec<Effect> {
+        let Some(object) = self.chosen_object() else {
+            self.tell("select a group, client, topic, partition or node first".to_owned());
+            return Vec::new();
         };
+        self.open_new(Place::Why(object))
+    }
+
+    /// Opens a screen, or returns to it if it is on the path.
+    fn open_new(&mut self, place: Place) -> Vec<Effect> {
+        if *self.place() == place {
+            return Vec::new();
+        }
+        self.places
+            .truncate(self.places.iter().position(|other| *other == place).unwrap_or(usize::MAX));
         vec![self.open_place(place)]
     }
 
-    /// Opens a partition or a group.
+    /// Opens a screen above the current one.
     pub fn open_place(&mut self, place: Place) -> Effect {
         self.link = 0;
         (self.model.chain, self.model.group) = (None, None);
+        (self.model.topic, self.model.why) = (None, None);
         self.places.push(place);
         self.look_up();
         self.ask()
@@ -156,7 +168,9 @@ impl App {
             self.lists.of_mut(listing).filter.clear();
             self.relist();
         } else if self.places.len() > 1 {
-            self.places.pop();
+            if !matches!(self.places.pop(), Some(Place::Records(_))) {
+                self.link = 0;
+            }
             self.look_up();
             self.relist();
             return vec![self.ask()];
@@ -172,7 +186,9 @@ impl App {
             return Some(match self.lists.of(listing).chosen.as_ref()? {
                 RowOf::Partition(name) => name.to_string(),
                 RowOf::Node(node) => node.to_string(),
-                RowOf::Group(name) | RowOf::Deletions(_, name, _) => name.clone(),
+                RowOf::Topic(name) | RowOf::Group(name) | RowOf::Deletions(_, name, _) => {
+                    name.clone()
+                }
                 RowOf::Client(node, connection) => format!("{node}/{connection}"),
                 RowOf::Operation(id) => id.to_string(),
                 RowOf::Playbook(run) => run.to_string(),
@@ -184,7 +200,8 @@ impl App {
         }
         match self.place() {
             Place::Partition(name) => Some(name.to_string()),
-            Place::Group(name) => Some(name.clone()),
+            Place::Group(name) | Place::Topic(name) => Some(name.clone()),
+            Place::Why(_) => self.chosen_finding().map(|cause| cause.message),
             Place::Records(_) => self.chosen_value(),
             Place::Screen(_) => None,
         }

@@ -201,6 +201,9 @@ impl Player {
             Detail::Groups => Update::Groups(Err(why())),
             Detail::Clients => Update::Clients(Err(why())),
             Detail::Playbooks => Update::Playbooks(Err(why())),
+            Detail::Topics => Update::Topics(Err(why())),
+            Detail::Topic(name) => Update::Topic(name, Err(why())),
+            Detail::Why(object) => Update::Why(object, Err(why())),
             Detail::Users => Update::Users(Err(why())),
             Detail::Group(name) => Update::Group { name, group: Err(why()) },
         };

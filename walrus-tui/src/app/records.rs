@@ -1,22 +1,20 @@
 //! The records screen. Records are read only on a key press, and dropped when the screen is closed.
 
+use std::sync::Arc;
+
 use walrus_types::TimestampMs;
 
-use super::{
-    App, Effect, Place,
-    lists::{RowOf, passes},
-    step::Step,
-    window::Window,
-};
+use super::{App, Effect, Place, lists::passes, step::Step, window::Window};
 use crate::{
     format::{
         payload::{Format, whole},
         record::{last_top, seen_rows},
     },
-    input::keymap::Action,
     model::PartitionName,
-    screen::Screen,
-    source::latest::{Item, Page, ReadError, Reading},
+    source::{
+        latest::{Item, Page, ReadError, Reading},
+        query::Query,
+    },
 };
 
 /// Maximum number of loaded records.
@@ -44,10 +42,14 @@ pub struct Records {
     pub window: Window,
     /// Scroll position of the record that is shown on the whole screen.
     pub open: Option<usize>,
+    /// The search whose results are shown, if they are not the latest records.
+    pub query: Option<Arc<Query>>,
+    /// Whether it has found more than can be loaded.
+    pub is_full: bool,
 }
 
 impl Records {
-    fn new(of: PartitionName) -> Self {
+    pub(super) fn new(of: PartitionName) -> Self {
         Self {
             of,
             page: None,
@@ -58,6 +60,8 @@ impl Records {
             rows: Vec::new(),
             window: Window::default(),
             open: None,
+            query: None,
+            is_full: false,
         }
     }
 
@@ -105,7 +109,7 @@ impl Records {
     }
 
     /// Applies the filter. Selects the record at or after the offset `chosen`, otherwise the last.
-    fn relist(&mut self, chosen: Option<i64>) {
+    pub(super) fn relist(&mut self, chosen: Option<i64>) {
         let filter = &self.filter;
         let all = self.items().iter().enumerate();
         let kept = all.filter(|(_, item)| passes(filter, |text| item.contains(text)));
@@ -124,9 +128,12 @@ impl Records {
         self.relist(chosen);
     }
 
-    /// Closes the open record or clears the filter. Returns false if there was neither.
+    /// Closes the open record, ends the search or clears the filter. Returns false if there was none.
     pub(super) fn back(&mut self) -> bool {
         if self.open.take().is_some() {
+            return true;
+        }
+        if self.query.is_some() && self.reading.take().is_some() {
             return true;
         }
         let is_filtered = !self.filter.is_empty();
@@ -166,54 +173,32 @@ enum Older {
 }
 
 impl App {
-    /// Opens the records of the selected partition.
-    pub(super) fn open_records(&mut self) -> Vec<Effect> {
-        if self.is_replay() {
-            self.tell("recordings do not contain the records of topics".to_owned());
-            return Vec::new();
-        }
-        if self.past.is_some() {
-            let live = self.keys.key_of(Action::Live);
-            self.tell(format!("records can only be read in the present: {live} returns to it"));
-            return Vec::new();
-        }
-        let chosen = self.listing().and_then(|listing| self.lists.of(listing).chosen.as_ref());
-        let name = match (chosen, self.place()) {
-            (_, Place::Records(_)) => return Vec::new(),
-            (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
-                Some(name.clone())
-            }
-            _ => None,
-        };
-        let Some(name) = name else {
-            let topics = self.keys.key_of(Action::Go(Screen::Topics));
-            self.tell(format!("select a partition first: {topics} lists them"));
-            return Vec::new();
-        };
-        self.places.push(Place::Records(name.clone()));
-        self.records = Some(Records::new(name));
-        let mut effects = vec![self.ask()];
-        effects.extend(self.read_records(None));
-        effects
-    }
-
     /// Reads the latest records, or those before an offset.
     pub(super) fn read_records(&mut self, before: Option<i64>) -> Option<Effect> {
         let records = self.records.as_mut()?;
         self.readings += 1;
-        let reading = Reading { number: self.readings, of: records.of.clone(), before };
+        let search = records.query.clone().map(|query| (query, None));
+        if search.is_some() {
+            (records.page, records.rows, records.is_full) = (None, Vec::new(), false);
+        }
+        let reading = Reading { number: self.readings, of: records.of.clone(), before, search };
         records.reading = Some(reading.clone());
         Some(Effect::Read(reading))
     }
 
     /// Handles the result of a read, unless the screen was closed.
-    pub(super) fn read(&mut self, reading: &Reading, read: Result<Page, ReadError>) {
+    pub(super) fn read(
+        &mut self,
+        reading: &Reading,
+        read: Result<Page, ReadError>,
+    ) -> Option<Effect> {
         let wall = self.wall_now();
-        let Some(records) = &mut self.records else { return };
-        if records.reading.take_if(|wanted| *wanted == *reading).is_none() {
-            return;
-        }
+        let records = self.records.as_mut()?;
+        records.reading.take_if(|wanted| *wanted == *reading)?;
         match read {
+            Ok(page) if reading.search.is_some() => {
+                return records.found(reading, page).map(Effect::Read);
+            }
             Ok(page) => {
                 let is_older = reading.before.is_some();
                 if !is_older {
@@ -224,6 +209,7 @@ impl App {
             }
             Err(why) => records.failed = Some(why),
         }
+        None
     }
 
     /// Moves the selection, or scrolls the open record. A step up from the first record reads older

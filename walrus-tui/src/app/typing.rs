@@ -12,7 +12,7 @@ use super::{
 use crate::screen::Screen;
 
 /// Maximum length of the text.
-const TYPED_MAX: usize = 60;
+const TYPED_MAX: usize = 250;
 
 /// An open text input.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +25,8 @@ pub enum Typing {
     Time(String),
     /// A file name for the screen.
     File(String),
+    /// What to find in a topic.
+    Find(String),
 }
 
 impl App {
@@ -52,6 +54,10 @@ impl App {
                 self.typing = None;
                 self.go_to_time(text);
             }
+            (KeyCode::Enter, Typing::Find(text)) => {
+                self.typing = None;
+                return Some(self.find(text));
+            }
             (KeyCode::Enter, Typing::File(text)) => {
                 self.typing = None;
                 let name = text.trim();
@@ -78,7 +84,15 @@ impl App {
     /// Changes the text.
     fn edit(&mut self, change: impl FnOnce(&mut String)) {
         match (&mut self.typing, self.places.last()) {
-            (Some(Typing::Command(text) | Typing::Time(text) | Typing::File(text)), _) => {
+            (
+                Some(
+                    Typing::Command(text)
+                    | Typing::Time(text)
+                    | Typing::File(text)
+                    | Typing::Find(text),
+                ),
+                _,
+            ) => {
                 change(text);
             }
             (Some(Typing::Filter), Some(Place::Screen(screen))) => {
@@ -114,6 +128,10 @@ impl App {
                 Vec::new()
             }
             Goal::Do(wish) => self.begin(wish),
+            Goal::Why(object) => {
+                self.places.truncate(1);
+                vec![self.open_place(Place::Why(object))]
+            }
             Goal::Screen(screen) => self.go(screen),
             Goal::Partition(name) => {
                 self.places = vec![Place::Screen(Screen::Topics)];
@@ -124,8 +142,8 @@ impl App {
                 vec![self.open_place(Place::Group(name))]
             }
             Goal::Topic(topic) => {
-                self.lists.of_mut(Listing::Partitions).filter = topic;
-                self.go(Screen::Topics)
+                self.places = vec![Place::Screen(Screen::Topics)];
+                vec![self.open_place(Place::Topic(topic))]
             }
         }
     }

@@ -56,6 +56,12 @@ pub enum Action {
     Refresh,
     /// Show the latest records of the selected partition.
     Records,
+    /// Search the selected topic.
+    Find,
+    /// Explain the selected row.
+    Why,
+    /// Show or hide internal topics and routine events.
+    Internal,
     /// Show records as text, JSON or hex.
     Format,
     /// Copy the name of the selected row, or the value of a record.
@@ -112,6 +118,7 @@ const fn goes(key: &'static [Key], screen: Screen, name: &'static str) -> Bindin
 pub const KEYS: &[Binding] = &[
     bind(&[Code(KeyCode::Enter)], Action::Open, "open", "open"),
     bind(&[Code(KeyCode::Esc), Char('q')], Action::Back, "back", "back"),
+    bind(&[Char('y')], Action::Why, "why", "why"),
     bind(&[Char('/')], Action::Filter, "filter", "filter"),
     bind(&[Char(':')], Action::Command, "command", "command"),
     bind(&[Char('a')], Action::Do, "actions", "actions"),
@@ -136,6 +143,8 @@ pub const KEYS: &[Binding] = &[
     bind(&[Char('S')], Action::Reverse, "reverse", "reverse the order"),
     bind(&[Char('r')], Action::Refresh, "refresh", "reload"),
     bind(&[Char('R')], Action::Records, "records", "latest records"),
+    bind(&[Char('F')], Action::Find, "find", "find records"),
+    bind(&[Char('i')], Action::Internal, "internal", "internal, routine"),
     bind(&[Char('f')], Action::Format, "format", "text, JSON or hex"),
     bind(&[Char('c')], Action::Copy, "copy", "copy the name"),
     bind(&[Char('w')], Action::Write, "write", "write to a file"),
@@ -157,7 +166,7 @@ pub const KEYS: &[Binding] = &[
 ];
 
 /// How many actions of the table the footer shows, besides quit.
-pub const IN_FOOTER: usize = 10;
+pub const IN_FOOTER: usize = 11;
 
 impl Key {
     /// The name in `[keys]` and in the help, like `space` or `^C`.
@@ -237,7 +246,7 @@ impl fmt::Display for Key {
 /// An action with its current keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bound {
-    /// Never empty.
+    /// Empty if `[keys]` uses the default for another action.
     pub keys: Vec<Key>,
     pub action: Action,
     /// Name of the action in `[keys]`.
@@ -314,6 +323,20 @@ impl Keymap {
             bound.keys = keys.iter().map(key).collect::<Result<_, _>>()?;
             if bound.keys.is_empty() {
                 return Err(KeysError::None { name: name.to_owned() });
+            }
+        }
+        // Files may be older than these actions, and use their keys for something else.
+        for action in [Action::Why, Action::Find, Action::Internal] {
+            let taken: Vec<Key> = map
+                .bound
+                .iter()
+                .filter(|it| it.action != action)
+                .flat_map(|it| it.keys.clone())
+                .collect();
+            for (bound, default) in
+                map.bound.iter_mut().zip(KEYS).filter(|(it, _)| it.action == action)
+            {
+                bound.keys.retain(|key| !(taken.contains(key) && default.keys.contains(key)));
             }
         }
         map.check()?;

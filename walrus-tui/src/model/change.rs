@@ -6,7 +6,7 @@
 /// Severity of a change.
 pub use walrus_admin_api::event::Severity as Level;
 use walrus_admin_api::{
-    event::{Event, EventKind, derive},
+    event::{Event, EventKind, Seen, derive},
     node::Node,
     snapshot::Snapshot,
 };
@@ -22,13 +22,15 @@ pub enum Subject {
     Node(String),
     Topic(String),
     Partition(PartitionName),
+    /// A group, a user or a client.
+    Other(String),
 }
 
 impl std::fmt::Display for Subject {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Cluster => f.write_str("cluster"),
-            Self::Node(name) | Self::Topic(name) => f.write_str(name),
+            Self::Node(name) | Self::Topic(name) | Self::Other(name) => f.write_str(name),
             Self::Partition(name) => name.fmt(f),
         }
     }
@@ -41,11 +43,13 @@ pub struct Change {
     pub level: Level,
     pub subject: Subject,
     pub text: String,
+    /// The number of its line among the folded ones.
+    pub line: usize,
 }
 
 impl From<Event> for Change {
     fn from(event: Event) -> Self {
-        let level = event.severity;
+        let (level, text) = (event.severity, event.text());
         let subject = match (event.topic, event.partition, event.kind) {
             (Some(topic), Some(partition), _) => {
                 Subject::Partition(PartitionName { topic, partition })
@@ -58,28 +62,28 @@ impl From<Event> for Change {
             (None, _, EventKind::Playbook) if event.subject != "cluster" => {
                 Subject::Node(event.subject)
             }
+            (None, _, EventKind::Group | EventKind::User | EventKind::Acl | EventKind::Quota) => {
+                Subject::Other(event.subject)
+            }
             _ => Subject::Cluster,
         };
-        Self { at: event.at_ms, level, subject, text: event.message }
+        Self { at: event.at_ms, level, subject, text, line: 0 }
     }
 }
 
 /// The differences between two snapshots. If the node sends events (`tells`), only differences that
 /// are not in the metadata, because events cover the rest.
-pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Change> {
+pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Event> {
     let mut events = if tells { Vec::new() } else { derive::between(before, now) };
     events.extend(derive::witnessed(before, now));
-    events.into_iter().map(Change::from).collect()
+    events
 }
 
-/// The change that is shown when another cluster responds.
-pub(super) fn other_cluster(now: &Snapshot) -> Change {
-    Change {
-        at: now.at_ms,
-        level: Level::Error,
-        subject: Subject::Cluster,
-        text: format!("another cluster responds: {}", now.cluster),
-    }
+/// The event that is shown when another cluster responds.
+pub(super) fn other_cluster(now: &Snapshot) -> Event {
+    let seen = Seen { version: now.metadata_version, at_ms: now.at_ms };
+    let text = format!("another cluster responds: {}", now.cluster);
+    Event::new(seen, (EventKind::Cluster, Level::Error), String::new(), "cluster", text)
 }
 
 /// The name of a node's state.

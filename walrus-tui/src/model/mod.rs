@@ -18,12 +18,15 @@ use std::{collections::VecDeque, sync::Arc};
 
 use walrus_admin_api::{
     connection::{Client, ClientList},
-    event::Event,
+    event::{Event, Folded},
+    finding::Object,
     group::{GroupList, GroupStatus},
     partition::Chain,
     playbook::{PlaybookList, PlaybookRun},
     security::UserList,
     snapshot::{PartitionEntry, Snapshot, TopicEntry},
+    topic::{TopicList, TopicStatus},
+    why::Why,
 };
 pub use walrus_recording::data::PartitionName;
 use walrus_recording::data::{Detail, Update};
@@ -36,6 +39,7 @@ use self::{
 
 /// Maximum number of changes; the oldest are dropped.
 pub const CHANGES_MAX: usize = 2_000;
+
 /// Age from which on data is shown as stale.
 pub const STALE_MS: u64 = 5_000;
 /// Number of rates for the charts, one per second: half an hour.
@@ -128,6 +132,14 @@ pub struct Model {
     pub groups: Option<Fetched<(), GroupList>>,
     /// Details of the open group.
     pub group: Option<Fetched<String, GroupStatus>>,
+    /// Sizes and rates of all topics.
+    pub topics: Option<Fetched<(), TopicList>>,
+    /// Those of the open topic.
+    pub topic: Option<Fetched<String, TopicStatus>>,
+    /// The open explanation.
+    pub why: Option<Fetched<Object, Why>>,
+    /// The newest changes, with routine folded.
+    pub headlines: Folded,
 }
 
 impl Default for Model {
@@ -152,6 +164,10 @@ impl Default for Model {
             playbooks: None,
             users: None,
             group: None,
+            topics: None,
+            topic: None,
+            why: None,
+            headlines: Folded::new(CHANGES_MAX),
         }
     }
 }
@@ -166,14 +182,22 @@ impl Model {
             Update::Clients(clients) => Fetched::take(&mut self.clients, (), clients, now),
             Update::Playbooks(runs) => Fetched::take(&mut self.playbooks, (), runs, now),
             Update::Users(users) => Fetched::take(&mut self.users, (), users, now),
+            Update::Topics(topics) => Fetched::take(&mut self.topics, (), topics, now),
             told if detail.is_some_and(|detail| told.is_of(detail)) => match told {
                 Update::Chain { name, chain } => Fetched::take(&mut self.chain, name, chain, now),
                 Update::Group { name, group } => Fetched::take(&mut self.group, name, group, now),
+                Update::Topic(name, topic) => Fetched::take(&mut self.topic, name, topic, now),
+                Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
                 _ => {}
             },
             Update::Lost { why, next_at } => self.lost(why, next_at),
             // Data for a screen that was closed, and messages about the recording.
-            Update::Chain { .. } | Update::Group { .. } | Update::Kept(_) | Update::Ended(_) => {}
+            Update::Chain { .. }
+            | Update::Group { .. }
+            | Update::Topic(..)
+            | Update::Why(..)
+            | Update::Kept(_)
+            | Update::Ended(_) => {}
         }
     }
 
@@ -187,7 +211,9 @@ impl Model {
                 return;
             }
             if is_same_cluster {
-                self.changes.extend(change::between(before, &snapshot, self.tells_events));
+                for event in change::between(before, &snapshot, self.tells_events) {
+                    self.happened(event);
+                }
             } else {
                 self.rates = Rates::default();
                 self.loads = Loads::default();
@@ -195,7 +221,7 @@ impl Model {
                 self.disks = Disks::default();
                 self.terms = Terms::default();
                 self.forget_beside();
-                self.changes.push_back(change::other_cluster(&snapshot));
+                self.happened(change::other_cluster(&snapshot));
             }
             self.drop_oldest();
         }
@@ -217,6 +243,7 @@ impl Model {
     pub fn forget_beside(&mut self) {
         (self.chain, self.groups, self.group, self.clients) = (None, None, None, None);
         (self.playbooks, self.users) = (None, None);
+        (self.topics, self.topic, self.why) = (None, None, None);
     }
 
     /// Applies events; `None` means that the node does not send events.
@@ -224,9 +251,13 @@ impl Model {
         self.tells_events = events.is_some();
         for event in events.into_iter().flatten() {
             self.terms.event(&event);
-            self.changes.push_back(Change::from(event));
+            self.happened(event);
         }
         self.drop_oldest();
+    }
+
+    fn happened(&mut self, event: Event) {
+        self.changes.push_back(Change { line: self.headlines.push(&event), ..event.into() });
     }
 
     fn drop_oldest(&mut self) {
@@ -280,7 +311,27 @@ impl Model {
     /// Whether the latest snapshot is stale or missing.
     #[must_use]
     pub fn is_stale(&self, now: UptimeMs) -> bool {
-        self.age_ms(now).is_none_or(|age| age > STALE_MS)
+        self.age_ms(now).is_none_or(|age| age > self.stale_ms())
+    }
+
+    /// The age from which on a snapshot is stale. A node records fewer than it streams.
+    pub fn stale_ms(&self) -> u64 {
+        STALE_MS.saturating_add(self.seen().and_then(|seen| seen.every_ms).unwrap_or(0))
+    }
+
+    /// The size and rates of a topic, if they were loaded.
+    pub fn topic_status(&self, name: &str) -> Option<&TopicStatus> {
+        self.topics.as_ref()?.known()?.get(name)
+    }
+
+    pub fn topic_entry(&self, name: &str) -> Option<&TopicEntry> {
+        let topics = &self.seen()?.topics;
+        Some(&topics[topics.binary_search_by(|topic| topic.topic.as_str().cmp(name)).ok()?])
+    }
+
+    /// Whether leaders and states are unknown, because the node that responds has lost the quorum.
+    pub fn lacks_quorum(&self) -> bool {
+        self.seen().is_some_and(|seen| seen.group.silent_ms.is_some())
     }
 }
 

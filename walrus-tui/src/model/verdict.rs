@@ -1,99 +1,100 @@
-//! The verdict on the cluster's health, with its reasons.
+//! The verdict of the cluster as lines. The console adds only whether it knows that verdict now.
 
-use walrus_admin_api::node::NodeState;
+use std::sync::Arc;
+
+use walrus_admin_api::{
+    cluster::{Affected, ClusterStatus, Segments},
+    health::{self, ClusterHealth, Finding, Severity},
+    snapshot::{NodeEntry, Snapshot},
+};
 use walrus_types::UptimeMs;
 
 use super::{Link, Model, change::Level, figures::Figures};
 
-/// A reason for the verdict.
+/// A line of the verdict.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fact {
     pub level: Level,
     pub text: String,
+    pub finding: Option<Finding>,
 }
 
-/// Health of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
-    /// The highest severity of the facts.
     pub level: Level,
-    /// Most severe first. Never empty.
+    word: String,
+    /// The findings, then the troubles. Never empty.
     pub facts: Vec<Fact>,
+    pub troubles: usize,
 }
 
 impl Verdict {
-    /// The verdict as one word.
-    #[must_use]
-    pub const fn word(&self) -> &'static str {
-        match self.level {
-            Level::Info => "OK",
-            Level::Warn => "DEGRADED",
-            Level::Error => "FAILED",
-        }
+    /// That of the cluster, or `UNKNOWN`.
+    pub fn word(&self) -> &str {
+        &self.word
     }
 }
 
-/// Judges the current data. Missing data counts as a warning.
-#[must_use]
+pub const fn level(severity: Severity) -> Level {
+    match severity {
+        Severity::Note => Level::Info,
+        Severity::Warning => Level::Warn,
+        Severity::Critical => Level::Error,
+    }
+}
+
 pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
-    let mut facts = Vec::new();
-    let mut tell = |level, text: String| facts.push(Fact { level, text });
-    if let Link::Lost { why, .. } = &model.link {
-        tell(Level::Error, format!("no node responds: {why}"));
-    }
-    let Some(snapshot) = model.seen() else {
-        if matches!(model.link, Link::Connecting) {
-            tell(Level::Warn, "no response yet".to_owned());
-        }
-        return judged(facts);
+    let unknown = |level, text: String| Verdict {
+        level,
+        word: "UNKNOWN".to_owned(),
+        facts: vec![Fact { level, text, finding: None }],
+        troubles: 0,
     };
-    if model.is_stale(now) {
-        tell(Level::Warn, "the data is stale".to_owned());
-    }
-    if snapshot.group.leader.is_none() {
-        tell(
-            Level::Error,
-            "the metadata quorum has no leader: no changes and no failover".to_owned(),
-        );
-    }
-    for entry in &snapshot.nodes {
-        let node = entry.node.node;
-        match (entry.node.state, &entry.silent) {
-            (NodeState::Removed, _) => {}
-            (NodeState::Fenced, _) => {
-                tell(Level::Error, format!("{node} is fenced and leads no partitions"));
-            }
-            (_, Some(_)) => tell(Level::Warn, format!("{node} does not respond")),
-            (NodeState::Draining, None) => tell(Level::Warn, format!("{node} is draining")),
-            (NodeState::Active, None) => {}
+    let snapshot = match (&model.link, model.seen()) {
+        (Link::Lost { why, .. }, _) => {
+            return unknown(Level::Error, format!("no node responds: {why}"));
         }
-        let gc = entry.vitals.as_ref().and_then(|vitals| vitals.gc.as_ref());
-        if gc.is_some_and(|gc| gc.pause.is_some()) && entry.node.state != NodeState::Removed {
-            let why = "its clock jumped ahead";
-            tell(Level::Warn, format!("{node} has paused deletion by age: {why}"));
-        }
-        let without = entry.vitals.as_ref().map_or(0, |vitals| vitals.leases.without_lease);
-        if without > 0 && entry.silent.is_none() && entry.node.state != NodeState::Removed {
-            tell(Level::Error, format!("{node} leads {without} partitions without a lease"));
-        }
-    }
-    let Figures { leaderless, narrow, .. } = model.figures;
-    if leaderless > 0 {
-        tell(Level::Error, format!("{leaderless} partitions have no running leader"));
-    }
-    if narrow > 0 {
-        tell(Level::Warn, format!("{narrow} partitions are under-replicated"));
-    }
-    judged(facts)
-}
-
-fn judged(mut facts: Vec<Fact>) -> Verdict {
+        (_, None) => return unknown(Level::Warn, "no response yet".to_owned()),
+        _ if model.is_stale(now) => return unknown(Level::Warn, "the data is stale".to_owned()),
+        (_, Some(snapshot)) => snapshot,
+    };
+    let health =
+        snapshot.health.clone().unwrap_or_else(|| Arc::new(judged(snapshot, &model.figures)));
+    let fact = |one: &Finding| Fact {
+        level: level(one.severity),
+        text: one.message.clone(),
+        finding: Some(one.clone()),
+    };
+    let mut facts: Vec<Fact> = health.findings.iter().map(fact).collect();
+    let level = facts.iter().map(|fact| fact.level).max().unwrap_or(Level::Info);
     if facts.is_empty() {
         facts.push(Fact {
-            level: Level::Info,
+            level,
             text: "all nodes run, all partitions have leaders and replicas".to_owned(),
+            finding: None,
         });
     }
-    facts.sort_by_key(|fact| std::cmp::Reverse(fact.level));
-    Verdict { level: facts[0].level, facts }
+    facts.extend(health.troubles.iter().map(|one| Fact { level: Level::Warn, ..fact(one) }));
+    Verdict { level, word: health.verdict.to_string(), facts, troubles: health.troubles.len() }
+}
+
+/// The same rules, for nodes and recordings of versions that send no verdict, and for the demo.
+pub fn judged(snapshot: &Snapshot, figures: &Figures) -> ClusterHealth {
+    let status = ClusterStatus {
+        cluster: snapshot.cluster.clone(),
+        answered_by: snapshot.answered_by,
+        metadata_version: snapshot.metadata_version,
+        group: snapshot.group.clone(),
+        topics: snapshot.topics.len() as u64,
+        partitions: figures.partitions,
+        segments: Segments {
+            leaderless: figures.leaderless,
+            below_target: figures.narrow,
+            ..Segments::default()
+        },
+        affected: Affected::default(),
+        nodes: snapshot.nodes.iter().map(|entry| entry.node.clone()).collect(),
+        feature_level: u16::MAX,
+    };
+    health::judge(&status, snapshot.nodes.iter().filter_map(NodeEntry::check).collect())
 }

@@ -88,6 +88,12 @@ pub fn json(app: &App) -> serde_json::Value {
         Place::Partition(_) => serde_json::to_value(model.chain.as_ref().and_then(Fetched::known)),
         Place::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Fetched::known)),
         Place::Records(_) => return records(app),
+        Place::Topic(_) => serde_json::to_value(model.topic.as_ref().and_then(Fetched::known)),
+        Place::Why(_) => serde_json::to_value(model.why.as_ref().and_then(Fetched::known)),
+        Place::Screen(Screen::Topics) => serde_json::to_value(model.seen()).map(|mut all| {
+            all["topic_status"] = serde_json::json!(model.topics.as_ref().and_then(Fetched::known));
+            all
+        }),
         Place::Screen(Screen::Groups) => serde_json::to_value(model.group_list()),
         Place::Screen(Screen::Clients) => serde_json::to_value(model.client_list()),
         Place::Screen(Screen::Operations) => serde_json::to_value(told_operations(model)),
@@ -108,6 +114,7 @@ fn records(app: &App) -> serde_json::Value {
         let headers = item.headers.iter();
         let headers = headers.map(|(name, value)| [Some(shown(name)), value.as_ref().map(shown)]);
         serde_json::json!({
+            "partition": item.partition,
             "offset": item.offset,
             "timestamp": item.timestamp,
             "key": item.key.as_ref().map(shown),
@@ -134,6 +141,8 @@ fn failed(app: &App) -> Option<&str> {
         Place::Partition(_) => model.chain.as_ref()?.failed.as_deref(),
         Place::Group(_) => model.group.as_ref()?.failed.as_deref(),
         Place::Records(_) => None,
+        Place::Topic(_) => model.topic.as_ref()?.failed.as_deref(),
+        Place::Why(_) => model.why.as_ref()?.failed.as_deref(),
         Place::Screen(Screen::Groups) => model.groups.as_ref()?.failed.as_deref(),
         Place::Screen(Screen::Clients) => model.clients.as_ref()?.failed.as_deref(),
         Place::Screen(Screen::Playbooks) => model.playbooks.as_ref()?.failed.as_deref(),
@@ -176,6 +185,9 @@ pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Resul
             Place::Partition(_) => model.chain.is_some(),
             Place::Group(_) => model.group.is_some(),
             Place::Records(_) => true,
+            Place::Topic(_) => model.topic.is_some(),
+            Place::Why(_) => model.why.is_some(),
+            Place::Screen(Screen::Topics) => model.topics.is_some(),
             Place::Screen(Screen::Groups) => model.groups.is_some(),
             Place::Screen(Screen::Clients) => model.clients.is_some() && snapshots > 1,
             Place::Screen(Screen::Events) => events > 0,
@@ -183,7 +195,7 @@ pub fn fill(app: &mut App, told: &Receiver<Update>, patience: Duration) -> Resul
             Place::Screen(Screen::Security) => model.users.is_some(),
             Place::Screen(Screen::Operations) => true,
             // Rates need two snapshots.
-            Place::Screen(Screen::Topics | Screen::Leases | Screen::Raft) => true,
+            Place::Screen(Screen::Leases | Screen::Raft) => true,
             Place::Screen(_) => snapshots > 1,
         };
         if is_whole && snapshots > 0 {

@@ -3,10 +3,14 @@
 //! Records may contain secrets. A source reads them only for a [`Reading`]. They are never part of
 //! a [`Update`](super::Update), because those are recorded in memory and by `--record`.
 
+use std::sync::Arc;
+
 use serde::de::IgnoredAny;
 use walrus_kafka_client::{Record, Uncommitted};
 use walrus_recording::data::PartitionName;
 use walrus_types::TimestampMs;
+
+use super::query::{Cursor, Query};
 
 /// Number of offsets per read.
 pub const PAGE_OFFSETS: i64 = 100;
@@ -25,6 +29,8 @@ pub struct Reading {
     pub of: PartitionName,
     /// Read records before this offset; `None` reads the latest.
     pub before: Option<i64>,
+    /// Instead, a step of this search: the first, or that from a cursor on.
+    pub search: Option<(Arc<Query>, Option<Cursor>)>,
 }
 
 /// The result of a request.
@@ -38,6 +44,8 @@ pub struct Page {
     pub begin: i64,
     /// Log end offset.
     pub end: i64,
+    /// How far a search has come.
+    pub cursor: Option<Cursor>,
 }
 
 /// Why records could not be read.
@@ -62,6 +70,7 @@ impl ReadError {
 /// A record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Item {
+    pub partition: i32,
     pub offset: i64,
     pub timestamp: TimestampMs,
     pub key: Option<Payload>,
@@ -94,6 +103,15 @@ impl Item {
         let mut payloads = [self.key.as_ref(), self.value.as_ref()].into_iter().chain(headers);
         self.offset.to_string() == text || payloads.any(|one| one.is_some_and(|one| one.has(text)))
     }
+
+    pub fn is_wanted(&self, query: &Query) -> bool {
+        fn bytes(payload: Option<&Payload>) -> Option<&[u8]> {
+            payload.map(|it| &it.bytes[..])
+        }
+        let headers =
+            || self.headers.iter().map(|(name, value)| (&name.bytes[..], bytes(value.as_ref())));
+        query.filter.wants_parts(bytes(self.key.as_ref()), bytes(self.value.as_ref()), headers)
+    }
 }
 
 impl From<&Record<'_>> for Item {
@@ -102,6 +120,7 @@ impl From<&Record<'_>> for Item {
         let kept = headers.by_ref().take(HEADERS_MAX);
         let kept = kept.map(|(name, value)| (Payload::of(name), value.map(Payload::of))).collect();
         Self {
+            partition: 0,
             offset: record.offset.0,
             timestamp: record.timestamp,
             key: record.key.map(Payload::of),

@@ -8,6 +8,7 @@
 mod access;
 mod beside;
 mod records;
+mod search;
 
 use std::{
     sync::{Arc, mpsc::SyncSender},
@@ -20,6 +21,7 @@ use tokio::{
 };
 use walrus_admin_api::{
     Code, Endpoint,
+    cluster::SelfStatus,
     event::{Event, EventList, Repeats},
     node::Addresses,
     snapshot::Snapshot,
@@ -48,8 +50,10 @@ const AGAIN_MS: (u64, u64) = (250, 4_000);
 const LEARNED_MAX: usize = 32;
 /// Parameters of the stream.
 const WANTED: &str = "kinds=snapshot,event,vitals&every_ms=1000";
-/// Request for events from before the start of the console.
-const PAST: &str = "/v1/events?limit=500";
+/// Requests for events from before the start of the console: the journal, and the newest routine.
+const PAST: [&str; 2] = ["/v1/events?limit=500&routine=0", "/v1/events?limit=500"];
+/// How long the other nodes get to say that they have the quorum.
+const READY_MAX: Duration = Duration::from_millis(500);
 
 /// The receiver of the data was dropped.
 #[derive(Debug)]
@@ -169,6 +173,9 @@ impl Asked {
             if !has_data && self.is_strange(at, &snapshot) {
                 return Ok(Ended::Nothing(format!("{at} belongs to another cluster")));
             }
+            if snapshot.group.silent_ms.is_some() && self.finds_better(&snapshot).await {
+                return Ok(Ended::Failed);
+            }
             if !has_data {
                 has_data = true;
                 self.tell(Update::Events(Some(Vec::new())))?;
@@ -176,11 +183,42 @@ impl Asked {
             self.take(at, snapshot)?;
             if !self.has_past {
                 self.has_past = true;
-                if let Ok(past) = self.client.get_at::<EventList>(at, PAST).await {
-                    self.tell_events(past)?;
-                }
+                self.tell_past(at).await?;
             }
         }
+    }
+
+    async fn tell_past(&mut self, at: &Endpoint) -> Result<(), Unheard> {
+        let mut lists = Vec::new();
+        for path in PAST {
+            lists.extend(self.client.get_at::<EventList>(at, path).await);
+        }
+        let Some(mut all) = lists.pop() else { return Ok(()) };
+        all.items.splice(..0, lists.into_iter().flat_map(|list| list.items));
+        all.items.sort_by_key(|event| event.at_ms);
+        self.tell_events(all)
+    }
+
+    /// A node without the quorum cannot speak for the others. Makes one that has it the next to try.
+    async fn finds_better(&mut self, snapshot: &Snapshot) -> bool {
+        self.learn(snapshot);
+        let mut asked = tokio::task::JoinSet::new();
+        for (place, at) in self.order.iter().cloned().enumerate().skip(1) {
+            let client = self.client.clone();
+            asked.spawn(async move {
+                (place, timeout(READY_MAX, client.get_at::<SelfStatus>(&at, "/v1/self")).await)
+            });
+        }
+        while let Some(Ok((place, answer))) = asked.join_next().await {
+            if let Ok(Ok(SelfStatus { state, identity: Some(who), .. })) = answer
+                && state == "ready"
+                && who.cluster == snapshot.cluster
+            {
+                self.order.swap(1, place);
+                return true;
+            }
+        }
+        false
     }
 
     /// Polls a node without a stream.

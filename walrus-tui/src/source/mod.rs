@@ -4,6 +4,7 @@
 //! A source runs on its own thread and sends [`Update`] messages. The console requests the detail
 //! data of its current screen with [`DataRequest`].
 
+pub mod query;
 pub mod change;
 pub mod latest;
 pub mod live;

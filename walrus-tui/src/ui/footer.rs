@@ -5,7 +5,10 @@ use super::{
     paint::Canvas,
     text,
 };
-use crate::app::{App, Place, Typing, command};
+use crate::{
+    app::{App, Place, Typing, command},
+    screen::Screen,
+};
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
@@ -35,8 +38,10 @@ const IN_PAST: [(Action, &str); 10] = [
 ];
 
 /// Keys that are shown on the records screen.
-const IN_RECORDS: [(Action, &str); 8] = [
+const IN_RECORDS: [(Action, &str); 10] = [
     (Action::Back, "back"),
+    (Action::Find, "find"),
+    (Action::Live, "follow"),
     (Action::Open, "whole record"),
     (Action::Format, "text, JSON, hex"),
     (Action::Filter, "filter"),
@@ -54,8 +59,8 @@ fn keys(app: &App, canvas: &mut Canvas<'_>) {
         let x = canvas.put(x, 0, key, theme.strong());
         canvas.put(x + 1, 0, what, theme.dim()) + 2
     };
-    // The quit key and the state of the mouse are always shown.
-    let mut last = vec![hint(Action::Quit, "quit")];
+    // Help, the quit key and the state of the mouse are always shown.
+    let mut last = vec![hint(Action::Help, "help"), hint(Action::Quit, "quit")];
     if app.mouse {
         last.insert(0, hint(Action::Mouse, "MOUSE ON, shift selects text"));
     }
@@ -63,7 +68,7 @@ fn keys(app: &App, canvas: &mut Canvas<'_>) {
     let room = width.saturating_sub(needed);
     let mut x = 1;
     for hint in &first(app) {
-        if x + wide(hint) < room {
+        if x + wide(hint) < room && !last.contains(hint) {
             x = put(x, hint);
         }
     }
@@ -100,7 +105,14 @@ fn first(app: &App) -> Vec<(String, &'static str)> {
             .chain(usual.filter(|(_, what)| !is_of_lists(what)))
             .collect();
     }
-    screens.chain(usual).collect()
+    let own: &[_] = match app.place() {
+        Place::Screen(Screen::Topics) => &[(Action::Find, "find"), (Action::Internal, "internal")],
+        Place::Topic(_) => &[(Action::Records, "records"), (Action::Find, "find")],
+        Place::Screen(Screen::Events) => &[(Action::Internal, "fold on/off")],
+        _ if app.next_record().is_some() => &[(Action::Records, "its next record")],
+        _ => &[],
+    };
+    screens.chain(own.iter().map(|(action, what)| hint(*action, what))).chain(usual).collect()
 }
 
 /// Draws the text input with suggestions.
@@ -114,6 +126,7 @@ fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
         Typing::Filter => ("filter: ", filter.unwrap_or_default()),
         Typing::Command(text) => ("command: ", text.as_str()),
         Typing::Time(text) => ("time: ", text.as_str()),
+        Typing::Find(text) => ("find: ", text.as_str()),
         Typing::File(text) => ("write to: ", text.as_str()),
     };
     let end = canvas.put(1, 0, what, theme.strong());
@@ -122,6 +135,9 @@ fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
     let hint = match typing {
         Typing::Filter => String::new(),
         Typing::Time(_) => "12:03, 12:03:07, -90s, +5m".to_owned(),
+        Typing::Find(_) => {
+            "TEXT key=K header=N=V @OFFSET @TIME latest follow where @.a>1".to_owned()
+        }
         Typing::File(_) => "file name ending in .txt, .json or .svg".to_owned(),
         Typing::Command(text) => match command::offers(&app.model, &app.contexts, text) {
             offers if !offers.is_empty() => offers.join("  "),

@@ -6,7 +6,7 @@ use crate::{
         App, Overlay, Place,
         past::{Pace, Past},
     },
-    model::{Link, STALE_MS, change::Level, verdict},
+    model::{Link, change::Level, verdict},
 };
 
 /// Below this size, only the verdict is shown.
@@ -39,6 +39,8 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
         Place::Screen(screen) => screens::draw(app, *screen, &mut body),
         Place::Partition(name) => screens::partition::draw(app, name, &mut body),
         Place::Group(name) => screens::group::draw(app, name, &mut body),
+        Place::Topic(name) => screens::topic::draw(app, name, &mut body),
+        Place::Why(object) => screens::why::draw(app, object, &mut body),
         Place::Records(name) => screens::records::draw(app, name, &mut body),
     }
     body.old_ms = None;
@@ -55,7 +57,7 @@ pub fn draw(app: &App, canvas: &mut Canvas<'_>) {
 fn old(app: &App) -> Option<u64> {
     let age = app.model.age_ms(app.now)?;
     let is_lost = matches!(app.model.link, Link::Lost { .. });
-    (is_lost || age > STALE_MS).then_some(age)
+    (is_lost || age > app.model.stale_ms()).then_some(age)
 }
 
 /// State of the connection and age of the data, for the header.
@@ -71,7 +73,7 @@ fn age(app: &App) -> (Level, String) {
             let wait = text::span(next_at.since(app.now));
             (Level::Error, format!("{none} DISCONNECTED, retry in {wait} ({tries})"))
         }
-        (Link::Live, Some(age)) if age > STALE_MS => {
+        (Link::Live, Some(age)) if age > app.model.stale_ms() => {
             (Level::Warn, format!("{half} STALE {}", text::span(age)))
         }
         (Link::Live, age) => (Level::Info, format!("{full} LIVE {}", text::span(age.unwrap_or(0)))),
@@ -149,7 +151,8 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
     let (_, age) = age(app);
     right.push(age);
     if let Some(snapshot) = app.model.seen() {
-        left.push_str(&format!(" {bar}{}", text::cut(&snapshot.cluster, 22, theme.ascii)));
+        let room = if width < 100 { 7 } else { 22 };
+        left.push_str(&format!(" {bar}{}", text::cut(&snapshot.cluster, room, theme.ascii)));
         let serve = snapshot
             .nodes
             .iter()
@@ -159,7 +162,10 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
             .iter()
             .filter(|entry| entry.node.state != walrus_admin_api::node::NodeState::Removed);
         let leads = snapshot.group.leader.map_or("none".to_owned(), |leader| leader.to_string());
-        right.push(format!("controller {leads}, term {}", snapshot.group.term));
+        right.push(match snapshot.group.silent_ms {
+            Some(ms) => format!("NO QUORUM for {}", text::span(ms)),
+            None => format!("controller {leads}, term {}", snapshot.group.term),
+        });
         right.push(format!("{}/{} nodes", serve.count(), known.count()));
     }
     right.extend(app.wall_now().map(text::clock));

@@ -12,11 +12,14 @@ use thiserror::Error;
 use walrus_admin_api::{
     connection::ClientList,
     event::Event,
+    finding::Object,
     group::{GroupList, GroupStatus},
     partition::Chain,
     playbook::PlaybookList,
     security::UserList,
     snapshot::Snapshot,
+    topic::{TopicList, TopicStatus},
+    why::Why,
 };
 use walrus_types::UptimeMs;
 use zstd::zstd_safe::{CCtx, CParameter, ResetDirective, get_error_name};
@@ -74,6 +77,9 @@ enum Kept<'a> {
         name: Cow<'a, str>,
         group: Result<Cow<'a, GroupStatus>, Cow<'a, str>>,
     },
+    Topics(Result<Cow<'a, TopicList>, Cow<'a, str>>),
+    Topic(String, Result<Cow<'a, TopicStatus>, Cow<'a, str>>),
+    Why(Object, Result<Cow<'a, Why>, Cow<'a, str>>),
     Lost {
         why: Cow<'a, str>,
         next_at_ms: u64,
@@ -141,6 +147,9 @@ fn plain(told: &Update) -> Kept<'_> {
         Update::Groups(groups) => Kept::Groups(lent(groups)),
         Update::Clients(clients) => Kept::Clients(lent(clients)),
         Update::Playbooks(runs) => Kept::Playbooks(lent(runs)),
+        Update::Topics(topics) => Kept::Topics(lent(topics)),
+        Update::Topic(name, topic) => Kept::Topic(name.clone(), lent(topic)),
+        Update::Why(object, why) => Kept::Why(object.clone(), lent(why)),
         Update::Users(users) => Kept::Users(lent(users)),
         Update::Group { name, group } => {
             Kept::Group { name: Cow::Borrowed(name), group: lent(group) }
@@ -176,6 +185,9 @@ pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Upd
         Kept::Groups(groups) => Update::Groups(owned(groups)),
         Kept::Clients(clients) => Update::Clients(owned(clients)),
         Kept::Playbooks(runs) => Update::Playbooks(owned(runs)),
+        Kept::Topics(topics) => Update::Topics(owned(topics)),
+        Kept::Topic(name, topic) => Update::Topic(name, owned(topic)),
+        Kept::Why(object, why) => Update::Why(object, owned(why)),
         Kept::Users(users) => Update::Users(owned(users)),
         Kept::Group { name, group } => {
             Update::Group { name: name.into_owned(), group: owned(group) }

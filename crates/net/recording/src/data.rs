@@ -6,11 +6,14 @@ use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     connection::ClientList,
     event::{Event, Severity},
+    finding::Object,
     group::{GroupList, GroupStatus},
     partition::Chain,
     playbook::PlaybookList,
     security::UserList,
     snapshot::Snapshot,
+    topic::{TopicList, TopicStatus},
+    why::Why,
 };
 use walrus_types::{PartitionIndex, TimestampMs, UptimeMs};
 
@@ -56,6 +59,12 @@ pub enum Update {
         /// Members and lag.
         group: Result<Arc<GroupStatus>, String>,
     },
+    /// Sizes and rates of all topics, or an error.
+    Topics(Result<Arc<TopicList>, String>),
+    /// Those of the requested topic.
+    Topic(String, Result<Arc<TopicStatus>, String>),
+    /// The requested explanation.
+    Why(Object, Result<Arc<Why>, String>),
     /// No node responds.
     Lost {
         why: String,
@@ -74,8 +83,11 @@ impl Update {
     pub fn is_of(&self, detail: &Detail) -> bool {
         match (self, detail) {
             (Self::Chain { name, .. }, Detail::Chain(wanted)) => name == wanted,
-            (Self::Group { name, .. }, Detail::Group(wanted)) => name == wanted,
+            (Self::Why(object, _), Detail::Why(wanted)) => object == wanted,
+            (Self::Topic(name, _), Detail::Topic(wanted))
+            | (Self::Group { name, .. }, Detail::Group(wanted)) => name == wanted,
             (Self::Groups(_), Detail::Groups)
+            | (Self::Topics(_), Detail::Topics)
             | (Self::Clients(_), Detail::Clients)
             | (Self::Playbooks(_), Detail::Playbooks)
             | (Self::Users(_), Detail::Users) => true,
@@ -99,6 +111,10 @@ pub enum Detail {
     Users,
     /// Details of a group.
     Group(String),
+    /// Sizes and rates of all topics.
+    Topics,
+    Topic(String),
+    Why(Object),
 }
 
 /// A request to a source.

@@ -85,6 +85,9 @@ impl Recorder {
             | Update::Clients(_)
             | Update::Playbooks(_)
             | Update::Users(_)
+            | Update::Topics(_)
+            | Update::Topic(..)
+            | Update::Why(..)
             | Update::Group { .. }
             | Update::Kept(_)
             | Update::Ended(_) => {

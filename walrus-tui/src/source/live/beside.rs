@@ -40,7 +40,7 @@ pub(super) async fn begin(client: Client, at: Endpoint, wish: Detail, tells_list
     let kinds = match &wish {
         Detail::Groups => Some("kinds=group"),
         Detail::Clients => Some("kinds=client"),
-        Detail::Chain(_) | Detail::Group(_) | Detail::Playbooks | Detail::Users => None,
+        _ => None,
     };
     let mut tells_lists = tells_lists;
     if let Some(kinds) = kinds.filter(|_| tells_lists) {
@@ -87,6 +87,15 @@ async fn ask(client: Client, at: Endpoint, wish: Detail) -> Update {
         Detail::Groups => Update::Groups(get(&client, &at, "/v1/groups").await),
         Detail::Clients => Update::Clients(get(&client, &at, "/v1/clients").await),
         Detail::Playbooks => Update::Playbooks(get(&client, &at, "/v1/playbooks").await),
+        Detail::Topics => Update::Topics(get(&client, &at, "/v1/topics").await),
+        Detail::Topic(name) => {
+            let topic = get(&client, &at, &format!("/v1/topics/{}", escape(&name))).await;
+            Update::Topic(name, topic)
+        }
+        Detail::Why(object) => {
+            let why = get(&client, &at, &object.path()).await;
+            Update::Why(object, why)
+        }
         Detail::Users => Update::Users(get(&client, &at, "/v1/users").await),
         Detail::Group(name) => {
             let group = get(&client, &at, &format!("/v1/groups/{}", escape(&name))).await;

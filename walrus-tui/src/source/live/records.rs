@@ -37,7 +37,13 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
     let credentials = admin.credentials();
     let security = Security::new(credentials.tls().cloned(), credentials.login().cloned());
     let kafka = Kafka::new(addresses, limits).secured(security);
-    page(&kafka, &reading.of, reading.before).await.map_err(|why| unread(&reading.of, &why))
+    let page = match &reading.search {
+        Some((query, cursor)) => {
+            super::search::step(&kafka, &reading.of, query, cursor.clone()).await
+        }
+        None => page(&kafka, &reading.of, reading.before).await,
+    };
+    page.map_err(|why| unread(&reading.of, &why))
 }
 
 /// Adds a hint to an error.
@@ -62,11 +68,11 @@ async fn page(kafka: &Kafka, of: &PartitionName, before: Option<i64>) -> Result<
     let mut reader = Reader::new(kafka, &of.topic, &at(last.from), Some(&at(until)), isolation);
     while let Some(page) = reader.next().await? {
         page.visit(|record, uncommitted| {
-            last.push(Item { uncommitted, ..Item::from(record) });
+            last.push(Item { partition: page.partition, uncommitted, ..Item::from(record) });
             true
         })?;
     }
-    Ok(Page { items: last.items.into(), from: last.from, begin, end })
+    Ok(Page { items: last.items.into(), from: last.from, begin, end, cursor: None })
 }
 
 async fn offset(kafka: &Kafka, of: &PartitionName, at: At) -> Result<i64, Error> {
@@ -122,6 +128,7 @@ mod tests {
                     headers: Vec::new(),
                     more_headers: 0,
                     uncommitted: None,
+                    partition: 0,
                 });
             }
             let offsets: Vec<i64> = last.items.iter().map(|item| item.offset).collect();

@@ -26,6 +26,7 @@ impl Simulated {
     pub fn clients(&self) -> ClientList {
         let up = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_none());
         let items = up.flat_map(|at| (0..CLIENTS.len()).map(move |one| self.client(at, one)));
+        let items: Vec<Client> = items.collect();
         let down = (0..self.nodes.len()).filter(|at| self.nodes[*at].back_at_ms.is_some());
         let missing = down.map(|at| walrus_admin_api::group::Missing {
             node: node_id(at),
@@ -33,9 +34,11 @@ impl Simulated {
         });
         ClientList {
             answered_by: node_id(self.controller),
-            items: items.collect(),
+
             next: None,
             missing: missing.collect(),
+            usage: self.usage(&items),
+            items,
         }
     }
 

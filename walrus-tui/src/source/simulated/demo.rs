@@ -45,6 +45,10 @@ impl ClusterAccess for Demo {
         _known: Vec<Endpoint>,
         _stop: oneshot::Receiver<()>,
     ) -> Option<Result<Page, ReadError>> {
+        if matches!(reading.search, Some((_, Some(_)))) {
+            // It follows, and a real cluster would wait for records.
+            std::thread::sleep(std::time::Duration::from_millis(super::STEP_MS));
+        }
         Some(self.made().read(reading))
     }
 }

@@ -1,7 +1,8 @@
 //! Consumer groups of the simulated cluster: one without lag, a slow one and a stopped one.
 
-use walrus_admin_api::group::{
-    GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk,
+use walrus_admin_api::{
+    group::{GroupList, GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
+    why,
 };
 use walrus_types::{Offset, TimestampMs};
 
@@ -49,6 +50,7 @@ impl Simulated {
                 .iter()
                 .filter(|one| one.partition.0 % 2 == i32::from(at == 1))
                 .fold(0, |sum, _| sum + 1),
+            throttled_by: None,
         };
         let members: Vec<GroupMember> =
             if runs { (0..MEMBERS).map(member).collect() } else { Vec::new() };
@@ -65,14 +67,18 @@ impl Simulated {
             lag_ms: 0,
             lost_records: 0,
             risk: None,
+            cause: None,
         };
-        Ok(GroupStatus {
+        let mut status = GroupStatus {
             group: group.sum(&items),
             protocol: if runs { "range" } else { "" }.to_owned(),
             generation: 3,
             member_list: members,
             items,
-        })
+            rebalances: None,
+        };
+        status.group.cause = Some(why::group(&status, self.now()).cause);
+        Ok(status)
     }
 
     fn lag(&self, log: &Log, behind_s: u64, runs: bool) -> PartitionLag {
@@ -108,6 +114,9 @@ impl Simulated {
             appends_per_s: Some(per_second(log.pace)),
             appends_bytes_per_s: Some(per_second(log.pace) * 300.0),
             deleted: None,
+            stuck_ms: (!runs).then_some(lag_ms),
+            growing_ms: (runs && records > 0).then_some(self.now_ms),
+            held_by: None,
             risk,
             unknown: Vec::new(),
         }

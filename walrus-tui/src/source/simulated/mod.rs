@@ -3,6 +3,8 @@
 //! The same seed and the same steps always give the same cluster. Records are written, segments are
 //! rolled and deleted; now and then a node fails and restarts. No clock and no I/O are used.
 
+mod figures;
+
 use std::sync::Arc;
 
 use walrus_admin_api::{
@@ -161,7 +163,7 @@ impl Simulated {
             for at in 0..made.logs.len() {
                 made.write(at, 600);
                 if made.chance.one_in(2) {
-                    made.roll(at, "size");
+                    made.roll(at, "bytes");
                 }
             }
         }
@@ -191,7 +193,7 @@ impl Simulated {
         for _ in 0..=self.logs.len() / 200 {
             let at = self.chance.index(self.logs.len());
             if !self.logs.is_empty() && self.chance.one_in(3) {
-                self.roll(at, "size");
+                self.roll(at, "bytes");
             }
         }
         for life in &mut self.nodes {
@@ -320,7 +322,7 @@ impl Simulated {
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {
         let voters = self.voters();
-        Snapshot {
+        self.with_health(Snapshot {
             cluster: "demo".to_owned(),
             answered_by: node_id(self.controller),
             metadata_version: self.version,
@@ -333,10 +335,13 @@ impl Simulated {
                 term: self.term,
                 voters,
                 quorum: voters / 2 + 1,
+                silent_ms: None,
             },
             nodes: (0..self.nodes.len()).map(|at| self.node(at)).collect(),
             topics: self.topics.clone(),
-        }
+            health: None,
+            every_ms: None,
+        })
     }
 
     fn told_topics(&self) -> Vec<Arc<TopicEntry>> {
@@ -430,6 +435,19 @@ impl Simulated {
             Detail::Groups => Update::Groups(Ok(Arc::new(self.groups()))),
             Detail::Clients => Update::Clients(Ok(Arc::new(self.clients()))),
             Detail::Playbooks => Update::Playbooks(Ok(Arc::new(self.playbooks()))),
+            Detail::Topics => Update::Topics(Ok(Arc::new(self.topic_list()))),
+            Detail::Topic(name) => Update::Topic(
+                name.clone(),
+                self.topic_status(name)
+                    .map(Arc::new)
+                    .ok_or_else(|| format!("there is no topic {name}")),
+            ),
+            Detail::Why(object) => Update::Why(
+                object.clone(),
+                self.why(object)
+                    .map(Arc::new)
+                    .ok_or_else(|| format!("the demo has no figures of {}", object.name)),
+            ),
             Detail::Users => Update::Users(Ok(Arc::new(clients::users()))),
             Detail::Group(name) => {
                 Update::Group { name: name.clone(), group: self.group(name).map(Arc::new) }

@@ -51,16 +51,7 @@ impl Simulated {
             at_ms: self.now(),
             uptime_ms: self.now_ms - life.began_ms,
             metadata_version: self.version,
-            raft: RaftView {
-                state: if at == self.controller { "leader" } else { "follower" }.to_owned(),
-                term: self.term,
-                leader: Some(node_id(self.controller)),
-                last: self.version,
-                applied: self.version,
-                committed: self.version,
-                snapshot: self.version / 100 * 100,
-                purged: self.version / 200 * 100,
-            },
+            raft: self.raft_view(at),
             leases: LeaseView { loaded: leads, rolling: 0, without_lease: 0, silent_ms: 80 },
             traffic: life.traffic,
             wal: wal(life),
@@ -83,6 +74,8 @@ impl Simulated {
             cpu_ms: Some(life.cpu_ms),
             busiest: Some(self.busiest(at)),
             security: Some(self.security(at)),
+            latencies: None,
+            status: None,
         };
         NodeEntry {
             node: Node {
@@ -105,10 +98,24 @@ impl Simulated {
                 }),
                 holding: Holding { leads, open: leads, ..Holding::default() },
                 fences: 0,
+                stale_ms: None,
             },
             vitals: Some(vitals),
             vitals_age_ms: Some(if is_down { 3_000 } else { 0 }),
             silent: is_down.then(|| "connection refused".to_owned()),
+        }
+    }
+
+    fn raft_view(&self, at: usize) -> RaftView {
+        RaftView {
+            state: if at == self.controller { "leader" } else { "follower" }.to_owned(),
+            term: self.term,
+            leader: Some(node_id(self.controller)),
+            last: self.version,
+            applied: self.version,
+            committed: self.version,
+            snapshot: self.version / 100 * 100,
+            purged: self.version / 200 * 100,
         }
     }
 }

@@ -3,7 +3,10 @@
 use walrus_types::TimestampMs;
 
 use super::{Log, Simulated};
-use crate::source::latest::{Item, PAGE_OFFSETS, Page, Payload, ReadError, Reading};
+use crate::source::{
+    latest::{Item, PAGE_OFFSETS, Page, Payload, ReadError, Reading},
+    query::{Cursor, Query},
+};
 
 const ITEMS: [&str; 5] = ["tea", "rye bread", "honey", "smoked fish", "café crème"];
 
@@ -16,10 +19,33 @@ impl Simulated {
         let log = self.logs.iter().find(|log| log.name == reading.of);
         let log = log.ok_or_else(|| ReadError::no_partition(&reading.of))?;
         let begin = log.sealed.first().map_or(log.base, |first| first.base.0);
+        if let Some((query, cursor)) = &reading.search {
+            return Ok(self.search(log, query, cursor.as_ref()));
+        }
         let until = reading.before.map_or(log.end, |before| before.clamp(begin, log.end));
         let from = begin.max(until - PAGE_OFFSETS);
         let items = (from..until).map(|offset| self.record(log, offset)).collect();
-        Ok(Page { items, from, begin, end: log.end })
+        Ok(Page { items, from, begin, end: log.end, cursor: None })
+    }
+
+    /// Searches a hundred records of each partition.
+    fn search(&self, of: &Log, query: &Query, before: Option<&Cursor>) -> Page {
+        let (mut items, mut cursor) = (Vec::new(), Cursor::default());
+        let logs = self.logs.iter().filter(|log| log.name.topic == of.name.topic);
+        for log in logs.filter(|log| query.offset.is_none() || log.name == of.name).take(16) {
+            let known = before.and_then(|cursor| cursor.next.get(&log.name.partition.0).copied());
+            let from =
+                query.offset.unwrap_or(log.end - PAGE_OFFSETS).max(known.unwrap_or(0)).min(log.end);
+            let until = log.end.min(from + PAGE_OFFSETS);
+            items.extend(
+                (from..until)
+                    .map(|offset| self.record(log, offset))
+                    .filter(|item| query.latest || item.is_wanted(query)),
+            );
+            cursor.next.insert(log.name.partition.0, until);
+            cursor.total += until.abs_diff(from);
+        }
+        Page { items, cursor: Some(cursor), ..Page::default() }
     }
 
     fn record(&self, log: &Log, offset: i64) -> Item {
@@ -55,6 +81,7 @@ impl Simulated {
             (Payload::of(name.as_bytes()), Some(Payload::of(value.as_bytes())))
         };
         Item {
+            partition: log.name.partition.0,
             offset,
             timestamp,
             key: key.map(|key| Payload::of(key.as_bytes())),

@@ -12,11 +12,14 @@ pub(super) fn changes_where(
     canvas: &mut Canvas<'_>,
     is_wanted: impl Fn(&Change) -> bool,
 ) {
+    list(canvas, app.model.changes.iter().rev().filter(|change| is_wanted(change)).cloned());
+}
+
+pub(super) fn list(canvas: &mut Canvas<'_>, wanted: impl Iterator<Item = Change>) {
     let theme = canvas.theme;
-    let wanted = app.model.changes.iter().rev().filter(|change| is_wanted(change));
     let mut rows = 0;
     for (row, change) in wanted.take(canvas.height()).enumerate() {
-        let [time, sign, subject, what] = told(theme, change);
+        let [time, sign, subject, what] = told(theme, &change);
         let end = canvas.put(1, row, &time.text, time.style);
         let end = canvas.put(end + 1, row, &sign.text, sign.style);
         canvas.part(end + 1, row, 16, 1).put(0, 0, &subject.text, subject.style);

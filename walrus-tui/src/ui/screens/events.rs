@@ -1,6 +1,8 @@
 //! The events screen: changes of the cluster, from the nodes or observed by this console.
 
-use super::{changes::told, notice::nothing_yet, title::title};
+use walrus_types::time::Utc;
+
+use super::{changes::told, lines, notice::nothing_yet, title::title};
 use crate::{
     app::{App, lists::Listing},
     ui::{
@@ -19,16 +21,23 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let tells = app.model.tells_events;
     let what = if tells { "changes" } else { "changes since this console started" };
     let title = title(app, Listing::Changes, what);
-    let mut inside = canvas.framed(&title);
-    let theme = inside.theme;
-    let listed = app.lists.of(Listing::Changes);
+    let (theme, listed) = (canvas.theme, app.lists.of(Listing::Changes));
+    let change = |row: usize| {
+        let change = app.model.changes.get(listed.rows.get(row)?.0)?;
+        let line = app.model.headlines.line(change.line).filter(|_| listed.folds());
+        Some(line.map_or_else(|| change.clone(), Into::into))
+    };
+    let chosen = change(listed.window.chosen);
+    let whole = chosen.map(|it| format!("{} {}: {}", Utc::from(it.at), it.subject, it.text));
+    let whole = lines::paragraph("", &whole.unwrap_or_default(), theme.text(), canvas.width());
+    let mut rest = lines::below(canvas, "", &whole);
+    let mut inside = rest.framed(&title);
     if listed.rows.is_empty() {
         inside.put(1, 0, "no changes yet", theme.dim());
         return;
     }
     let window = listed.window.fitted(listed.rows.len(), inside.height().saturating_sub(1));
     table::draw(&mut inside, COLUMNS, (listed.rows.len(), Some(window)), |row| {
-        let change = app.model.changes.get(listed.rows[row].0);
-        change.map_or_else(Vec::new, |change| told(theme, change).to_vec())
+        change(row).map_or_else(Vec::new, |change| told(theme, &change).to_vec())
     });
 }

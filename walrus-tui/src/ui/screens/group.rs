@@ -1,8 +1,11 @@
 //! The screen of one group: its lag in each partition, and its members.
 
-use walrus_admin_api::group::{GroupStatus, PartitionLag, ReadState};
+use walrus_admin_api::{
+    finding::count,
+    group::{GroupStatus, PartitionLag, ReadState},
+};
 
-use super::{groups::loss, notice::said, title::aged};
+use super::{groups::loss, lines, notice::said, title::aged, why};
 use crate::{
     app::App,
     model::{STALE_MS, change::Level},
@@ -16,7 +19,7 @@ use crate::{
 
 const PARTITIONS: &[Column] = &[
     words("TOPIC/P", 20, 0),
-    words("STATE", 11, 2),
+    words("STATE", 12, 0),
     numbers("COMMITTED", 14, 1),
     numbers("END", 14, 3),
     numbers("RECORDS", 12, 0),
@@ -42,6 +45,9 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         return said(canvas, name, failed.unwrap_or("loading the group"));
     };
     aged(app, *at, STALE_MS, canvas);
+    let cause =
+        group.group.cause.as_ref().map(|cause| why::cause(canvas.theme, cause, canvas.width()));
+    let canvas = &mut lines::above(canvas, "Why", &cause.unwrap_or_default());
     let (width, height) = (canvas.width(), canvas.height());
     let members = (group.member_list.len() + 3).clamp(4, (height / 3).max(4));
     let rows = height.saturating_sub(members);
@@ -56,7 +62,7 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         });
     }
     let mut below = canvas.part(0, rows, width, members);
-    let mut inside = below.framed(&format!("{} members", group.member_list.len()));
+    let mut inside = below.framed(&count(group.member_list.len(), "member"));
     let theme = inside.theme;
     if group.member_list.is_empty() {
         inside.put(1, 1, "the group has no members", theme.dim());
@@ -94,6 +100,8 @@ fn title(status: &GroupStatus) -> String {
 fn partition(theme: Theme, lag: &PartitionLag) -> Vec<Cell> {
     let (level, state) = match lag.state {
         ReadState::Read => (Level::Info, "up to date"),
+        _ if lag.held_by.is_some() => (Level::Warn, "held"),
+        ReadState::Behind if lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
         ReadState::Behind => (Level::Info, "behind"),
         ReadState::Lost => (Level::Error, "lost"),
         ReadState::NoCommit => (Level::Warn, "no commit"),

@@ -3,12 +3,14 @@
 use walrus_admin_api::group::{GroupList, GroupSummary, Risk};
 
 use super::{
+    lines,
     notice::said,
     title::{aged, title},
+    why,
 };
 use crate::{
     app::{App, lists::Listing},
-    model::{Fetched, STALE_MS, change::Level},
+    model::{Fetched, STALE_MS, change::Level, verdict},
     ui::{
         paint::Canvas,
         table::{self, Cell, Column, numbers, rest, words},
@@ -18,7 +20,8 @@ use crate::{
 };
 
 const COLUMNS: &[Column] = &[
-    words("GROUP", 24, 0),
+    words("GROUP", 20, 0),
+    words("WHY", 13, 0),
     words("STATE", 12, 2),
     numbers("MEMBERS", 7, 3),
     numbers("PARTITIONS", 10, 5),
@@ -38,10 +41,17 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     aged(app, *at, STALE_MS, canvas);
     let failed = app.model.groups.as_ref().and_then(|seen: &Fetched<_, _>| seen.failed.as_deref());
     let title = title(app, Listing::Groups, "groups");
-    let mut inside = canvas.framed(&title);
+    let listed = app.lists.of(Listing::Groups);
+    let chosen = listed
+        .rows
+        .get(listed.window.chosen)
+        .and_then(|row| groups.items.get(row.0)?.cause.as_ref());
+    let cause =
+        chosen.map(|cause| why::cause(canvas.theme, cause, canvas.width())).unwrap_or_default();
+    let mut rest = lines::below(canvas, "Why", &cause);
+    let mut inside = rest.framed(&title);
     let below = notes(groups, failed);
     let rows = inside.height().saturating_sub(below.len());
-    let listed = app.lists.of(Listing::Groups);
     let window = listed.window.fitted(listed.rows.len(), rows.saturating_sub(1));
     let wide = inside.width();
     let theme = inside.theme;
@@ -56,7 +66,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     for (row, note) in below.iter().enumerate() {
         inside.put(1, rows + row, note, theme.level(Level::Warn));
     }
-    if groups.items.is_empty() {
+    if groups.items.is_empty() && below.is_empty() {
         inside.put(1, 1, "there are no consumer groups", theme.dim());
     }
 }
@@ -84,6 +94,15 @@ fn cells(theme: Theme, group: &GroupSummary) -> Vec<Cell> {
     let (level, risk) = risk(theme, group.risk.as_ref());
     vec![
         Cell::new(group.group.clone(), theme.strong()),
+        group.cause.as_ref().map_or_else(
+            || Cell::from("-".to_owned()),
+            |cause| {
+                Cell::new(
+                    cause.code.trim_start_matches("group_").replace('_', " "),
+                    theme.level(verdict::level(cause.severity)),
+                )
+            },
+        ),
         Cell::from(group.state.clone()),
         Cell::from(group.members.to_string()),
         Cell::from(group.partitions.to_string()),
@@ -100,7 +119,7 @@ fn cells(theme: Theme, group: &GroupSummary) -> Vec<Cell> {
 fn risk(theme: Theme, risk: Option<&Risk>) -> (Level, String) {
     let Some(found) = risk else { return (Level::Info, "-".to_owned()) };
     let (level, what) = loss(found);
-    (level, format!("{} {}/{} {what}", theme.sign(level), found.topic, found.partition))
+    (level, format!("{} {what}: {}/{}", theme.sign(level), found.topic, found.partition))
 }
 
 /// Describes the unread records of a partition that retention deletes.
@@ -108,6 +127,6 @@ pub(super) fn loss(risk: &Risk) -> (Level, String) {
     let by = risk.setting.as_deref().unwrap_or("retention");
     match risk.in_ms {
         0 => (Level::Error, format!("DELETED UNREAD from offset {}", text::whole(risk.from.0))),
-        in_ms => (Level::Warn, format!("deleted unread in {} ({by})", text::span(in_ms))),
+        in_ms => (Level::Warn, format!("in {} deleted unread ({by})", text::span(in_ms))),
     }
 }

@@ -7,7 +7,7 @@ use ratatui::style::Style;
 use walrus_admin_api::snapshot::Snapshot;
 use walrus_types::{NodeId, PartitionIndex};
 
-use super::{notice::nothing_yet, topics};
+use super::{notice::nothing_yet, partitions};
 use crate::{
     app::App,
     model::change::Subject,
@@ -33,7 +33,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         heat::draw(app, snapshot, &mut canvas.part(0, balance + map, width, load));
     }
     let above = balance + map + load;
-    topics::list(app, &mut canvas.part(0, above, width, height - above));
+    partitions::list(app, &mut canvas.part(0, above, width, height - above));
 }
 
 fn owners(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
@@ -96,6 +96,7 @@ fn fields_of(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
             }
             let is_fresh = fresh.is_some_and(|fresh| fresh.contains(&partition.partition));
             let sign = match (partition.leader_serves, is_fresh) {
+                _ if snapshot.group.silent_ms.is_some() => "?",
                 (false, _) => theme.glyph("×", "x"),
                 (true, true) => theme.glyph("◆", "@"),
                 (true, false) => theme.glyph("■", "o"),

@@ -65,6 +65,12 @@ impl<'a> NodeRow<'a> {
         self.cell(self.entry.vitals.as_ref().map(shown))
     }
 
+    /// A time in microseconds; 0 stands for nothing to measure.
+    pub(super) fn latency(&self, of: fn(&NodeStats) -> u64) -> Cell {
+        let us = self.entry.vitals.as_ref().map(of).filter(|us| *us > 0);
+        self.cell(us.map(|us| text::micros(us, self.app.theme.ascii)))
+    }
+
     pub(super) fn disk(&self) -> Option<DiskView> {
         self.entry.vitals.as_ref().and_then(|vitals| vitals.disk)
     }

@@ -1,39 +1,121 @@
 //! The overview: the verdict with its reasons, traffic, nodes and recent changes.
 
-use walrus_admin_api::snapshot::Snapshot;
+use walrus_admin_api::{finding::count, snapshot::Snapshot};
 
-use super::{changes::changes_where, notice::nothing_yet};
+use super::{
+    changes,
+    lines::{self, paragraph},
+    notice::nothing_yet,
+};
 use crate::{
     app::App,
-    model::{rates, verdict},
+    model::{
+        change::{Change, Level},
+        rates, verdict,
+    },
     ui::{paint::Canvas, spark, text},
 };
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let (width, height) = (canvas.width(), canvas.height());
-    let nodes_height = (snapshot.nodes.len() + 3).min(height.saturating_sub(9).max(4));
-    verdict_of(app, &mut canvas.part(0, 0, width / 2, 5));
-    traffic(app, &mut canvas.part(width / 2, 0, width - width / 2, 5));
-    nodes(app, snapshot, &mut canvas.part(0, 5, width, nodes_height));
-    let rest = height.saturating_sub(5 + nodes_height);
-    let mut below = canvas.part(0, 5 + nodes_height, width, rest);
-    changes_where(app, &mut below.framed("Recent changes"), |_| true);
+    let mut top =
+        verdict_of(app, &mut canvas.part(0, 0, width, (height / 2).max(height.saturating_sub(11))));
+    traffic(app, &mut canvas.part(0, top, width / 2, 5));
+    latency(snapshot, &mut canvas.part(width / 2, top, width - width / 2, 5));
+    top += 5;
+    let rest = height.saturating_sub(top);
+    let nodes_height =
+        if rest < snapshot.nodes.len() + 6 { rest } else { snapshot.nodes.len() + 3 };
+    nodes(app, snapshot, &mut canvas.part(0, top, width, nodes_height));
+    let mut below = canvas.part(0, top + nodes_height, width, rest - nodes_height);
+    changes::list(
+        &mut below.framed("Recent changes"),
+        app.model.headlines.lines().rev().map(Change::from),
+    );
 }
 
-fn verdict_of(app: &App, canvas: &mut Canvas<'_>) {
-    let theme = canvas.theme;
+/// Returns the rows that it takes.
+fn verdict_of(app: &App, canvas: &mut Canvas<'_>) -> usize {
+    let (theme, width) = (canvas.theme, canvas.width());
     let verdict = verdict::verdict(&app.model, app.now);
-    let mut inside = canvas.framed(verdict.word());
-    let room = inside.height();
-    for (row, fact) in verdict.facts.iter().take(room).enumerate() {
-        let more = verdict.facts.len() - room.min(verdict.facts.len());
-        let line = if row + 1 == room && more > 0 {
-            format!("{} and {} more", theme.sign(fact.level), more + 1)
+    let chosen = app.link.min(verdict.facts.len() - 1);
+    let (mut all, mut selected) = (Vec::new(), 0..0);
+    for (at, fact) in verdict.facts.iter().enumerate() {
+        let (first, finding) = (all.len(), fact.finding.as_ref());
+        let indent = if finding.is_some_and(|it| it.caused_by.is_some()) { "  " } else { "" };
+        let sign = if finding.is_some() && fact.level == Level::Info {
+            "-"
         } else {
-            format!("{} {}", theme.sign(fact.level), fact.text)
+            theme.sign(fact.level)
         };
-        inside.put(1, row, &line, theme.level(fact.level));
+        all.extend(paragraph(
+            &format!("{indent}{sign} "),
+            &fact.text,
+            theme.level(fact.level),
+            width,
+        ));
+        let has_room = canvas.height() > 4 * verdict.facts.len();
+        if let Some(next) =
+            finding.and_then(|it| it.next.as_ref()).filter(|_| has_room || at == chosen)
+        {
+            all.extend(paragraph(&format!("{indent}  next: "), next, theme.dim(), width));
+        }
+        if at == chosen {
+            selected = first..all.len();
+        }
+    }
+    let height = (all.len() + 2).min(canvas.height());
+    let mut title = verdict.word().to_owned();
+    if verdict.troubles > 0 {
+        title += &format!(", with {} beside it", count(verdict.troubles, "trouble"));
+    }
+    if all.len() + 2 > height {
+        title += &format!(" ({} of {})", chosen + 1, verdict.facts.len());
+    }
+    let mut whole = canvas.part(0, 0, width, height);
+    let mut inside = whole.framed(&title);
+    let top = selected.end.saturating_sub(inside.height()).min(selected.start);
+    lines::put(&mut inside, &all[top..]);
+    if verdict.facts.len() > 1 {
+        inside.put(0, selected.start - top, theme.glyph("›", ">"), theme.strong());
+    }
+    height
+}
+
+/// Each kind of latency at the node where it is worst.
+fn latency(snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
+    let mut inside = canvas.framed("Slowest node, 10 s: p50, p99");
+    let theme = inside.theme;
+    let micros = |us| text::micros(us, theme.ascii);
+    for (row, name) in ["Produce", "Fetch", "flush"].into_iter().enumerate() {
+        let each =
+            snapshot.nodes.iter().filter(|entry| entry.silent.is_none()).filter_map(|entry| {
+                let (_, timing) =
+                    entry.vitals.as_ref()?.latencies.as_ref()?.each().find(|it| it.0 == name)?;
+                Some((entry.node.node, timing))
+            });
+        inside.put(1, row, name, theme.dim());
+        let Some((node, timing)) = each.max_by_key(|(_, timing)| timing.mean_us) else {
+            inside.put(9, row, "-", theme.dim());
+            continue;
+        };
+        let mut x = inside.put(
+            9,
+            row,
+            &format!("{node} {:>7} {:>7}", micros(timing.p50_us), micros(timing.p99_us)),
+            theme.strong(),
+        );
+        let mut stages: Vec<_> = timing.stages_us.iter().collect();
+        stages.sort_by_key(|(_, us)| std::cmp::Reverse(**us));
+        for part in
+            stages.into_iter().map(|(stage, us)| format!("  {} {}", stage.name(), micros(*us)))
+        {
+            if x + text::width(&part) >= inside.width() {
+                break;
+            }
+            x = inside.put(x, row, &part, theme.dim());
+        }
     }
 }
 

@@ -4,8 +4,8 @@ use walrus_admin_api::partition::{Chain, Segment};
 
 use super::{
     notice::{nothing_yet, said},
+    partitions::copies_of,
     title::aged,
-    topics::copies_of,
 };
 use crate::{
     app::App,
@@ -45,7 +45,7 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     let title = match find(snapshot, name) {
         Some((topic, partition)) => format!(
             "{name}  leader {}, {} of {} replicas, write quorum {}, log start {}",
-            partition.leader,
+            super::partitions::leader_of(app, partition),
             partition.members.len(),
             topic.replicas_target,
             partition.write_quorum,

@@ -93,6 +93,7 @@ fn node(snapshot: &Snapshot, row: &NodeRow<'_>, last: u64) -> Vec<Cell> {
         None => (Level::Warn, "unknown"),
         Some(raft) if raft.term != snapshot.group.term => (Level::Warn, "another term"),
         Some(raft) if raft.leader != snapshot.group.leader => (Level::Warn, "another leader"),
+        Some(raft) if raft.leader.is_none() => (Level::Warn, "no leader"),
         Some(_) => (Level::Info, "ok"),
     };
     vec![

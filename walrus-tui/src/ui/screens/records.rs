@@ -1,6 +1,7 @@
 //! The records screen: the latest records of a partition as a table with a preview of the selected
 //! one, or one record on the whole screen.
 
+use walrus_admin_api::finding::count;
 use walrus_types::{TimestampMs, time::Utc};
 
 use super::notice::said;
@@ -47,6 +48,11 @@ pub(in crate::ui) fn draw(app: &App, name: &PartitionName, canvas: &mut Canvas<'
     // Records are not updated; the title has the time when they were read.
     canvas.old_ms = None;
     let page = match (&records.page, &records.failed) {
+        (_, None) if records.query.is_some() && records.items().is_empty() => {
+            let what =
+                if records.reading.is_some() { "No record yet." } else { "No record was found." };
+            return said(canvas, &progress(app, records).unwrap_or_default(), what);
+        }
         (Some(page), None) if page.items.is_empty() && page.from <= page.begin => {
             return empty(app, name, page, canvas);
         }
@@ -86,8 +92,13 @@ fn list(app: &App, records: &Records, page: &Page, canvas: &mut Canvas<'_>) {
     let seen = inside.height().saturating_sub(1);
     let window = records.window.fitted(records.rows.len(), seen);
     let columns = if inside.width() < WIDE_CELLS { COLUMNS } else { WIDE };
-    table::draw(&mut inside, columns, (records.rows.len(), Some(window)), |row| {
-        records.at(row).map_or_else(Vec::new, |item| cells(item, app.format, theme))
+    let partition = records.query.as_ref().map(|_| numbers("P", 3, 0));
+    let columns: Vec<Column> = partition.iter().chain(columns).copied().collect();
+    table::draw(&mut inside, &columns, (records.rows.len(), Some(window)), |row| {
+        records.at(row).map_or_else(Vec::new, |item| {
+            let index = partition.map(|_| Cell::from(item.partition.to_string()));
+            index.into_iter().chain(cells(item, app.format, theme)).collect()
+        })
     });
 }
 
@@ -95,6 +106,9 @@ fn title(app: &App, records: &Records, page: &Page) -> String {
     let of = &records.of;
     if let (None, Some(failed)) = (&records.reading, &records.failed) {
         return format!("{of}  RELOAD FAILED: {}", failed.why);
+    }
+    if let Some(progress) = progress(app, records) {
+        return progress;
     }
     let read = page.items.len();
     let count = match records.rows.len() {
@@ -111,6 +125,26 @@ fn title(app: &App, records: &Records, page: &Page) -> String {
     let state = if records.reading.is_some() { ", loading" } else { "" };
     let (format, end) = (app.format.name(), text::whole(page.end));
     format!("{of}  {count} {noun}{filtered} as {format}, before offset {end}{at}{state}")
+}
+
+/// The title of a search.
+fn progress(app: &App, records: &Records) -> Option<String> {
+    let query = records.query.as_ref()?;
+    let cursor = records.page.as_ref().and_then(|page| page.cursor.as_ref());
+    let (left, total) = cursor.map_or((1, 1), |cursor| (cursor.left(), cursor.total));
+    let (share, back) =
+        (text::percent(total.saturating_sub(left), total), app.keys.key_of(Action::Back));
+    let state = match records.reading {
+        Some(_) if query.follows => format!("following, {back} stops"),
+        Some(_) => format!("{share} searched, {back} stops"),
+        None if records.is_full => "there are more".to_owned(),
+        None if query.follows => "stopped".to_owned(),
+        None if left > 0 => format!("stopped at {share}"),
+        None => format!("{} searched", count(total, "offset")),
+    };
+    let place =
+        if query.offset.is_some() { records.of.to_string() } else { records.of.topic.clone() };
+    Some(format!("{place}  {}, {state}: {}", count(records.rows.len(), "record"), query.typed))
 }
 
 fn cells(item: &Item, format: Format, theme: Theme) -> Vec<Cell> {
@@ -191,7 +225,12 @@ fn opened(app: &App, name: &PartitionName, item: &Item, top: usize, canvas: &mut
         lines if lines > height => format!("  lines {} to {end} of {lines}", top + 1),
         _ => String::new(),
     };
-    let mut inside = canvas.framed(&format!("{name}  {}{place}", about(item, app.format)));
+    let mut inside = canvas.framed(&format!(
+        "{}/{}  {}{place}",
+        name.topic,
+        item.partition,
+        about(item, app.format)
+    ));
     for (row, line) in all[top..end].iter().enumerate() {
         put(line, row, &mut inside);
     }

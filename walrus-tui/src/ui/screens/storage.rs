@@ -57,12 +57,23 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     let (scrub, written) = (store.scrub, |rate: Rate| rate.logged_bytes + rate.direct_bytes);
     let writing = row.rate().filter(|rate| written(*rate) > 0.0);
     let bound = store.writes.zip(row.rate()).and_then(|(writes, rate)| bound::of(writes, rate));
+    let findings = row
+        .app
+        .model
+        .seen()
+        .and_then(|seen| seen.health.as_ref())
+        .map_or(&[][..], |it| &it.findings);
+    let is_slow = findings
+        .iter()
+        .any(|it| it.code == "disk_slow" && it.subject == row.entry.node.node.to_string());
+    let bound = if is_slow { Some("device") } else { bound };
     let flushed = row.rate().filter(|rate| rate.flushes > 0.0);
     let state = match &row.entry.vitals {
         _ if row.entry.silent.is_some() => (Level::Warn, "no response"),
         None => (Level::Warn, "unknown"),
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
         Some(_) if scrub.is_some_and(|scrub| scrub.damaged > 0) => (Level::Error, "DAMAGED"),
+        Some(_) if is_slow => (Level::Warn, "slow"),
         Some(_) if scrub.is_some_and(|scrub| scrub.due_bytes > 0) => (Level::Info, "scrubbing"),
         Some(_) => (Level::Info, "ok"),
     };
@@ -75,8 +86,8 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         row.cell(writing.map(|rate| format!("{:.0}%", 100.0 * rate.direct_bytes / written(rate)))),
         row.cell(bound.map(str::to_owned)),
         row.cell(flushed.map(|rate| text::bytes(rate.logged_bytes / rate.flushes))),
-        row.own(|vitals| text::micros(vitals.wal.flush_p50_us, row.app.theme.ascii)),
-        row.own(|vitals| text::micros(vitals.wal.flush_p99_us, row.app.theme.ascii)),
+        row.latency(|vitals| vitals.wal.flush_p50_us),
+        row.latency(|vitals| vitals.wal.flush_p99_us),
         bars(12, wal.map(|wal| (wal.hot_tail_bytes, wal.hot_tail_max_bytes))),
         row.own(|vitals| text::bytes(vitals.wal.hot_tail_bytes as f64)),
         bars(12, disk.map(|disk| (disk.used_bytes(), disk.total_bytes))),

@@ -18,6 +18,12 @@ pub(super) fn title(app: &App, listing: Listing, what: &str) -> String {
         Some(without) => format!(", without {without}"),
         None => format!(", with {}", listed.filter),
     };
+    let what = if listed.rows.len() == 1 { what.trim_end_matches('s') } else { what };
+    let filtered = if listed.folds() && listing == Listing::Changes {
+        filtered + ", routine folded"
+    } else {
+        filtered
+    };
     format!("{} {what}{by}{turned}{filtered}", listed.rows.len())
 }
 

@@ -1,77 +1,105 @@
-//! The topics screen: one row per partition.
+//! The topics screen: size, rates, retention, who writes and who reads.
 
-use super::{notice::nothing_yet, title::title};
+use walrus_admin_api::{snapshot::TopicEntry, topic::TopicStatus};
+use walrus_types::TimestampMs;
+
+use super::{
+    notice::nothing_yet,
+    partitions,
+    title::{aged, title},
+};
 use crate::{
-    app::{
-        App,
-        lists::{Listing, partition_at},
-    },
-    model::change::Level,
+    app::{App, lists::Listing},
+    model::{STALE_MS, change::Level},
     ui::{
-        chain::place_of,
         paint::Canvas,
-        table::{self, Cell, Column, numbers, words},
+        table::{self, Cell, Column, numbers, rest, words},
         text,
     },
 };
 
-pub(super) const COLUMNS: &[Column] = &[
-    words("TOPIC/P", 28, 0),
-    words("STATE", 14, 1),
-    words("LEADER", 6, 0),
-    numbers("EPOCH", 6, 1),
-    numbers("SEGMENTS", 8, 2),
-    numbers("BASE", 14, 3),
-    numbers("LOG START", 14, 5),
-    numbers("SEALED", 9, 2),
-    words("REPLICAS", 12, 1),
-    words("OPEN REASON", 12, 4),
+const COLUMNS: [Column; 13] = [
+    words("TOPIC", 12, 0),
+    words("STATE", 14, 0),
+    numbers("PARTS", 5, 3),
+    numbers("SIZE", 9, 0),
+    numbers("RECORDS", 8, 2),
+    numbers("IN/s", 9, 0),
+    numbers("OUT/s", 9, 1),
+    numbers("RECORDS/s", 9, 6),
+    numbers("ERRORS/s", 8, 6),
+    numbers("WRITTEN", 9, 2),
+    words("RETENTION", 18, 5),
+    words("WRITERS", 20, 4),
+    rest("READERS", 18, 1),
 ];
 
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
-    if app.model.seen().is_none() {
-        return nothing_yet(app, canvas);
+    let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
+    let (listed, seen) = (app.lists.of(Listing::Topics), app.model.topics.as_ref());
+    let mut note = seen
+        .and_then(|seen| seen.failed.as_ref())
+        .map(|why| format!("! sizes and rates are missing: {why}"));
+    if let Some((list, at)) = seen.and_then(|seen| seen.newest.as_ref()) {
+        aged(app, *at, STALE_MS, canvas);
+        note = note.or_else(|| {
+            list.missing
+                .first()
+                .map(|it| format!("! the figures of {} are missing: {}", it.node, it.why))
+        });
     }
-    list(app, canvas);
+    let mut inside = canvas.framed(&title(app, Listing::Topics, "topics"));
+    let (width, theme) = (inside.width(), inside.theme);
+    let height = inside.height().saturating_sub(note.iter().len());
+    let window = listed.window.fitted(listed.rows.len(), height.saturating_sub(1));
+    let shown = listed.rows.iter().skip(window.top).take(height);
+    let rows: Vec<Vec<Cell>> =
+        shown.filter_map(|row| snapshot.topics.get(row.0)).map(|topic| cells(app, topic)).collect();
+    // Names and states get the room that they need.
+    let mut columns = COLUMNS;
+    for at in [0, 1, 10, 11, 12] {
+        let widths = rows.iter().filter_map(|row| row.get(at)).map(|cell| text::width(&cell.text));
+        columns[at].width =
+            widths.max().unwrap_or(0).min(width * 2 / 5).max(columns[at].title.len());
+    }
+    table::draw(
+        &mut inside.part(0, 0, width, height),
+        &columns,
+        (listed.rows.len(), Some(window)),
+        |at| rows.get(at - window.top).cloned().unwrap_or_default(),
+    );
+    inside.put(1, height, &note.unwrap_or_default(), theme.level(Level::Warn));
 }
 
-/// Draws the list of partitions with its filter and sort order.
-pub(super) fn list(app: &App, canvas: &mut Canvas<'_>) {
-    let Some(snapshot) = app.model.seen() else { return };
-    let theme = canvas.theme;
-    let listed = app.lists.of(Listing::Partitions);
-    let rows = &listed.rows;
-    let title = title(app, Listing::Partitions, "partitions");
-    let mut inside = canvas.framed(&title);
-    let window = listed.window.fitted(rows.len(), inside.height().saturating_sub(1));
-    table::draw(&mut inside, COLUMNS, (rows.len(), Some(window)), |at| {
-        let Some((topic, partition)) = rows.get(at).and_then(|at| partition_at(snapshot, *at))
-        else {
-            return Vec::new();
-        };
-        let is_short = partition.members.len() < usize::from(topic.replicas_target);
-        let (level, state) = match (partition.leader_serves, is_short) {
-            (false, _) => (Level::Error, "leaderless"),
-            (true, true) => (Level::Warn, "few replicas"),
-            (true, false) => (Level::Info, "ok"),
-        };
-        let leader = theme.node(place_of(Some(snapshot), partition.leader));
-        vec![
-            Cell::from(format!("{}/{}", topic.topic, partition.partition)),
-            Cell::new(format!("{} {state}", theme.sign(level)), theme.level(level)),
-            Cell::new(partition.leader.to_string(), leader),
-            Cell::from(partition.epoch.to_string()),
-            Cell::from(partition.segments.to_string()),
-            Cell::from(text::whole(partition.base.0)),
-            Cell::new(text::whole(partition.log_start.0), theme.dim()),
-            Cell::from(text::bytes(partition.sealed_bytes as f64)),
-            Cell::from(copies_of(&partition.members)),
-            Cell::new(partition.reason.clone(), theme.dim()),
+fn cells(app: &App, topic: &TopicEntry) -> Vec<Cell> {
+    let theme = app.theme;
+    let worst = topic.partitions.iter().min_by_key(|one| (one.leader_serves, one.members.len()));
+    let (level, state) = worst.map_or((Level::Info, ""), |one| partitions::state(app, topic, one));
+    let mut cells = vec![
+        Cell::new(topic.topic.clone(), theme.strong()),
+        Cell::new(format!("{} {state}", theme.sign(level)), theme.level(level)),
+        Cell::from(topic.partitions.len().to_string()),
+    ];
+    let figures = |it: &TopicStatus| {
+        [
+            it.at_least(text::bytes(it.bytes as f64)),
+            it.at_least(text::count(it.records as f64)),
+            it.at_least(text::bytes(it.now.bytes_in)),
+            it.at_least(text::bytes(it.now.bytes_out)),
+            it.at_least(text::count(it.now.records_in)),
+            format!("{:.1}", it.now.errors()),
+            ago(app, it.last_write_ms),
+            it.retention(),
+            it.written_by(),
+            it.read_by(),
         ]
-    });
+    };
+    cells
+        .extend(app.model.topic_status(&topic.topic).into_iter().flat_map(figures).map(Cell::from));
+    cells
 }
 
-/// Formats node IDs, separated by spaces.
-pub(super) fn copies_of(members: &[walrus_types::NodeId]) -> String {
-    members.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+pub(super) fn ago(app: &App, at: Option<TimestampMs>) -> String {
+    let age = at.zip(app.wall()).map(|(at, now)| now.0.max(at.0).abs_diff(at.0));
+    age.map_or_else(|| "-".to_owned(), |ms| format!("{} ago", text::span(ms)))
 }

@@ -1,0 +1,86 @@
+//! A search of a topic as it is typed, and how far it has come.
+
+use std::collections::BTreeMap;
+
+use walrus_kafka_client::Filter;
+use walrus_types::{TimestampMs, units};
+
+/// What to find: `TEXT key=K header=N=V @OFFSET @TIME latest follow where CONDITION`, any of them.
+#[derive(Debug, Clone, Default)]
+pub struct Query {
+    pub typed: String,
+    pub filter: Filter,
+    /// Begin there, and read only the selected partition.
+    pub offset: Option<i64>,
+    pub time: Option<TimestampMs>,
+    /// Only the newest value of each key.
+    pub latest: bool,
+    /// Go on with new records.
+    pub follows: bool,
+}
+
+impl PartialEq for Query {
+    fn eq(&self, other: &Self) -> bool {
+        self.typed == other.typed
+    }
+}
+
+impl Eq for Query {}
+
+/// The next offset of each partition, and where the search ends.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Cursor {
+    pub next: BTreeMap<i32, i64>,
+    pub until: BTreeMap<i32, i64>,
+    /// What was left at the start.
+    pub total: u64,
+}
+
+impl Cursor {
+    /// Offsets before the end.
+    pub fn left(&self) -> u64 {
+        self.next
+            .iter()
+            .filter_map(|(index, next)| u64::try_from(self.until.get(index)? - next).ok())
+            .sum()
+    }
+}
+
+impl Query {
+    /// Text in double quotes has no other meaning.
+    ///
+    /// # Errors
+    /// What is wrong, for the footer.
+    pub fn parse(typed: &str, now: TimestampMs) -> Result<Self, String> {
+        let mut query = Self { typed: typed.trim().to_owned(), ..Self::default() };
+        let (mut words, mut key, mut headers, mut condition) = (Vec::new(), None, Vec::new(), None);
+        let mut rest = typed.trim();
+        while !rest.is_empty() {
+            let quoted = rest.strip_prefix('"').and_then(|rest| rest.split_once('"'));
+            let (word, after) = quoted.or_else(|| rest.split_once(' ')).unwrap_or((rest, ""));
+            rest = after.trim_start();
+            match (word, word.split_once('='), word.strip_prefix('@')) {
+                _ if quoted.is_some() => words.push(word),
+                ("latest", ..) => query.latest = true,
+                ("follow", ..) => query.follows = true,
+                ("where", ..) => condition = Some(std::mem::take(&mut rest).parse()?),
+                (_, Some(("key", wanted)), _) => key = Some(wanted.to_owned()),
+                (_, Some(("header", wanted)), _) => headers.push(wanted.to_owned()),
+                (.., Some(at)) if at.parse::<u64>().is_ok() => query.offset = at.parse().ok(),
+                (.., Some(at)) => {
+                    let wrong = || {
+                        format!(
+                            "{word} is not like @1200, @03:12 or @15m; put text in double quotes"
+                        )
+                    };
+                    query.time = Some(units::past(at, now).ok_or_else(wrong)?);
+                }
+                _ => words.push(word),
+            }
+        }
+        query.filter = Filter::containing((!words.is_empty()).then(|| words.join(" ")).as_deref());
+        (query.filter.key, query.filter.headers, query.filter.condition) =
+            (key, headers, condition);
+        Ok(query)
+    }
+}
