@@ -18,6 +18,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         walrus-tui --endpoint n1:7071 --endpoint n2:7071\n  \
         walrus-tui --context prod-eu --record bad-night.rec\n  \
         walrus-tui replay bad-night.rec --speed 4    space pauses, [ ] step, t goes to a time\n  \
+        walrus-tui --at 03:12                        last night, although nobody recorded\n  \
         walrus-tui --demo                            show a simulated cluster\n  \
         walrus-tui --once --screen leases -o json    for scripts\n\n\
         Environment:\n  \
@@ -55,6 +56,10 @@ pub struct Args {
     /// Record the cluster to a new file; walrus-tui replay plays it
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
+    /// Show a time of the last day, from the samples of the nodes: 03:12 (UTC), 03:12+01:00, or 2h
+    /// for two hours ago
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with_all = ["demo", "record", "cast"], value_parser = units::past_flag)]
+    pub at: Option<walrus_types::TimestampMs>,
     /// Length of a cast of the simulated cluster
     #[arg(long = "for", value_name = "SECONDS", default_value = "20s", requires = "cast", value_parser = seconds)]
     pub lasts: Duration,
@@ -112,7 +117,7 @@ pub struct View {
 /// The subcommands.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
-    /// Play a recording of --record
+    /// Play a recording of --record, or a file of walrusctl bundle
     Replay(Replay),
     /// Write the table of keys, with the keys of the configuration file
     Keys,

@@ -35,7 +35,7 @@ fn main() -> ExitCode {
         Some(Command::Man { dir }) => man(dir.as_deref()),
         Some(Command::Keys) => keys(&args),
         Some(Command::Replay(replay)) => play(&args, replay),
-        None => show(&args),
+        None => args.at.map_or_else(|| show(&args), |at| look_back(&args, at)),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -144,11 +144,33 @@ fn play(args: &Args, replay: &Replay) -> Result<(), Failed> {
         once::at(&mut app, &mut recording, replay.at.as_deref()).map_err(failed)?;
         return write_once(args, app);
     }
+    run_recording(args, app, Box::new(recording))
+}
+
+fn run_recording(args: &Args, app: App, recording: Box<dyn Source>) -> Result<(), Failed> {
     terminal()?;
     let began = Instant::now();
-    let running = runtime::start(Box::new(recording), began).map_err(failed)?;
+    let running = runtime::start(recording, began).map_err(failed)?;
     let settings = Settings { began, recording: Recording::default(), config: Config::default() };
     run(args, app, running, settings)
+}
+
+/// Runs `walrus-tui --at`.
+fn look_back(args: &Args, at: walrus_types::TimestampMs) -> Result<(), Failed> {
+    let config = startup::config(&args.view).map_err(wrong)?;
+    let mut app = startup::app(&args.view, &config).map_err(wrong)?;
+    let cluster =
+        live::Cluster::of(&startup::chosen(args, &config).map_err(wrong)?).map_err(wrong)?;
+    let file = std::io::Cursor::new(source::history::around(cluster, at).map_err(failed)?);
+    let mut recording = source::replay::Replay::new(file).map_err(failed)?;
+    app.replay("1".parse().map_err(failed)?);
+    once::at(&mut app, &mut recording, None).map_err(failed)?;
+    app.show_wall(at);
+    if args.view.once {
+        write_once(args, app)
+    } else {
+        run_recording(args, app, Box::new(recording))
+    }
 }
 
 fn keys(args: &Args) -> Result<(), Failed> {

@@ -241,6 +241,23 @@ Examples:
         #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
         name: String,
     },
+    /// Pack history, journal, settings, logs and metrics of all nodes into one file
+    ///
+    /// The file is a .tar.gz without records and secrets. It has the names of topics, groups, users
+    /// and hosts. What could not be collected is listed in its missing.txt.
+    #[command(after_help = "\
+Examples:
+  walrusctl bundle incident.tar.gz
+  walrusctl bundle incident.tar.gz --since 2h
+  walrus-tui replay incident.tar.gz")]
+    Bundle {
+        /// The file to create
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+        /// Start of the history: 03:12 (UTC), 2026-01-31T08:00:00Z, or 2h for two hours ago
+        #[arg(long, value_name = "TIME", default_value = "1d", value_parser = walrus_types::units::past_flag)]
+        since: walrus_types::TimestampMs,
+    },
     /// Check the health and status of the cluster, upgrade and restore it
     Cluster {
         #[command(subcommand)]

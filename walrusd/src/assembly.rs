@@ -20,7 +20,7 @@ use walrus_broker::{
 use walrus_config::Config;
 use walrus_controller::liveness::LeaseTimes;
 use walrus_frontend::{Frontend, login::Provider};
-use walrus_operator::{Operator, certificates::Certificates};
+use walrus_operator::{Operator, certificates::Certificates, history_files::HistoryFiles};
 use walrus_replication::{ReplicaId, Writer};
 
 use crate::{
@@ -75,6 +75,8 @@ pub(crate) fn assemble(
     let (rolls, roll_worker) = roll::orders();
     let (leader_context, ticks) =
         LeaderContext::new(writer, rolls, Arc::clone(&streams), Arc::clone(&lease), clock);
+    let folder = crate::data_dir::folder_of(&config.node.data_dir, identity.node).join("history");
+    let history = HistoryFiles::new(folder, config.history.bytes_max);
     let config = Arc::clone(config);
     if let Some(opened) = raft.state().newest_opening() {
         time.knew(opened);
@@ -103,7 +105,8 @@ pub(crate) fn assemble(
     peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
     let tls = certificates.map(|all| Arc::clone(&all.server));
     let frontend = Frontend::new(broker, tls, Arc::clone(provider));
-    let operator = Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned());
+    let operator =
+        Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned(), history);
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));
     operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
     peers.node.register_rpc(requests);

@@ -8,6 +8,7 @@
 //!     admin                      the address of the admin port, for health checks on this machine
 //!     run.json                   broker epoch, boot id, whether the last stop was clean
 //!     clock                      the last known time: `clock.rs` of the broker
+//!     history/                   the samples of the last day; may be deleted
 //!     user_data/                 write-ahead log and segments, managed by the storage crate
 //!     raft_meta/                 log, vote and snapshots of the metadata quorum
 //! ```

@@ -25,6 +25,7 @@ pub mod founding;
 mod health;
 mod key_set;
 pub mod listeners;
+mod log_tail;
 pub mod logging;
 pub mod notify;
 pub mod registration;

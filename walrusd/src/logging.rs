@@ -19,7 +19,7 @@ use tracing_subscriber::{
     fmt::{
         MakeWriter,
         format::{Writer, debug_fn},
-        writer::MutexGuardWriter,
+        writer::{MakeWriterExt as _, MutexGuardWriter},
     },
     layer::SubscriberExt as _,
     reload,
@@ -134,7 +134,7 @@ where
         .with_max_level(LevelFilter::TRACE)
         // They would go to standard error, and writing to a closed terminal would end the process.
         .log_internal_errors(false)
-        .with_writer(writer);
+        .with_writer(writer.and(|| crate::log_tail::Writer));
     Ok(match format {
         LogFormat::Text => {
             let (filter, handle) = reload::Layer::new(filter);

@@ -4,10 +4,11 @@
 //! A source runs on its own thread and sends [`Update`] messages. The console requests the detail
 //! data of its current screen with [`DataRequest`].
 
-pub mod query;
 pub mod change;
+pub mod history;
 pub mod latest;
 pub mod live;
+pub mod query;
 pub mod replay;
 pub mod simulated;
 pub mod tape;

@@ -2,12 +2,13 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader, Read},
+    io::{self, BufRead as _, BufReader, Read},
     path::{Path, PathBuf},
     sync::mpsc::SyncSender,
     time::Instant,
 };
 
+use flate2::bufread::GzDecoder;
 use tokio::sync::watch;
 use walrus_recording::{
     data::Ended,
@@ -15,6 +16,9 @@ use walrus_recording::{
 };
 
 use super::{DataRequest, Source, Update};
+
+/// How a bundle begins.
+const GZIP: &[u8] = b"\x1f\x8b";
 
 /// Why a recording cannot be played.
 #[derive(Debug, thiserror::Error)]
@@ -29,16 +33,33 @@ pub enum OpenError {
 #[derive(Debug)]
 pub struct Replay<R>(Reader<R>);
 
-impl Replay<BufReader<File>> {
-    /// Opens a recording.
+impl Replay<Box<dyn Read + Send>> {
+    /// Opens a recording, or that in a bundle.
     ///
     /// # Errors
     /// The file cannot be opened, is not a recording, or has a newer version.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        let file = File::open(path).map_err(|why| OpenError::File(path.to_owned(), why))?;
-        let file = BufReader::with_capacity(64 << 10, file);
+        let file = content(path).map_err(|why| OpenError::File(path.to_owned(), why))?;
+
         Self::new(file).map_err(|why| OpenError::Content(path.to_owned(), why))
     }
+}
+
+fn content(path: &Path) -> io::Result<Box<dyn Read + Send>> {
+    let mut file = BufReader::with_capacity(64 << 10, File::open(path)?);
+    if !file.fill_buf()?.starts_with(GZIP) {
+        return Ok(Box::new(file));
+    }
+    let mut bundle = tar::Archive::new(GzDecoder::new(file));
+    // Raw entries allocate nothing for long names.
+    let mut entries = bundle.entries()?.raw(true);
+    let found = entries
+        .find(|entry| entry.as_ref().map_or(true, |it| it.path_bytes().ends_with(b"/cluster.rec")));
+    let bytes = found
+        .ok_or_else(|| io::Error::other("the bundle has no history: see its missing.txt"))??
+        .size();
+    // The archive has been read up to the content of that entry.
+    Ok(Box::new(bundle.into_inner().take(bytes)))
 }
 
 impl<R: Read> Replay<R> {

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod bucket;
+mod bundle;
 mod client;
 mod cluster;
 pub(crate) mod completions;
@@ -56,6 +57,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Produce(what) => produce::run(what, client, console).await,
         Command::Consume(what) => consume::run(what, client, console).await,
         Command::Why { kind, name } => why::run(&kind.named(name), client, console).await,
+        Command::Bundle { file, since } => bundle::run(&file, since, client, console).await,
         Command::Cluster { verb } => cluster::run(verb, client, console).await,
         Command::Node { verb: Node::List { all } } => node::list(client, console, all).await,
         Command::Node { verb: Node::Ready } => node::ready(client, console).await,
@@ -66,17 +68,12 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         }
         Command::Segment { verb: Segment::UnsafeSeal { partition, confirm, order, follow } } => {
             let (topic, partition) = segment::one(&partition, "unsafe-seal")?;
-            let partition = PartitionIndex(partition);
-            let wanted = Wanted::UnsafeSeal { topic: topic.to_owned(), partition };
-            let agreed = Agreed::Name(confirm);
-            let asked = Asked { wanted, agreed, order, follow };
-            let Some(told) = operation::carry_out(client, console, asked).await? else {
-                return Ok(());
+            let wanted = Wanted::UnsafeSeal {
+                topic: topic.to_owned(),
+                partition: PartitionIndex(partition),
             };
-            console.show(&told, |told| match told.state {
-                OperationState::Done => operation::ended(told),
-                _ => operation::begun(told),
-            })
+            let asked = Asked { wanted, agreed: Agreed::Name(confirm), order, follow };
+            unsafe_seal(client, console, asked).await
         }
         Command::Op { verb } => operation::op(verb, client, console).await,
         Command::Group { verb: Group::List } => group::list(client, console).await,
@@ -121,4 +118,14 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         | Command::Completions { .. }
         | Command::Complete(_) => Ok(()),
     }
+}
+
+async fn unsafe_seal(client: &Client, console: &Console, asked: Asked) -> Result<(), Failure> {
+    let Some(told) = operation::carry_out(client, console, asked).await? else {
+        return Ok(());
+    };
+    console.show(&told, |told| match told.state {
+        OperationState::Done => operation::ended(told),
+        _ => operation::begun(told),
+    })
 }

@@ -21,6 +21,7 @@ pub mod finding;
 pub mod gc;
 pub mod group;
 pub mod health;
+pub mod history;
 pub mod node;
 pub mod operation;
 pub mod partition;

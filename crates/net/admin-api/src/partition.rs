@@ -19,7 +19,7 @@ pub struct Partition {
     /// The first offset of the open segment.
     pub base: Offset,
     pub leader: NodeId,
-    /// The leader is registered and not fenced.
+    /// The leader is registered and not fenced, and the node that responds has the quorum.
     pub leader_serves: bool,
     /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,

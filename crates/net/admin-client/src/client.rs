@@ -6,6 +6,7 @@
 
 mod actor;
 mod health;
+mod history;
 mod kafka;
 
 use std::{
@@ -23,7 +24,7 @@ use walrus_admin_api::{
 };
 use walrus_types::NodeId;
 
-pub use self::actor::actor;
+pub use self::{actor::actor, history::Recording};
 use crate::{AdminPort, ClientError, credentials::Credentials, error::refused};
 
 /// The time limit for a health check, which nodes answer from memory.

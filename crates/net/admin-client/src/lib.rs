@@ -10,6 +10,7 @@ mod error;
 mod http;
 pub mod stream;
 
+pub use client::Recording;
 pub use client::{Client, actor};
 pub use credentials::{Credentials, CredentialsError, LoginSettings};
 pub use error::ClientError;

@@ -12,10 +12,10 @@ use walrus_admin_api::settings;
 
 use super::{
     AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
-    CompactionConfig, ConfigError, Flags, GroupsConfig, KafkaKind, ListenersConfig, Live,
-    LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig, RaftConfig,
-    Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls, TopicsConfig,
-    TransactionsConfig, client_listeners, memory_limit,
+    CompactionConfig, ConfigError, Flags, GroupsConfig, HistoryConfig, KafkaKind, ListenersConfig,
+    Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig,
+    RaftConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls,
+    TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -55,6 +55,8 @@ pub struct Config {
     pub compaction: CompactionConfig,
     /// The checks of sealed segments.
     pub scrub: ScrubConfig,
+    /// The samples of the last day.
+    pub history: HistoryConfig,
     /// Uploads to the bucket and reads from it.
     pub bucket: BucketConfig,
     /// Idempotent producers.
@@ -232,7 +234,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 20] {
+    fn sections(&mut self) -> [&mut dyn Section; 21] {
         let Self {
             node,
             cluster,
@@ -250,6 +252,7 @@ impl Config {
             segments,
             compaction,
             scrub,
+            history,
             bucket,
             producers,
             transactions,
@@ -277,6 +280,7 @@ impl Config {
             segments,
             compaction,
             scrub,
+            history,
             bucket,
             producers,
             transactions,

@@ -14,5 +14,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("rollovers", rolling::run(Arc::clone(operator)));
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
     tasks.spawn("usage", crate::usage::run(Arc::clone(operator)));
+    tasks.spawn("history", crate::history::run(Arc::clone(operator)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

@@ -23,6 +23,8 @@ pub mod bucket;
 pub mod certificates;
 pub mod events;
 pub mod health;
+pub mod history;
+pub mod history_files;
 pub mod inquiries;
 pub mod lag;
 pub mod metrics;

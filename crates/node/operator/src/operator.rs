@@ -9,9 +9,9 @@ use walrus_frontend::Frontend;
 use walrus_types::NodeId;
 
 use crate::{
-    bucket::tasks::BucketTasks, certificates::Certificates, events, lag::Lags,
-    node_stats::StatsCache, operations::Operations, state::State, transactions::held::Held,
-    windows::Windows,
+    bucket::tasks::BucketTasks, certificates::Certificates, events, history_files::HistoryFiles,
+    lag::Lags, node_stats::StatsCache, operations::Operations, state::State,
+    transactions::held::Held, windows::Windows,
 };
 
 /// A node that serves clients and operators.
@@ -23,6 +23,8 @@ pub struct Operator {
     pub frontend: Arc<Frontend>,
     /// The lag of consumer groups.
     pub lags: Lags,
+    /// The samples of the last day.
+    pub history: HistoryFiles,
     /// Rates and latencies.
     pub windows: Mutex<Windows>,
     /// The partitions that open transactions hold back.
@@ -49,11 +51,13 @@ impl Operator {
         tasks: Tasks,
         admin_port: u16,
         certificates: Option<Certificates>,
+        history: HistoryFiles,
     ) -> Arc<Self> {
         Arc::new(Self {
             broker: Arc::clone(&frontend.broker),
             frontend,
             lags: Lags::default(),
+            history,
             windows: Mutex::default(),
             held: Held::default(),
             node_stats: StatsCache::default(),

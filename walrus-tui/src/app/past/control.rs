@@ -153,6 +153,13 @@ impl App {
         Ok(())
     }
 
+    /// Shows the last sample up to a time of the cluster.
+    pub fn show_wall(&mut self, at: TimestampMs) {
+        if let Some(number) = self.tape.at_wall(at) {
+            self.show(number);
+        }
+    }
+
     fn try_time(&mut self, typed: &str) -> Result<(), TimeError> {
         let time = Time::of(typed).ok_or_else(|| TimeError::NotATime(typed.to_owned()))?;
         let found = match time {

@@ -69,25 +69,60 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
         ]
     });
     let (width, height) = (canvas.width(), canvas.height());
-    let rows = rows + busiest(app, &mut canvas.part(0, rows, width, (height - rows) / 2)); single(app, snapshot, &mut canvas.part(0, rows, width, height - rows));
+    let rows = rows + busiest(app, &mut canvas.part(0, rows, width, (height - rows) / 2));
+    single(app, snapshot, &mut canvas.part(0, rows, width, height - rows));
 }
 
-const BUSIEST: &[Column] = &[words("CLIENT ID", 20, 0), words("AT", 4, 0), numbers("IN/s", 9, 0), numbers("OUT/s", 9, 0), numbers("RECORDS/s", 9, 3), numbers("ERRORS/s", 8, 1), numbers("p99", 8, 0), words("MOSTLY FOR", 10, 1), table::rest("TOPICS", 16, 2)];
+const BUSIEST: &[Column] = &[
+    words("CLIENT ID", 20, 0),
+    words("AT", 4, 0),
+    numbers("IN/s", 9, 0),
+    numbers("OUT/s", 9, 0),
+    numbers("RECORDS/s", 9, 3),
+    numbers("ERRORS/s", 8, 1),
+    numbers("p99", 8, 0),
+    words("MOSTLY FOR", 10, 1),
+    table::rest("TOPICS", 16, 2),
+];
 
 /// Draws the rates of the client ids. Returns the rows that it takes.
 fn busiest(app: &App, canvas: &mut Canvas<'_>) -> usize {
-let usage = app.model.clients.as_ref().and_then(|seen| seen.known()).map_or(&[][..], |list| &list.usage);
-if usage.is_empty() { return 0; }
-let (width, rows) = (canvas.width(), (usage.len() + 3).min(canvas.height()));
-table::draw(&mut canvas.part(0, 0, width, rows).framed("Busiest clients, 10 s"), BUSIEST, (usage.len(), None), |at| {
-let (one, flow) = (&usage[at], usage[at].now.flow);
-let slowest = one.now.latencies.each().map(|(_, timing)| timing).max_by_key(|it| it.p99_us);
-let stage = slowest.and_then(|it| it.stages_us.iter().max_by_key(|(_, us)| **us));
-let cells = [one.client.clone(), one.node.to_string(), text::bytes(flow.bytes_in), text::bytes(flow.bytes_out), text::count(flow.records_in + flow.records_out), format!("{:.1}", flow.errors()),
-slowest.map_or_else(|| "-".to_owned(), |it| text::micros(it.p99_us, app.theme.ascii)), stage.map_or("-", |(stage, _)| stage.name()).to_owned(),
-one.writes.union(&one.reads).cloned().collect::<Vec<_>>().join(" ")];
-cells.map(Cell::from).into() });
-rows }
+    let usage = app
+        .model
+        .clients
+        .as_ref()
+        .and_then(|seen| seen.known())
+        .map_or(&[][..], |list| &list.usage);
+    if usage.is_empty() {
+        return 0;
+    }
+    let (width, rows) = (canvas.width(), (usage.len() + 3).min(canvas.height()));
+    table::draw(
+        &mut canvas.part(0, 0, width, rows).framed("Busiest clients, 10 s"),
+        BUSIEST,
+        (usage.len(), None),
+        |at| {
+            let (one, flow) = (&usage[at], usage[at].now.flow);
+            let slowest =
+                one.now.latencies.each().map(|(_, timing)| timing).max_by_key(|it| it.p99_us);
+            let stage = slowest.and_then(|it| it.stages_us.iter().max_by_key(|(_, us)| **us));
+            let cells = [
+                one.client.clone(),
+                one.node.to_string(),
+                text::bytes(flow.bytes_in),
+                text::bytes(flow.bytes_out),
+                text::count(flow.records_in + flow.records_out),
+                format!("{:.1}", flow.errors()),
+                slowest
+                    .map_or_else(|| "-".to_owned(), |it| text::micros(it.p99_us, app.theme.ascii)),
+                stage.map_or("-", |(stage, _)| stage.name()).to_owned(),
+                one.writes.union(&one.reads).cloned().collect::<Vec<_>>().join(" "),
+            ];
+            cells.map(Cell::from).into()
+        },
+    );
+    rows
+}
 
 /// Draws one row per connection.
 fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
@@ -96,6 +131,9 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     let Some((clients, at)) = seen.and_then(|seen| seen.newest.as_ref()) else {
         return said(canvas, "Clients", failed.unwrap_or("loading client connections"));
     };
+    if snapshot.every_ms.is_some() {
+        return said(canvas, "Connections", "nodes do not record single connections");
+    }
     aged(app, *at, STALE_MS, canvas);
     let title = title(app, Listing::Clients, "connections");
     let mut inside = canvas.framed(&title);
@@ -117,7 +155,7 @@ fn single(app: &App, snapshot: &Snapshot, canvas: &mut Canvas<'_>) {
     for (row, note) in below.iter().enumerate() {
         inside.put(1, rows + row, note, theme.level(Level::Warn));
     }
-    if clients.items.is_empty() {
+    if clients.items.is_empty() && clients.missing.is_empty() {
         inside.put(1, 1, "no clients are connected", theme.dim());
     }
 }

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `cluster.rs` | `/v1/self`, `/v1/why`, `/v1/cluster` with health, features, upgrade, bootstrap and join |
 //! | `snapshot.rs` | `/v1/snapshot`, `/v1/self/vitals` |
+//! | `history.rs` | `/v1/self/history`, `/v1/self/diagnostics` |
 //! | `events.rs`, `stream/` | `/v1/events`, `/v1/stream` |
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
@@ -26,6 +27,7 @@ mod cluster;
 mod events;
 mod gc;
 mod groups;
+mod history;
 mod nodes;
 mod openapi;
 mod operations;
@@ -68,6 +70,9 @@ macro_rules! routes {
 routes! {
     GET "/v1/self" Viewer cluster::myself,
     GET "/v1/self/vitals" Viewer snapshot::vitals,
+    GET "/v1/self/history" Viewer history::list,
+    GET "/v1/self/history/{part}" Viewer history::part,
+    GET "/v1/self/diagnostics" Operator history::diagnostics,
     GET "/v1/snapshot" Viewer snapshot::snapshot,
     GET "/v1/events" Viewer events::list,
     GET "/v1/stream" Viewer stream::stream,

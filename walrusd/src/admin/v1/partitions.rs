@@ -41,7 +41,12 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<PartitionList
     }
     // Runs on a thread of its own, because the filter may skip very many partitions.
     let page = spawn_blocking(move || page(&metadata, &wanted)).await;
-    Ok(Reply(page.map_err(|why| broken_off(&why))?))
+    let mut page = page.map_err(|why| broken_off(&why))?;
+    let has_quorum = operator.silent_ms().is_none();
+    for partition in &mut page.items {
+        partition.leader_serves &= has_quorum;
+    }
+    Ok(Reply(page))
 }
 
 /// Parses `topic/partition`.

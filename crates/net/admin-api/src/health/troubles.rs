@@ -45,6 +45,11 @@ pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
         .then(|| warning("disk_filling", node, what).about(Some(Object::node(node))).next(next))
 }
 
+pub fn no_history(node: NodeId, why: &str) -> Finding {
+    note("history_failing", node, format!("{node} cannot write its history: {why}"))
+        .next("check the folder history in its data directory")
+}
+
 pub fn holding(hold: &Hold) -> Option<Finding> {
     let place = format!("{}/{}", hold.topic, hold.partition);
     let what = format!("read_committed consumers of {place} wait for {}", transaction(hold));

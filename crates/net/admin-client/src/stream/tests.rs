@@ -34,6 +34,7 @@ fn vitals(version: u64) -> NodeStatsList {
         metadata_version: version,
         at_ms: TimestampMs(0),
         items: vec![],
+        health: None,
     }
 }
 

@@ -36,6 +36,15 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
         full_in_ms.and_then(|ms| troubles::disk_filling(me.node, ms)).into_iter().collect();
     found.extend(throttled.iter().map(|(client, quota)| troubles::throttled(client, quota)));
     found.extend(operator.lags.watched().troubles.iter().cloned());
+    found.extend(
+        operator
+            .history
+            .problem
+            .lock()
+            .as_ref()
+            .filter(|_| !disk_full)
+            .map(|why| troubles::no_history(me.node, why)),
+    );
     let hangs = Some(broker.flush_age()).filter(|age| *age >= HANGS);
     SelfStatus {
         identity: Some(Identity {

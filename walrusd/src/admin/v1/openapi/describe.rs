@@ -115,7 +115,7 @@ impl Route {
         let of = |name: &'static str| {
             let schema = match name {
                 "partition" => json!({ "type": "integer", "format": "int32", "minimum": 0 }),
-                "operation" | "run" => {
+                "operation" | "run" | "part" => {
                     json!({ "type": "integer", "format": "int64", "minimum": 0 })
                 }
                 "kind" => {
@@ -143,6 +143,9 @@ impl Route {
                 "task" => "the `id` of a task",
                 "user" => "user name",
                 "token" => "name of a token",
+                "part" => "its start, as the list of parts has it",
+                "kind" => "what the name stands for",
+                "name" => "group.id, client.id, topic name, TOPIC/PARTITION or node id",
                 other => panic!("describe the path parameter {other} here"),
             };
             json!({

@@ -9,6 +9,7 @@ use walrus_admin_api::{
     gc::{GcStatus, ResumeRequest, Resumed},
     group::{GroupList, GroupStatus},
     health::ClusterHealth,
+    history::{Diagnostics, History, HistoryPart},
     node::NodeList,
     operation::{CancelRequest, Operation, OperationList},
     partition::{Chain, PartitionList},
@@ -154,5 +155,8 @@ fn of_diagnosis() -> Vec<Route> {
             .query(number("limit", (1, 10_000), "topics in the page, at most"))
             .returns::<TopicList>(),
         Route::get("/v1/topics/{topic}", "The same for one topic, with its partitions").returns::<TopicStatus>(),
+        Route::get("/v1/self/history", "The parts of the samples that this node has kept, up to this moment").returns::<History>(),
+        Route::get("/v1/self/history/{part}", "One part of this node's history").returns::<HistoryPart>(),
+        Route::get("/v1/self/diagnostics", "Settings and last log lines of this node").returns::<Diagnostics>(),
     ]
 }

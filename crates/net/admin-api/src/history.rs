@@ -1,0 +1,44 @@
+//! What a node keeps for a look back: its samples, and its settings and last log lines.
+
+use serde::{Deserialize, Serialize};
+use walrus_types::TimestampMs;
+
+use crate::document::Kind;
+
+/// `GET /v1/self/history`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct History {
+    /// When each part begins, the oldest first.
+    pub parts: Vec<TimestampMs>,
+}
+
+impl Kind for History {
+    const KIND: &'static str = "History";
+}
+
+/// `GET /v1/self/history/{part}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct HistoryPart {
+    /// A recording that `walrus-tui replay` plays.
+    pub recording_base64: String,
+}
+
+impl Kind for HistoryPart {
+    const KIND: &'static str = "HistoryPart";
+}
+
+/// `GET /v1/self/diagnostics`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct Diagnostics {
+    /// Those with which the node started, as `walrusd config print` shows them.
+    pub settings: String,
+    /// The last lines of this process.
+    pub log: String,
+}
+
+impl Kind for Diagnostics {
+    const KIND: &'static str = "Diagnostics";
+}

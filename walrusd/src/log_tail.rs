@@ -1,0 +1,35 @@
+//! The last lines of the log, wherever it goes, for `walrusctl bundle`.
+
+use std::{
+    collections::VecDeque,
+    io,
+    sync::{Mutex, PoisonError},
+};
+
+const BYTES_MAX: usize = 512 << 10;
+
+static TAIL: Mutex<VecDeque<u8>> = Mutex::new(VecDeque::new());
+
+pub(crate) struct Writer;
+
+impl io::Write for Writer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut tail = TAIL.lock().unwrap_or_else(PoisonError::into_inner);
+        tail.extend(bytes);
+        if let Some(over) = tail.len().checked_sub(BYTES_MAX) {
+            let rest_of_line =
+                tail.range(over..).position(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+            tail.drain(..over + rest_of_line);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+pub(crate) fn text() -> String {
+    String::from_utf8_lossy(TAIL.lock().unwrap_or_else(PoisonError::into_inner).make_contiguous())
+        .into_owned()
+}
