@@ -22,6 +22,7 @@ mod groups;
 mod groups_lag;
 mod groups_storm;
 mod in_sync;
+mod incidents;
 mod interface;
 mod keys;
 mod kubernetes;

@@ -22,7 +22,7 @@ const TOPIC: &str = "limited";
 const DEBT_MAX: Duration = Duration::from_secs(15);
 
 /// Sets or removes `producer_byte_rate` of every client id.
-fn set_quota(node: &Node, rate: Option<f64>) -> Result<()> {
+pub(crate) fn set_quota(node: &Node, rate: Option<f64>) -> Result<()> {
     let text = StrBytes::from_static_str;
     let entity = EntityData::default().with_entity_type(text("client-id")).with_entity_name(None);
     let op = OpData::default().with_key(text("producer_byte_rate")).with_remove(rate.is_none());

@@ -19,6 +19,7 @@ mod playbook_run;
 mod playbook_runs;
 mod records;
 mod reference;
+mod search;
 mod shell;
 mod single;
 mod tool;

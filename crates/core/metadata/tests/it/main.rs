@@ -5,6 +5,8 @@ mod cost;
 #[cfg(test)]
 mod features;
 #[cfg(test)]
+mod journal;
+#[cfg(test)]
 mod queries;
 #[cfg(test)]
 mod quorum;

@@ -1,0 +1,44 @@
+//! The journal: what gets an entry, and what is kept.
+
+use walrus_metadata::{
+    Command, ConfigResource, Metadata, SetConfigs,
+    features::CONFIG,
+    journal::{Author, Change, ENTRIES_MAX},
+};
+
+use crate::world::{NOW, apply, world};
+
+fn set(state: &mut Metadata, key: &str, value: &str) {
+    let changes = vec![(key.to_owned(), Some(value.to_owned()))];
+    let command =
+        Command::SetConfigs(vec![SetConfigs { resource: ConfigResource::Cluster, changes }]);
+    apply(state, &command.signed(Author { name: "ann".into(), at: NOW }).unwrap());
+}
+
+#[test]
+fn only_what_a_command_has_changed_gets_an_entry() {
+    let mut state = world(1);
+    // The third changes nothing, and the fourth is refused.
+    for level in ["2", "3", "3", "2"] {
+        set(&mut state, CONFIG, level);
+    }
+    let entries = state.journal().since(0).map(|(_, entry)| match &entry.change {
+        Change::Value(it) => (entry.author.name.as_str(), it.old.as_deref(), it.new.as_deref()),
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(
+        entries.collect::<Vec<_>>(),
+        [("ann", None, Some("2")), ("ann", Some("2"), Some("3"))]
+    );
+}
+
+#[test]
+fn a_snapshot_has_the_newest_entries() {
+    let mut state = world(1);
+    set(&mut state, CONFIG, "3");
+    for value in 0..ENTRIES_MAX + 6 {
+        set(&mut state, "key", &value.to_string());
+    }
+    assert_eq!(state.journal().since(0).next().map(|(number, _)| number), Some(7));
+    assert!(Metadata::decode(&state.encode()) == Ok(state));
+}

@@ -1,0 +1,116 @@
+//! What the five outlets of node 1 say.
+
+use std::{
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+
+use super::world::World;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Told {
+    Nothing,
+    /// The verdict, the code of the first finding, and words of it.
+    Cause(&'static str, &'static str, &'static str),
+    /// The same of the first trouble, beside an OK.
+    Trouble(&'static str, &'static str),
+}
+
+fn eventually<T>(look: impl Fn() -> Result<T>) -> Result<T> {
+    let began = Instant::now();
+    loop {
+        match look() {
+            Err(_) if began.elapsed() < PATIENCE => thread::sleep(Duration::from_millis(300)),
+            result => return result,
+        }
+    }
+}
+
+/// Waits until all say it in one round.
+pub(super) fn agree(world: &World, told: Told) -> Result<()> {
+    let (verdict, list, code, words) = match told {
+        Told::Nothing => ("ok", "trouble", None, ""),
+        Told::Cause(verdict, code, words) => (verdict, "finding", Some(code), words),
+        Told::Trouble(code, words) => ("ok", "trouble", Some(code), words),
+    };
+    let (node, is_cause) = (world.cluster.node(1), list == "finding");
+    let judge = |json: &str| {
+        let health: Value = serde_json::from_str(json)?;
+        let first = &health[format!("{list}s")][0];
+        let says = first["code"].as_str() == code
+            && first["message"].as_str().unwrap_or("").contains(words);
+        let has_no_other = is_cause || health["findings"][0].is_null();
+        ensure!(
+            health["verdict"] == verdict && says && has_no_other,
+            "{} {}",
+            health["findings"],
+            health["troubles"]
+        );
+        Ok(())
+    };
+    eventually(|| {
+        judge(&node.admin_get("/v1/cluster/health")?.1).context("the API")?;
+        let (status, json) = world.run("walrusctl", "cluster health -q -o json")?;
+        judge(&json).context("walrusctl")?;
+        ensure!(status == if verdict == "ok" { 0 } else { 7 }, "the exit status is {status}");
+
+        let probe = node.admin_get("/readyz")?;
+        ensure!((probe.0 == 200) == (verdict != "failed"), "the probe: {probe:?}");
+
+        let page = node.admin_get("/metrics")?.1;
+        ensure!(
+            page.contains(&format!("walrus_health{{verdict=\"{verdict}\"}} 1")),
+            "the metric of the verdict"
+        );
+        let first = page.split(&format!("\nwalrus_health_{list}{{code=\"")).nth(1);
+        ensure!(first.and_then(|rest| rest.split('"').next()) == code, "the metrics: {first:.80?}");
+
+        let screen = world.run("walrus-tui", "--once --size 200x60")?.1;
+        let has = |row: usize, text: &str| {
+            screen.lines().nth(row).is_some_and(|line| line.contains(text))
+        };
+        ensure!(
+            has(1, &verdict.to_uppercase()) && has(if is_cause { 2 } else { 3 }, words),
+            "{screen}"
+        );
+        ensure!(code.is_some() || !has(1, "trouble"), "{screen}");
+        Ok(())
+    })
+}
+
+/// The explanation, once its first line has these words.
+pub(super) fn why(world: &World, object: &str, words: &str) -> Result<String> {
+    eventually(|| {
+        let began = Instant::now();
+        let said = world.ctl(&format!("why {object}"))?;
+        ensure!(said.lines().next().is_some_and(|first| first.contains(words)), "{said}");
+        Ok(format!("{said}(answered in {:.0?})\n", began.elapsed()))
+    })
+}
+
+pub(super) fn keep_pictures(world: &World, incident: &str) -> Result<()> {
+    let Some(folder) = std::env::var_os("WALRUS_PICTURES") else { return Ok(()) };
+    let screens = "overview nodes topics leases raft storage groups events playbooks operations gc clients security";
+    let keep = |screen: &str, size: &str| {
+        let (_, picture) =
+            world.run("walrus-tui", &format!("--once --screen {screen} --size {size}"))?;
+        anyhow::Ok(std::fs::write(
+            Path::new(&folder).join(format!("{incident}-{screen}-{size}.txt")),
+            picture,
+        )?)
+    };
+    thread::scope(|scope| {
+        let all = screens
+            .split(' ')
+            .map(|screen| scope.spawn(move || keep(screen, "80x24").and(keep(screen, "200x60"))));
+        all.collect::<Vec<_>>()
+            .into_iter()
+            .try_for_each(|one| one.join().expect("it does not panic"))
+    })
+}
