@@ -125,6 +125,26 @@ services:
     ports: ["9094:19094", "127.0.0.1:7074:7074"]
     volumes: ["walrus-4:/var/lib/walrus"]
 
+  prometheus:
+    profiles: [monitoring]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    image: prom/prometheus:v3.5.0
+    networks: [walrus-net]
+    ports: ["127.0.0.1:9090:9090"]
+    volumes: ["./packages/monitoring:/etc/prometheus:ro"]
+
+  grafana:
+    profiles: [monitoring]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    image: grafana/grafana:12.1.0
+    networks: [walrus-net]
+    environment:
+      GF_AUTH_ANONYMOUS_ENABLED: "true"
+    ports: ["127.0.0.1:3000:3000"]
+    volumes: ["./packages/monitoring/grafana:/etc/grafana/provisioning:ro"]
+
 networks:
   walrus-net:
     name: walrus-net

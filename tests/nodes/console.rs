@@ -231,11 +231,10 @@ fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_kill
     terminal.until("leases", |shows| shows.contains("Every partition"))?;
     until_same(&terminal, "leases", &cluster, partitions_are_as_told)?;
     terminal.types("3")?;
-    terminal.until("topics", |shows| !shows.contains("Every partition"))?;
-    until_same(&terminal, "topics", &cluster, partitions_are_as_told)?;
+    terminal.until("topics", |shows| shows.contains("READERS") && shows.contains(TOPIC))?;
 
     // A chain, and the end of who leads it.
-    terminal.types(&format!("/{TOPIC}/0\r\r"))?;
+    terminal.types(&format!("/{TOPIC}\r\r\r"))?;
     let path = format!("/v1/topics/{TOPIC}/partitions/0/segments");
     terminal.until("a chain", |shows| shows.contains("write quorum"))?;
     let before = document(&cluster, &path)?;

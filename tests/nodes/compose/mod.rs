@@ -89,7 +89,11 @@ impl Service {
     fn all() -> Result<Vec<Self>> {
         let compose = compose()?;
         let services = compose["services"].as_mapping().context("services")?;
-        services.iter().map(|(name, service)| Self::read(name, service)).collect()
+        services
+            .iter()
+            .filter(|(_, service)| service["profiles"][0] != "monitoring")
+            .map(|(name, service)| Self::read(name, service))
+            .collect()
     }
 }
 
@@ -308,7 +312,7 @@ fn no_container_is_privileged() -> Result<()> {
         // The admin port of nodes without TLS is not published to other machines.
         for port in words(&service["ports"])? {
             let is_for_clients = port.starts_with("909");
-            ensure!(is_for_clients || port.starts_with("127.0.0.1:707"), "{name:?}: {port}");
+            ensure!(is_for_clients || port.starts_with("127.0.0.1:"), "{name:?}: {port}");
         }
     }
     Ok(())
@@ -318,7 +322,7 @@ fn no_container_is_privileged() -> Result<()> {
 fn the_names_that_users_know_are_there() -> Result<()> {
     let compose = compose()?;
     let services = compose["services"].as_mapping().context("services")?;
-    for (number, (name, service)) in (1..).zip(services) {
+    for (number, (name, service)) in (1..=4).zip(services) {
         ensure!(name.as_str() == Some(format!("node{number}").as_str()));
         let container = format!("walrus-{number}");
         ensure!(service["container_name"].as_str() == Some(container.as_str()));
