@@ -132,6 +132,8 @@ fn odd_chain(mut told: Update) -> Update {
 
 /// A console, and what it is told.
 struct Played {
+    /// The next step of a search. It waits for the next event, because following never ends.
+    next_read: Option<Message>,
     app: App,
     simulated: Simulated,
     recorder: Recorder,
@@ -151,7 +153,15 @@ impl Played {
         app.seeks.at_once_max = if theme.ascii { usize::MAX } else { 0 };
         let simulated = Simulated::new(3, Size::default());
         let (recorder, now) = (Recorder::default(), UptimeMs(0));
-        Self { app, simulated, recorder, now, is_odd: false, seeks: VecDeque::new() }
+        Self {
+            app,
+            simulated,
+            recorder,
+            now,
+            is_odd: false,
+            next_read: None,
+            seeks: VecDeque::new(),
+        }
     }
 
     fn told(&mut self, told: Update) {
@@ -186,6 +196,7 @@ impl Played {
     }
 
     fn happens(&mut self, message: Message, may_quit: bool) {
+        let is_step = matches!(message, Message::Read(..));
         for effect in self.app.update(message, self.now) {
             match effect {
                 Effect::Quit => assert!(may_quit, "ended by another key"),
@@ -203,7 +214,11 @@ impl Played {
                 }
                 Effect::Read(reading) => {
                     let read = self.simulated.read(&reading);
-                    self.happens(Message::Read(reading, read), false);
+                    if is_step {
+                        self.next_read = Some(Message::Read(reading, read));
+                    } else {
+                        self.happens(Message::Read(reading, read), false);
+                    }
                 }
                 Effect::StopReading => {}
                 Effect::Seek(seek) => self.seeks.push_back(seek),
@@ -227,6 +242,9 @@ fn play(events: Vec<Event>, theme: Theme, is_replay: bool) {
     let mut played = Played::new(theme, is_replay);
     for event in events {
         played.now = UptimeMs(played.now.0 + 40);
+        if let Some(read) = played.next_read.take() {
+            played.happens(read, false);
+        }
         match event {
             Event::Key(code, control) => played.key(code, control),
             Event::Paste(text) => played.happens(Message::Paste(text), false),
