@@ -19,7 +19,7 @@ pub struct Stored {
     pub metadata: Metadata,
     /// The index of the last entry in the snapshot, if there is one.
     pub snapshot: Option<u64>,
-    /// The commands after it, with their indexes.
+    /// The commands after it, with their indexes and without their authors.
     pub commands: Vec<(u64, Command)>,
 }
 
@@ -48,9 +48,14 @@ impl Stored {
                 stored.metadata.skip(index);
                 continue;
             };
-            let command = Command::decode(&proposal.0);
-            let command = command.map_err(|why| unreadable(&format!("entry {index}"), &why))?;
+            let decode = |bytes: &[u8]| {
+                Command::decode(bytes).map_err(|why| unreadable(&format!("entry {index}"), &why))
+            };
+            let mut command = decode(&proposal.0)?;
             stored.metadata.apply(index, &command);
+            if let Command::Signed(_, inner) = &command {
+                command = decode(inner)?;
+            }
             stored.commands.push((index, command));
         }
         Ok(Some(stored))
