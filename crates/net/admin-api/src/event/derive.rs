@@ -94,9 +94,7 @@ pub fn node(
         let is = if lives_on { now.words() } else { "fenced" };
         let text = format!("is {is}, was {}{left}", before.words());
         let at_ms = now.fenced_at.unwrap_or(seen.at_ms);
-        // A node that is stopped in order hands its partitions over first.
-        let severity = if before.leads == 0 { Severity::Warn } else { Severity::Error };
-        tell(at_ms, severity, format!("node/{id}/fenced/{life}"), Some(life), text);
+        tell(at_ms, Severity::Error, format!("node/{id}/fenced/{life}"), Some(life), text);
     }
     if !lives_on {
         let life = now.incarnation;
