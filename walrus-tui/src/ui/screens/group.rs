@@ -58,7 +58,7 @@ pub(in crate::ui) fn draw(app: &App, name: &str, canvas: &mut Canvas<'_>) {
         let window = Window { top: 0, chosen: app.link };
         let window = window.fitted(group.items.len(), inside.height().saturating_sub(1));
         table::draw(&mut inside, PARTITIONS, (group.items.len(), Some(window)), |row| {
-            partition(theme, &group.items[row])
+            partition(theme, &group.items[row], group.group.members > 0)
         });
     }
     let mut below = canvas.part(0, rows, width, members);
@@ -97,11 +97,11 @@ fn title(status: &GroupStatus) -> String {
     )
 }
 
-fn partition(theme: Theme, lag: &PartitionLag) -> Vec<Cell> {
+fn partition(theme: Theme, lag: &PartitionLag, has_members: bool) -> Vec<Cell> {
     let (level, state) = match lag.state {
         ReadState::Read => (Level::Info, "up to date"),
         _ if lag.held_by.is_some() => (Level::Warn, "held"),
-        ReadState::Behind if lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
+        ReadState::Behind if has_members && lag.stuck_ms.is_some() => (Level::Warn, "stuck"),
         ReadState::Behind => (Level::Info, "behind"),
         ReadState::Lost => (Level::Error, "lost"),
         ReadState::NoCommit => (Level::Warn, "no commit"),
