@@ -196,15 +196,15 @@ pub struct NodeEntry {
 impl NodeEntry {
     /// The input of the health check; `None` until the node has responded or failed to.
     pub fn check(&self) -> Option<NodeCheck> {
-        let of_older = |vitals: &NodeStats| SelfStatus {
-            version: vitals.version.clone(),
+        let of_older = |stats: &NodeStats| SelfStatus {
+            version: stats.version.clone(),
             state: "ready".to_owned(),
-            disk_full: vitals.store.disk_full,
-            retention_pause: vitals.gc.as_ref().and_then(|gc| gc.pause),
+            disk_full: stats.store.disk_full,
+            retention_pause: stats.gc.as_ref().and_then(|gc| gc.pause),
             ..SelfStatus::default()
         };
-        let vitals = self.vitals.as_ref().filter(|_| self.silent.is_none());
-        let answer = vitals.map(|it| it.status.as_deref().cloned().unwrap_or_else(|| of_older(it)));
+        let stats = self.vitals.as_ref().filter(|_| self.silent.is_none());
+        let answer = stats.map(|it| it.status.as_deref().cloned().unwrap_or_else(|| of_older(it)));
         let Addresses { admin, peer, .. } = &self.node.addresses;
         let admin = if answer.is_some() { admin } else { peer }.clone();
         let check = NodeCheck {

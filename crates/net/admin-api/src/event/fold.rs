@@ -8,7 +8,7 @@ use super::{Event, EventKind};
 
 /// Leaders that move later than this after the previous one have another cause.
 const MOVES_MS: u64 = 5_000;
-/// An event joins one of so many newest lines.
+/// Number of newest lines that an event is compared with.
 const OPEN_MAX: usize = 16;
 
 /// Events in which routine is folded, oldest first.

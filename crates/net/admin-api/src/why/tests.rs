@@ -11,7 +11,7 @@ fn with(mut base: Value, changes: &Value) -> Value {
 }
 
 #[test]
-fn the_cause_of_a_lag_is_told_from_the_others() {
+fn each_cause_of_a_lag_has_its_own_message() {
     let hold = json!({"topic": "t", "partition": 0, "producer_id": 1, "first_offset": 7,
         "for_ms": 1_080_000, "id": "ledger-1", "client": "writer"});
     let throttled = json!({"member_list": [{"member": "m", "client_id": "c", "client_host": "h",

@@ -107,13 +107,13 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
         let sole = count(holding.sole, "segment");
         evidence.push(format!("if it stops, the quorum {quorum}, and {sole} cannot be read"));
     }
-    if let Some(vitals) = entry.vitals.as_ref().filter(|_| entry.silent.is_none()) {
+    if let Some(stats) = entry.vitals.as_ref().filter(|_| entry.silent.is_none()) {
         let free =
-            vitals.disk.map_or_else(|| "?".to_owned(), |disk| Size(disk.free_bytes).to_string());
+            stats.disk.map_or_else(|| "?".to_owned(), |disk| Size(disk.free_bytes).to_string());
         evidence.push(format!(
             "version {}, up for {}, {free} free",
-            vitals.version,
-            lasting(vitals.uptime_ms)
+            stats.version,
+            lasting(stats.uptime_ms)
         ));
     }
     evidence.extend(usage.into_iter().flat_map(|[now, minutes]| figures(now, minutes)));
