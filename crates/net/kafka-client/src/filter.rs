@@ -1,12 +1,11 @@
 //! Which records a search wants.
 
-use std::str::FromStr;
+mod condition;
 
 use memchr::memmem::Finder;
-use serde_json::Value;
-use serde_json_path::JsonPath;
 use walrus_wire::records::Record;
 
+pub use self::condition::Condition;
 use crate::partitioner::partition_of;
 
 /// A record has to meet all that is set.
@@ -17,23 +16,6 @@ pub struct Filter {
     pub headers: Vec<String>,
     pub condition: Option<Condition>,
     text: Option<Finder<'static>>,
-}
-
-/// A filter expression of JSONPath (RFC 9535), in which `@` is the value of the record.
-#[derive(Debug, Clone)]
-pub struct Condition(JsonPath);
-
-impl FromStr for Condition {
-    type Err = String;
-
-    fn from_str(given: &str) -> Result<Self, String> {
-        let wrong = |_| {
-            format!(
-                "{given:?} is not a JSONPath condition, like @.amount > 100 && @.user.name == \"ann\""
-            )
-        };
-        JsonPath::parse(&format!("$[?{}]", given.trim())).map(Self).map_err(wrong)
-    }
 }
 
 impl Filter {
@@ -77,10 +59,7 @@ impl Filter {
             let has = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| text.find(bytes).is_some());
             has(value) || has(key) || headers().any(|(name, value)| has(Some(name)) || has(value))
         };
-        let meets = |Condition(path): &Condition| {
-            let json = serde_json::from_slice(value.unwrap_or_default());
-            json.is_ok_and(|json| !path.query(&Value::Array(vec![json])).is_empty())
-        };
+        let meets = |condition: &Condition| condition.is_met_by(value.unwrap_or_default());
         self.key.as_ref().is_none_or(|wanted| key == Some(wanted.as_bytes()))
             && self.headers.iter().all(has_header)
             && self.text.as_ref().is_none_or(has_text)
