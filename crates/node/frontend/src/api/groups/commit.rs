@@ -59,7 +59,7 @@ pub async fn commit(
         offsets,
     };
     let cursor = frontend.queues.reload(frontend, &commit.group).await;
-    let mut reset = Vec::new();
+    let mut reset = None;
     let asked = match frontend.groups.shard(&frontend.broker, &commit.group.clone()).await {
         Ok(shard) => {
             let ask = shard.ask(|coordinator, waiter, at, out| {
@@ -76,17 +76,17 @@ pub async fn commit(
         }
         Err(why) => Err(why),
     };
-    let author = (!reset.is_empty()).then(|| (Arc::clone(frontend), client.connection.author()));
+    let reset = reset.map(|reset| (reset, Arc::clone(frontend), client.connection.author()));
     let is_known = head.version >= NOT_FOUND_SINCE;
     let not_found = if is_known { GroupError::NotFound } else { GroupError::IllegalGeneration };
     match asked {
         Ok(asked) => Reply::later(async move {
             let results = answer(asked, not_found).await;
             drop(cursor);
-            if let Some((frontend, author)) = author
-                && results.as_ref().is_ok_and(|each| each.iter().any(Result::is_ok))
+            if let Some((reset, frontend, author)) = reset
+                && let Ok(each) = &results
             {
-                Box::pin(journal::write(&frontend, author, reset)).await;
+                Box::pin(journal::write(&frontend, author, reset.made(each))).await;
             }
             head.frames(&respond(request, &places, &results))
         }),

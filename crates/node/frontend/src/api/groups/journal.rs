@@ -1,6 +1,9 @@
 //! Changes of groups for the journal. Groups are not in the metadata, so an entry follows its change.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use walrus_groups::{Commit, Coordinator};
 use walrus_metadata::{
@@ -18,17 +21,35 @@ const OFFSETS_MAX: usize = 50;
 /// A connection that commits more often belongs to a consumer.
 const CONSUMER_MS: u64 = 600_000;
 
-/// The offsets that a commit changes, if it is a reset. Kafka has no request for that: a tool
-/// commits without membership, as a consumer does that assigns partitions itself.
+/// The offsets that a commit is to change.
+#[derive(Debug)]
+pub(super) struct Reset {
+    values: Vec<Value>,
+    /// The key of each offset of the commit, in its order.
+    keys: Vec<String>,
+}
+
+impl Reset {
+    /// The changes without those whose offsets were refused.
+    pub(super) fn made<E>(mut self, results: &[Result<(), E>]) -> Vec<Value> {
+        let made = self.keys.iter().zip(results).filter(|(_, result)| result.is_ok());
+        let made: BTreeSet<&String> = made.map(|(key, _)| key).collect();
+        self.values.retain(|value| made.contains(&value.key));
+        self.values
+    }
+}
+
+/// What a commit changes, if it is a reset. Kafka has no request for that: a tool commits without
+/// membership, as a consumer does that assigns partitions itself.
 pub(super) fn of_reset(
     frontend: &Frontend,
     client: &Client,
     client_id: &str,
     coordinator: &Coordinator,
     commit: &Commit,
-) -> Vec<Value> {
+) -> Option<Reset> {
     if !commit.member.is_empty() {
-        return Vec::new();
+        return None;
     }
     let (group, now) = (&commit.group, frontend.broker.clock.uptime());
     let moves = commit.offsets.iter().map(|new| {
@@ -39,15 +60,16 @@ pub(super) fn of_reset(
     let goes_back = || moves.clone().any(|(old, new)| old > Some(new.offset));
     let had_members = || coordinator.describe(group).is_some_and(|it| !it.protocol_type.is_empty());
     if !(client_id.starts_with("adminclient-") || (is_rare && (goes_back() || had_members()))) {
-        return Vec::new();
+        return None;
     }
-    let (mut before, mut after) = (BTreeMap::new(), BTreeMap::new());
+    let (mut before, mut after, mut keys) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for (old, new) in moves {
         let key = format!("offset of {}/{}", new.topic, new.partition);
         before.extend(old.map(|old| (key.clone(), old.to_string())));
-        after.insert(key, new.offset.to_string());
+        after.insert(key.clone(), new.offset.to_string());
+        keys.push(key);
     }
-    Value::between(Subject::Group, group, &before, &after)
+    Some(Reset { values: Value::between(Subject::Group, group, &before, &after), keys })
 }
 
 /// Writes changes of one group that were made.
@@ -69,4 +91,17 @@ pub(super) async fn write(frontend: &Frontend, author: String, mut values: Vec<V
         Err(_) => "the metadata quorum does not respond".to_owned(),
     };
     tracing::warn!(group, author, why, "a group was changed, and the journal may lack that");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_journal_has_only_the_offsets_of_a_reset_that_were_committed() {
+        let keys = ["unchanged", "refused", "committed"].map(str::to_owned).to_vec();
+        let value = |key: &String| Value::presence(Subject::Group, "g", key.clone(), true);
+        let reset = Reset { values: keys[1..].iter().map(value).collect(), keys: keys.clone() };
+        assert_eq!(reset.made(&[Ok(()), Err(()), Ok(())]), [value(&keys[2])]);
+    }
 }
