@@ -25,8 +25,8 @@ use crate::{
 ///
 /// Invariants: `names` and `topics` have the same topics; `partitions` is the total of all topics;
 /// each disk belongs to one node, and is in `spent` after that node was replaced; each replica's
-/// node is in the cluster; `leases` counts the open segments of each leader; `features` agrees with
-/// `cluster_configs`.
+/// node is in the cluster; `leases` counts the open segments of each leader and `held` those of each
+/// replica; `features` agrees with `cluster_configs`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Metadata {
     pub(crate) applied: u64,
@@ -37,6 +37,8 @@ pub struct Metadata {
     /// How many open segments each leader has. Derived from the chains, so that a query need not
     /// look at all of them.
     pub(crate) leases: Map<Leader, u32>,
+    /// How many open segments each node stores. Derived in the same way.
+    pub(crate) held: Map<NodeId, u32>,
     pub(crate) topics: Map<TopicId, Arc<Topic>>,
     pub(crate) names: Map<Arc<str>, TopicId>,
     pub(crate) partitions: usize,
@@ -65,6 +67,7 @@ impl Default for Metadata {
             nodes: Map::default(),
             spent: Map::default(),
             leases: Map::default(),
+            held: Map::default(),
             topics: Map::default(),
             names: Map::default(),
             partitions: 0,
@@ -221,30 +224,28 @@ impl Metadata {
         self.tombstones.get(name).copied().unwrap_or(self.epoch_floor)
     }
 
-    /// Counts one more open segment of `leader`.
-    pub(crate) fn lease_given(&mut self, leader: Leader) {
-        match self.leases.get_mut(&leader) {
-            Some(count) => *count += 1,
-            None => drop(self.leases.insert(leader, 1)),
+    /// Counts a new open segment.
+    pub(crate) fn opened(&mut self, leader: Leader, replicas: &[ReplicaId]) {
+        count_up(&mut self.leases, leader);
+        for replica in replicas {
+            count_up(&mut self.held, replica.node);
         }
     }
 
-    /// Counts one open segment of `leader` less.
-    pub(crate) fn lease_taken(&mut self, leader: Leader) {
-        let count = self.leases.get_mut(&leader).expect("a leader of an open segment is counted");
-        *count -= 1;
-        if *count == 0 {
-            self.leases.remove(&leader);
+    /// Counts an open segment less.
+    pub(crate) fn closed(&mut self, leader: Leader, replicas: &[ReplicaId]) {
+        count_down(&mut self.leases, &leader);
+        for replica in replicas {
+            count_down(&mut self.held, &replica.node);
         }
     }
 
-    /// Computes `leases` from the chains.
-    pub(crate) fn count_leases(&self) -> Map<Leader, u32> {
-        let mut counted: BTreeMap<Leader, u32> = BTreeMap::new();
-        for (_, partition) in self.partitions() {
-            *counted.entry(partition.open.leader).or_default() += 1;
+    /// Computes `leases` and `held` from the chains.
+    pub(crate) fn count_all_open(&mut self) {
+        (self.leases, self.held) = Default::default();
+        for (_, partition) in self.clone().partitions() {
+            self.opened(partition.open.leader, &partition.open.replicas);
         }
-        counted.into_iter().collect()
     }
 
     pub(crate) fn partition_mut(&mut self, of: TopicPartition) -> Option<&mut Partition> {
@@ -284,8 +285,10 @@ impl Metadata {
         if partitions != self.partitions {
             return Err("partitions were miscounted");
         }
-        if self.leases != self.count_leases() {
-            return Err("leases were miscounted");
+        let mut counted = self.clone();
+        counted.count_all_open();
+        if self.leases != counted.leases || self.held != counted.held {
+            return Err("open segments were miscounted");
         }
         if self.features.level() != FeatureLevel::of(&self.cluster_configs) {
             return Err("the feature level differs from the one in the configs");
@@ -341,6 +344,21 @@ impl Metadata {
             }
         }
         Ok(())
+    }
+}
+
+fn count_up<K: Ord + Clone>(counts: &mut Map<K, u32>, key: K) {
+    match counts.get_mut(&key) {
+        Some(count) => *count += 1,
+        None => drop(counts.insert(key, 1)),
+    }
+}
+
+fn count_down<K: Ord + Clone>(counts: &mut Map<K, u32>, key: &K) {
+    let count = counts.get_mut(key).expect("every open segment is counted");
+    *count -= 1;
+    if *count == 0 {
+        counts.remove(key);
     }
 }
 

@@ -153,6 +153,11 @@ impl Metadata {
         self.leases().filter(|(leader, _)| leader.node == node).map(|(_, count)| count).sum()
     }
 
+    /// The number of open segments that the node stores.
+    pub fn open_on(&self, node: NodeId) -> u32 {
+        self.held.get(&node).copied().unwrap_or(0)
+    }
+
     /// The time at which the newest segment was opened, by the clock of the node that proposed it.
     pub fn newest_opening(&self) -> Option<TimestampMs> {
         self.partitions().map(|(_, partition)| partition.open.opened_at).max()

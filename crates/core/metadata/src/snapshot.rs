@@ -344,7 +344,7 @@ fn state_of(image: Image, folders: &mut Folders) -> Result<Metadata, SnapshotErr
             return Err(SnapshotError::Broken("an operation occurs twice"));
         }
     }
-    state.leases = state.count_leases();
+    state.count_all_open();
     Ok(state)
 }
 

@@ -33,30 +33,8 @@ pub struct NodeReports {
     pub slow_disks: BTreeSet<NodeId>,
 }
 
-/// All brokers. Reads every partition: frequent callers count with [`held`] once and call
-/// [`nodes_holding`].
+/// All brokers.
 pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Nodes {
-    nodes_holding(metadata, &held(metadata), heard, now)
-}
-
-/// Open segments per broker. Reads every partition.
-pub fn held(metadata: &Metadata) -> BTreeMap<NodeId, u32> {
-    let mut held: BTreeMap<NodeId, u32> = BTreeMap::new();
-    for (_, partition) in metadata.partitions() {
-        for member in partition.open().replicas.iter() {
-            *held.entry(member.node).or_default() += 1;
-        }
-    }
-    held
-}
-
-/// All brokers, with the given numbers of open segments.
-pub fn nodes_holding(
-    metadata: &Metadata,
-    held: &BTreeMap<NodeId, u32>,
-    heard: &NodeReports,
-    now: TimestampMs,
-) -> Nodes {
     let leases: BTreeMap<Leader, u32> = metadata.leases().collect();
     let node = |(id, node): (&NodeId, &std::sync::Arc<walrus_metadata::Node>)| {
         let leader = Leader { node: *id, broker_epoch: node.broker_epoch };
@@ -73,7 +51,7 @@ pub fn nodes_holding(
             // Partitions of an earlier broker epoch are about to get a new leader and are not
             // counted.
             leases: leases.get(&leader).copied().unwrap_or(0),
-            held: held.get(id).copied().unwrap_or(0),
+            held: metadata.open_on(*id),
             unreachable: heard.unreachable.get(id).cloned().unwrap_or_default(),
         }
     };

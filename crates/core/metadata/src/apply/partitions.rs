@@ -1,5 +1,7 @@
 //! The two commands that change a chain: roll and prune.
 
+use std::sync::Arc;
+
 use walrus_types::{TimestampMs, planted};
 
 use crate::{
@@ -45,16 +47,17 @@ impl Metadata {
             roll.reason,
             roll.at,
         )?;
-        let leads = next.leader;
+        let (leads, stored, stores) =
+            (next.leader, Arc::clone(&open.replicas), Arc::clone(&next.replicas));
         let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
         let partition = self.partition_mut(of).expect("it was looked up above");
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
         if let Some(before) = before {
             partition.note_leadership(&before);
         }
-        if leads != was {
-            self.lease_taken(was);
-            self.lease_given(leads);
+        if leads != was || stores != stored {
+            self.closed(was, &stored);
+            self.opened(leads, &stores);
         }
         Ok(Rolled { epoch: key.epoch, stays })
     }

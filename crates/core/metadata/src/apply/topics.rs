@@ -56,7 +56,7 @@ impl Metadata {
 
         self.tombstones.remove(new.name.as_str());
         self.partitions += new.partitions.len();
-        new.partitions.iter().for_each(|placement| self.lease_given(placement.leader));
+        new.partitions.iter().for_each(|next| self.opened(next.leader, &next.replicas));
         self.names.insert(Arc::clone(&topic.name), new.id);
         self.topics.insert(new.id, Arc::new(topic));
         Ok(TopicCreated { epoch: first_epoch })
@@ -74,7 +74,7 @@ impl Metadata {
             .map_err(|(partition, why)| AddRefusal::Placement { partition, why })?;
 
         self.partitions += add.partitions.len();
-        add.partitions.iter().for_each(|placement| self.lease_given(placement.leader));
+        add.partitions.iter().for_each(|next| self.opened(next.leader, &next.replicas));
         self.topics.insert(add.topic, Arc::new(topic));
         Ok(())
     }
@@ -86,7 +86,7 @@ impl Metadata {
         assert_eq!(named, Some(id), "{} names its topic", topic.name);
         self.partitions -= topic.partitions.len();
         for (_, partition) in &topic.partitions {
-            self.lease_taken(partition.open.leader);
+            self.closed(partition.open.leader, &partition.open.replicas);
         }
         self.bury(Arc::clone(&topic.name), topic.epoch_after());
         Ok(())

@@ -31,6 +31,7 @@ fn leaderships_are_counted_by_broker_epoch_through_every_command() {
     apply(&mut state, &Command::Roll(vec![moves]));
     assert_eq!(leases(&state), [(1, 1, 1), (1, 2, 1), (2, 1, 3), (3, 1, 1)]);
     assert_eq!(state.leases_of(NodeId(1)), 2);
+    assert_eq!([1, 2, 3, 4].map(|node| state.open_on(NodeId(node))), [6, 6, 6, 0]);
     let of_two = |leader: Leader| leader.node == NodeId(2);
     let places: Vec<_> = state.led_by(of_two).map(|(place, _)| place).collect();
     assert_eq!(places, [0, 1, 2].map(|index| partition(2, index)));
@@ -43,6 +44,7 @@ fn leaderships_are_counted_by_broker_epoch_through_every_command() {
     apply(&mut state, &Command::DeleteTopics(vec![topic(2)]));
     assert_eq!(leases(&state), [(1, 2, 1)]);
     assert_eq!(state.left_open().count(), 0);
+    assert_eq!(state.open_on(NodeId(3)), 1);
 }
 
 #[test]

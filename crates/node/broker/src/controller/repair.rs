@@ -26,7 +26,6 @@ use walrus_types::SegmentId;
 
 use crate::{
     controller::{cluster::Cluster, state::ControllerState},
-    nodes::held,
     peer::PeerError,
     replica::messages::{RepairOrder, RepairReply},
 };
@@ -180,7 +179,7 @@ fn key(segment: SegmentId) -> SegmentKey {
 
 /// The brokers as input for copies: a fenced broker that was draining still drains.
 pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Nodes {
-    let seen = state.nodes(metadata, &held(metadata), cluster.uptime(), cluster.now());
+    let seen = state.nodes(metadata, cluster.uptime(), cluster.now());
     let drains: BTreeSet<_> = metadata
         .nodes()
         .iter()

@@ -34,7 +34,6 @@ use crate::{
         rolls::{self, ByHand, NoRoll},
         state::{Agreed, ControllerState},
     },
-    nodes,
     peer::PeerError,
 };
 
@@ -367,10 +366,10 @@ impl<C: Cluster> Seal<C> {
     fn take_nodes(&mut self, metadata: &Metadata) -> (UptimeMs, Nodes) {
         let now = self.cluster.uptime();
         let fresh = |(since, _): &(UptimeMs, Nodes)| now.since(*since) < COUNT_AGAIN_MS;
-        self.placing.take().filter(fresh).unwrap_or_else(|| {
-            let held = nodes::held(metadata);
-            (now, self.state.nodes(metadata, &held, now, self.cluster.now()))
-        })
+        self.placing
+            .take()
+            .filter(fresh)
+            .unwrap_or_else(|| (now, self.state.nodes(metadata, now, self.cluster.now())))
     }
 
     fn tell_blocked(&self, blocked: Vec<Blocked>) {

@@ -364,17 +364,11 @@ impl ControllerState {
     }
 
     /// The brokers as input for placement.
-    pub fn nodes(
-        &self,
-        metadata: &Metadata,
-        held: &BTreeMap<NodeId, u32>,
-        uptime: UptimeMs,
-        now: TimestampMs,
-    ) -> Nodes {
+    pub fn nodes(&self, metadata: &Metadata, uptime: UptimeMs, now: TimestampMs) -> Nodes {
         let active = self.active.lock();
         let heard = active.as_ref().map(|active| heard(&active.watch, uptime)).unwrap_or_default();
         drop(active);
-        nodes::nodes_holding(metadata, held, &heard, now)
+        nodes::nodes(metadata, &heard, now)
     }
 
     /// The seal of a segment needs missing replicas.

@@ -41,7 +41,6 @@ use crate::{
         seal::{Seal, whole},
         state::ControllerState,
     },
-    nodes,
     nodes::is_alone,
     peer::PeerError,
 };
@@ -436,8 +435,7 @@ impl<C: Cluster> ControllerTerm<C> {
         if !self.balance.is_due(&metadata, now) {
             return;
         }
-        let held = nodes::held(&metadata);
-        let nodes = self.state.nodes(&metadata, &held, now, self.cluster.now());
+        let nodes = self.state.nodes(&metadata, now, self.cluster.now());
         let terms = |topic: &_| self.cluster.terms_of(topic);
         let unsequenced = self.state.unsequenced();
         for (node, orders) in self.balance.look(&metadata, &nodes, &unsequenced, terms, now) {
