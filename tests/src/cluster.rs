@@ -355,18 +355,22 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until every node that runs shows every node that runs, and no other.
+    /// Waits until all nodes vote, or as many of them as should.
     ///
     /// # Errors
-    /// When that does not come; what each node shows is in the error.
+    /// When that does not come.
     pub fn wait_until_all_vote(&self) -> Result<()> {
-        let wanted = self.nodes.len().min(VOTERS_MAX);
         let began = Instant::now();
         loop {
             let (_status, body) = self.nodes[0].admin_get("/v1/cluster")?;
             let cluster: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
             let voters = cluster["group"]["voters"].as_u64();
-            if voters == Some(u64::try_from(wanted)?) {
+            let has_all =
+                cluster["nodes"].as_array().is_some_and(|it| it.len() >= self.nodes.len());
+            let most = u64::try_from(self.nodes.len().min(VOTERS_MAX))?;
+            let wanted = cluster["group"]["voters_wanted"].as_u64().filter(|_| has_all);
+            let wanted = wanted.map_or(most, |wanted| wanted.min(most));
+            if voters == Some(wanted) {
                 return Ok(());
             }
             ensure!(began.elapsed() < PATIENCE, "{voters:?} vote, not {wanted}");

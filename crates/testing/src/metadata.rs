@@ -68,6 +68,17 @@ pub fn cluster(nodes: i32, partitions: usize) -> Metadata {
     metadata
 }
 
+/// Registered nodes, each in the rack that its letter names; `-` is no rack.
+pub fn in_racks(racks: &str) -> Metadata {
+    let mut metadata = Metadata::default();
+    for (node, rack) in (1..).zip(racks.chars()) {
+        let Command::Register(plain) = register(node, 1) else { unreachable!("it registers") };
+        let rack = (rack != '-').then(|| rack.to_string());
+        apply(&mut metadata, &Command::Register(Register { rack, ..plain }));
+    }
+    metadata
+}
+
 /// Finishes the upgrade to the newest feature level.
 pub fn upgrade(metadata: &mut Metadata) {
     let level = (CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()));

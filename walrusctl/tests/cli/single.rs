@@ -114,7 +114,8 @@ fn the_cluster_is_told_as_it_is() -> Result<()> {
     assert_eq!(
         status["group"],
         serde_json::json!({
-            "leader": 1, "term": status["group"]["term"], "voters": 1, "quorum": 1
+            "leader": 1, "term": status["group"]["term"], "voters": 1, "quorum": 1,
+            "voters_wanted": 1
         })
     );
     let text = world.check(&["cluster", "status"], 0).out;

@@ -130,6 +130,8 @@ pub enum Feature {
     Journal,
     /// Requests about lag pass over transaction markers.
     LagWithoutMarkers,
+    /// Fewer nodes vote than could, where racks ask for that. Older nodes wait for more voters.
+    FewerVoters,
 }
 
 impl Feature {
@@ -152,7 +154,8 @@ impl Feature {
             | Self::BeatUnsequenced
             | Self::ProducerConnections
             | Self::Journal
-            | Self::LagWithoutMarkers => FeatureLevel(3),
+            | Self::LagWithoutMarkers
+            | Self::FewerVoters => FeatureLevel(3),
         }
     }
 }

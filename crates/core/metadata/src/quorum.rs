@@ -1,11 +1,18 @@
 //! Decides which brokers belong to the metadata quorum, and which of them vote.
+//!
+//! Voters are spread over racks, so that a majority of them outlives any one rack. One that is dead
+//! for minutes gives its vote to a learner.
+
+use std::collections::BTreeMap;
 
 use walrus_types::{NodeId, StorageId, limits::VOTERS_MAX};
 
-use crate::{Metadata, NodeState};
+use crate::{Feature, Metadata, NodeState};
 
 /// A learner may vote when it lags by no more entries than this.
 const LAG_MAX: u64 = 64;
+/// A voter that is silent for this long is replaced. A restart of its machine takes less.
+pub const DEAD_MS: u64 = 180_000;
 
 /// A member of the quorum, as its leader knows it.
 #[derive(Debug, Clone, Copy)]
@@ -13,7 +20,11 @@ pub struct Member {
     pub node: NodeId,
     pub id: StorageId,
     pub votes: bool,
+    /// It gets or loses its vote by a change that is not finished.
+    pub is_changing: bool,
     pub lag_entries: Option<u64>,
+    /// The time since its last heartbeat; `None` while they arrive.
+    pub silent_ms: Option<u64>,
 }
 
 /// A change of the metadata quorum.
@@ -21,10 +32,32 @@ pub struct Member {
 pub enum MembershipChange {
     /// A learner becomes a voter.
     Promote(StorageId),
+    /// A voter becomes a learner.
+    Demote(StorageId),
+    /// Both in one change.
+    Swap { voter: StorageId, learner: StorageId },
     /// A removed broker leaves the quorum.
     Expel(StorageId),
     /// Another voter becomes leader, because this broker was removed.
     HandOver(StorageId),
+}
+
+/// How many nodes should vote: as many as possible, unless only fewer outlive the loss of any rack.
+/// With the racks a, a, b and c, four voters need rack a, and three do not.
+pub fn voters_wanted(metadata: &Metadata) -> usize {
+    let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    let mut racks: BTreeMap<Result<&str, NodeId>, usize> = BTreeMap::new();
+    for (id, node) in nodes {
+        // A node without a rack shares none.
+        *racks.entry(node.rack.as_deref().ok_or(*id)).or_default() += 1;
+    }
+    let most = racks.values().sum::<usize>().min(VOTERS_MAX);
+    let outlive_a_rack = |voters: &usize| {
+        let may_fail = (voters - 1) / 2;
+        racks.values().map(|nodes| may_fail.min(*nodes)).sum::<usize>() >= *voters
+    };
+    let may_be_fewer = metadata.features().allows(Feature::FewerVoters);
+    (3..=most).rev().find(outlive_a_rack).filter(|_| may_be_fewer).unwrap_or(most)
 }
 
 /// The next change of the metadata quorum, if one is due. Called by its leader only.
@@ -32,27 +65,76 @@ pub fn next_change(
     members: &[Member],
     me: StorageId,
     metadata: &Metadata,
-    has_heartbeat: impl Fn(NodeId) -> bool,
 ) -> Option<MembershipChange> {
-    let is_gone = |member: &&Member| metadata.disk_is_removed(member.id);
-    let is_fit = |member: &&Member| {
-        let node = metadata.node(member.node);
-        node.is_some_and(|node| node.state == NodeState::Active && node.storage == member.id)
-            && has_heartbeat(member.node)
-            && member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
-    };
-    if let Some(gone) = members.iter().find(is_gone) {
+    let seats = Seats { members, me, metadata };
+    if let Some(gone) = members.iter().find(|member| metadata.disk_is_removed(member.id)) {
         if gone.id != me {
             return Some(MembershipChange::Expel(gone.id));
         }
         // A leader cannot remove itself: the next leader does.
-        let successor =
-            members.iter().filter(|member| member.votes && member.id != me).find(is_fit);
+        let successor = seats.voters().find(|voter| voter.id != me && seats.is_fit(voter));
         return successor.map(|successor| MembershipChange::HandOver(successor.id));
     }
-    if members.iter().filter(|member| member.votes).count() >= VOTERS_MAX {
-        return None;
+    let (voters, wanted) = (seats.voters().count(), voters_wanted(metadata));
+    if let Some((_, learner)) = seats.best_learner(None).filter(|_| voters < wanted) {
+        return Some(MembershipChange::Promote(learner));
     }
-    let learner = members.iter().filter(|member| !member.votes).find(is_fit);
-    learner.map(|learner| MembershipChange::Promote(learner.id))
+    // An earlier leader left this half done. Until it ends, two majorities are needed.
+    if let Some(member) = members.iter().find(|member| member.is_changing && member.id != me) {
+        return Some(MembershipChange::Demote(member.id));
+    }
+    let worst = seats.worst_voter()?;
+    let is_better = |beside: usize| is_dead(worst) || beside < seats.beside(worst, None);
+    match seats.best_learner(Some(worst.id)) {
+        Some((beside, learner)) if is_better(beside) => {
+            Some(MembershipChange::Swap { voter: worst.id, learner })
+        }
+        Some(_) | None => (voters > wanted).then_some(MembershipChange::Demote(worst.id)),
+    }
+}
+
+fn is_dead(member: &Member) -> bool {
+    member.silent_ms.is_some_and(|ms| ms >= DEAD_MS)
+}
+
+struct Seats<'a> {
+    members: &'a [Member],
+    me: StorageId,
+    metadata: &'a Metadata,
+}
+
+impl Seats<'_> {
+    fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.votes)
+    }
+
+    fn is_fit(&self, member: &Member) -> bool {
+        let node = self.metadata.node(member.node);
+        node.is_some_and(|node| node.state == NodeState::Active && node.storage == member.id)
+            && member.silent_ms.is_none()
+            && member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
+    }
+
+    /// The number of other voters in the rack of `member`, without the one that `leaves`.
+    fn beside(&self, member: &Member, leaves: Option<StorageId>) -> usize {
+        let rack = |member: &Member| self.metadata.node(member.node)?.rack.as_deref();
+        let others = self.voters().filter(|one| one.id != member.id && Some(one.id) != leaves);
+        others.filter(|one| rack(member).is_some() && rack(one) == rack(member)).count()
+    }
+
+    /// The learner with the fewest voters in its rack, and their number.
+    fn best_learner(&self, leaves: Option<StorageId>) -> Option<(usize, StorageId)> {
+        let fit = self.members.iter().filter(|member| !member.votes && self.is_fit(member));
+        fit.map(|learner| (self.beside(learner, leaves), learner.id)).min()
+    }
+
+    /// The first voter to give up: a dead one, else one of the fullest rack. While a voter may be
+    /// restarting, all keep their votes.
+    fn worst_voter(&self) -> Option<&Member> {
+        let others = || self.voters().filter(|voter| voter.id != self.me);
+        others().find(|voter| is_dead(voter)).or_else(|| {
+            let all_run = self.voters().all(|voter| voter.silent_ms.is_none());
+            others().max_by_key(|voter| self.beside(voter, None)).filter(|_| all_run)
+        })
+    }
 }

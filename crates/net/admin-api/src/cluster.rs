@@ -1,7 +1,7 @@
 //! The cluster as one node's metadata has it, and that node's own state.
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{BrokerEpoch, NodeId, StorageId};
+use walrus_types::{BrokerEpoch, NodeId, StorageId, limits::VOTERS_MAX};
 
 use crate::{
     document::Kind, features::first_level, finding::Finding, gc::RetentionPause, node::Node,
@@ -169,12 +169,22 @@ pub struct MetadataQuorum {
     pub term: u64,
     /// Nodes that vote.
     pub voters: u64,
+    /// Nodes that should vote; missing if the node that responds is too old to say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voters_wanted: Option<u64>,
     /// Voters that are needed for a majority.
     pub quorum: u64,
     /// For how long no quorum has answered the node that responds; missing while one does. Leaders
     /// and the states of nodes are then so old, and the node refuses clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_ms: Option<u64>,
+}
+
+impl MetadataQuorum {
+    /// Whether a learner that catches up will be one more voter.
+    pub fn lacks_voters(&self) -> bool {
+        self.voters < self.voters_wanted.unwrap_or(VOTERS_MAX as u64)
+    }
 }
 
 /// `GET /v1/cluster`: the state of the cluster.

@@ -32,6 +32,8 @@ pub struct QuorumMember {
     /// Whether it is a voter. During a change of the voters: whether it is one both before and
     /// after the change.
     pub votes: bool,
+    /// Whether it is a voter only before or only after a change in progress.
+    pub is_changing: bool,
     /// Number of entries that it lacks. Only the leader knows.
     pub lag_entries: Option<u64>,
 }
@@ -73,6 +75,7 @@ impl Quorum {
             id: *id,
             peer: peer.clone(),
             votes: votes(id),
+            is_changing: !votes(id) && membership.voter_ids().any(|voter| voter == *id),
             lag_entries: lag(id),
         };
         membership.nodes().map(member).collect()
@@ -205,6 +208,24 @@ impl Quorum {
         self.change(change).await
     }
 
+    /// Makes a voter a learner. Only on the leader.
+    ///
+    /// # Errors
+    /// [`MembershipError`].
+    pub async fn demote(&self, member: RaftId) -> Result<(), MembershipError> {
+        self.change(ChangeMembers::RemoveVoters([member].into())).await
+    }
+
+    /// Gives the vote of a voter to a learner. Only on the leader.
+    ///
+    /// # Errors
+    /// [`MembershipError`].
+    pub async fn swap(&self, voter: RaftId, learner: RaftId) -> Result<(), MembershipError> {
+        let stay = self.members().into_iter().filter(|one| one.votes && one.id != voter);
+        let voters = stay.map(|one| one.id).chain([learner]).collect();
+        self.change(ChangeMembers::ReplaceAllVoters(voters)).await
+    }
+
     /// Removes a member: first its vote, then the member. Only on the leader, which cannot remove
     /// itself.
     ///
@@ -219,20 +240,14 @@ impl Quorum {
         if !self.has(member) {
             return Ok(());
         }
-        if self.has_any_vote(member) {
-            self.change(ChangeMembers::RemoveVoters([member].into())).await?;
+        if self.members().iter().any(|one| one.id == member && (one.votes || one.is_changing)) {
+            self.demote(member).await?;
         }
         match self.change(ChangeMembers::RemoveNodes([member].into())).await {
             // Another task removed it in the meantime.
             Err(MembershipError::Refused(_)) if !self.has(member) => Ok(()),
             changed => changed,
         }
-    }
-
-    /// Whether it is a voter before or after a change in progress.
-    fn has_any_vote(&self, member: RaftId) -> bool {
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        metrics.membership_config.membership().voter_ids().any(|voter| voter == member)
     }
 
     fn has(&self, member: RaftId) -> bool {

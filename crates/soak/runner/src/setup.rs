@@ -12,7 +12,7 @@ use walrus_kafka_client::{
     Client as KafkaClient, Endpoint, Limits, NewTopic, ResponseError, Security,
 };
 use walrus_playbook::spec::{Commands, Existing, Kafka, Local, Playbook, Target, Topic};
-use walrus_types::{NodeId, limits::VOTERS_MAX};
+use walrus_types::NodeId;
 
 use crate::{
     admin,
@@ -154,15 +154,18 @@ pub(crate) async fn joined(admin: &Client, nodes: usize) -> Result<(), Error> {
         let status = admin.get::<ClusterStatus>("/v1/cluster").await;
         let found = status.map(|status| {
             let serving = status.members().filter(|node| node.state.serves()).count();
-            (serving, usize::try_from(status.group.voters).unwrap_or(usize::MAX))
+            (serving, status.group)
         });
         match found {
-            Ok((serving, voters)) if serving == nodes && voters >= nodes.min(VOTERS_MAX) => {
+            Ok((serving, group))
+                if serving == nodes && (group.voters >= nodes as u64 || !group.lacks_voters()) =>
+            {
                 return Ok(());
             }
             found if began.elapsed() > JOINED_MAX => {
                 let why = match found {
-                    Ok((serving, voters)) => {
+                    Ok((serving, group)) => {
+                        let voters = group.voters;
                         format!("{serving} of {nodes} nodes are running, {voters} of them voters")
                     }
                     Err(why) => why.to_string(),

@@ -331,6 +331,7 @@ impl Simulated {
             operations: Some(self.operations()),
             at_ms: self.now(),
             group: MetadataQuorum {
+                voters_wanted: None,
                 leader: Some(node_id(self.controller)),
                 term: self.term,
                 voters,

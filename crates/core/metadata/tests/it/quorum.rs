@@ -2,7 +2,7 @@
 
 use walrus_metadata::{
     Command, Metadata, NodeChange, SetNodeState,
-    quorum::{Member, MembershipChange, next_change},
+    quorum::{DEAD_MS, Member, MembershipChange, next_change},
 };
 use walrus_testing::metadata as fake;
 use walrus_types::{NodeId, StorageId};
@@ -16,14 +16,16 @@ fn members(voters: &[i32], learners: &[(i32, u64)]) -> Vec<Member> {
         id: disk(node),
         node: NodeId(node),
         votes,
+        is_changing: false,
         lag_entries: Some(lag),
+        silent_ms: None,
     };
     let voters = voters.iter().map(|node| member(*node, true, 0));
     voters.chain(learners.iter().map(|(node, lag)| member(*node, false, *lag))).collect()
 }
 
 fn due(members: &[Member], metadata: &Metadata) -> Option<MembershipChange> {
-    next_change(members, fake::member(1).storage, metadata, |_| true)
+    next_change(members, fake::member(1).storage, metadata)
 }
 
 #[test]
@@ -33,8 +35,9 @@ fn a_learner_votes_once_it_has_caught_up_registered_and_is_heard() {
     assert_eq!(due(&members(&[1], &[(2, 3)]), &metadata), promote);
     assert_eq!(due(&members(&[1], &[(2, 1000)]), &metadata), None);
     assert_eq!(due(&members(&[1], &[(4, 0)]), &metadata), None);
-    let me = fake::member(1).storage;
-    assert_eq!(next_change(&members(&[1], &[(2, 3)]), me, &metadata, |_| false), None);
+    let mut silent = members(&[1], &[(2, 3)]);
+    silent[1].silent_ms = Some(0);
+    assert_eq!(due(&silent, &metadata), None);
     let mut fenced = metadata;
     fake::apply(&mut fenced, &fake::fence(2, 1));
     assert_eq!(due(&members(&[1], &[(2, 3)]), &fenced), None);
@@ -62,4 +65,73 @@ fn who_was_removed_is_expelled_and_a_leader_hands_over_first() {
     assert_eq!(due(&three, &remove(3)), Some(MembershipChange::Expel(disk(3))));
     assert_eq!(due(&three, &remove(1)), Some(MembershipChange::HandOver(disk(2))));
     assert_eq!(due(&three, &fake::cluster(3, 0)), None);
+}
+
+/// The voters after all changes. Each node has a letter in `racks`, and is `v` (a voter), `l` (a
+/// learner), `s` (a silent voter), `d` (a dead one) or `c` (half a voter) in `roles`.
+fn settled(racks: &str, roles: &str, is_upgraded: bool) -> String {
+    let mut metadata = fake::in_racks(racks);
+    if is_upgraded {
+        fake::upgrade(&mut metadata);
+    }
+    let member = |(node, role)| Member {
+        id: disk(node),
+        node: NodeId(node),
+        votes: "vsd".contains(role),
+        is_changing: role == 'c',
+        lag_entries: Some(0),
+        silent_ms: [('s', DEAD_MS - 1), ('d', DEAD_MS)]
+            .iter()
+            .find(|it| it.0 == role)
+            .map(|it| it.1),
+    };
+    let mut all: Vec<Member> = (1..).zip(roles.chars()).map(member).collect();
+    for _ in 0..10 {
+        let (gets, loses) = match due(&all, &metadata) {
+            Some(MembershipChange::Promote(learner)) => (Some(learner), None),
+            Some(MembershipChange::Demote(voter)) => (None, Some(voter)),
+            Some(MembershipChange::Swap { voter, learner }) => (Some(learner), Some(voter)),
+            Some(other) => panic!("{other:?}"),
+            None => {
+                assert!(all.iter().all(|one| !one.is_changing), "{racks} {roles}");
+                return all
+                    .iter()
+                    .filter(|one| one.votes)
+                    .map(|one| one.node.0.to_string())
+                    .collect();
+            }
+        };
+        for one in &mut all {
+            one.votes = Some(one.id) == gets || one.votes && Some(one.id) != loses;
+            one.is_changing = false;
+        }
+    }
+    panic!("the voters of {racks} {roles} change without end");
+}
+
+#[test]
+fn a_majority_of_the_voters_outlives_any_rack_where_that_is_possible() {
+    for (racks, roles, expected) in [
+        ("aaabbbccc", "vvvvvllll", "12457"),
+        ("aaabbbccc", "vllllllll", "12457"),
+        ("aabc", "vvvv", "134"),
+        ("aaabc", "vvvvl", "145"),
+        ("abcd", "vvvl", "1234"),
+        ("aaaabb", "vvvvvl", "12356"),
+        ("aaaaaa", "vvvvvl", "12345"),
+        ("------", "vvvvvl", "12345"),
+        // A voter may be restarting.
+        ("aaabbbccc", "vvvsvllll", "12345"),
+        ("aabc", "vvvs", "1234"),
+        // A dead voter is replaced in its rack if possible, and stays if nobody can replace it.
+        ("aaabbbccc", "vvlvdlvll", "12467"),
+        ("aaabbbcc", "vvlvvldl", "12458"),
+        ("aaabbc", "vvlvvd", "12345"),
+        ("------", "vdvvvl", "13456"),
+        ("---", "vdv", "123"),
+        ("aabc", "vcvv", "134"),
+    ] {
+        assert_eq!(settled(racks, roles, true), expected, "{racks} {roles}");
+    }
+    assert_eq!(settled("aabc", "vlvv", false), "1234", "older nodes wait for four voters");
 }

@@ -7,7 +7,6 @@ use std::fmt;
 
 use walrus_types::{
     NodeId,
-    limits::VOTERS_MAX,
     time::{Span, Utc},
 };
 
@@ -31,7 +30,7 @@ const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
 pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for node in status.members() {
-        findings.extend(of_state(node, status.group.voters));
+        findings.extend(of_state(node, status.group.lacks_voters()));
         let check = checks.iter().find(|check| check.node == node.node);
         findings.extend(check.into_iter().flat_map(|check| of_check(node, check)));
         let is_full = |id| checks.iter().any(|check| check.node == id && check.has_full_disk());
@@ -77,7 +76,7 @@ fn of_upgrade(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
 }
 
 /// Findings from the state of a node in the metadata.
-fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
+fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
     let id = node.node;
     let mut found = Vec::new();
     match node.state {
@@ -100,7 +99,7 @@ fn of_state(node: &Node, voters: u64) -> Vec<Finding> {
         NodeState::Active | NodeState::Removed => {}
     }
     let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
-    if learns && node.state == NodeState::Active && voters < VOTERS_MAX as u64 {
+    if learns && node.state == NodeState::Active && lacks_voters {
         let what = format!("{id} is not yet a voter of the metadata quorum");
         let next = "wait: it becomes a voter when it has caught up (walrusctl raft status)";
         found.push(warning("awaits_vote", id, what).next(next));

@@ -37,6 +37,7 @@ fn cluster(nodes: i32) -> ClusterStatus {
             leader: Some(NodeId(1)),
             term: 1,
             voters,
+            voters_wanted: None,
             quorum: voters / 2 + 1,
             silent_ms: None,
         },

@@ -274,6 +274,10 @@ impl Cluster for BrokerCluster {
         let group = self.0.raft.quorum();
         match change {
             MembershipChange::Promote(member) => group.promote(member.into()).await,
+            MembershipChange::Demote(member) => group.demote(member.into()).await,
+            MembershipChange::Swap { voter, learner } => {
+                group.swap(voter.into(), learner.into()).await
+            }
             MembershipChange::Expel(member) => group.remove(member.into()).await,
             MembershipChange::HandOver(to) => group.transfer(to.into()).await,
         }

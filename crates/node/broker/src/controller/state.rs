@@ -354,13 +354,13 @@ impl ControllerState {
         self.active.lock().as_mut()?.watch.process_gone(node, broker_epoch, now)
     }
 
-    /// Whether this broker, the controller, receives heartbeats of `node`.
-    pub fn has_heartbeat(&self, node: NodeId, now: UptimeMs) -> bool {
+    /// For how long this broker, the controller, has missed the heartbeats of `node`; `None` while
+    /// they arrive.
+    pub fn silent_ms(&self, node: NodeId, now: UptimeMs) -> Option<u64> {
         let active = self.active.lock();
-        active.as_ref().is_some_and(|active| {
-            active.watch.last_beat(node).is_some_and(|beat| beat.applied > 0)
-                && active.watch.silent_ms(node, now).is_none()
-        })
+        let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return Some(0) };
+        let has_beaten = watch.last_beat(node).is_some_and(|beat| beat.applied > 0);
+        watch.silent_ms(node, now).or((!has_beaten).then_some(0))
     }
 
     /// The brokers as input for placement.

@@ -13,6 +13,7 @@
 //! controller hung: see [`SILENT_BEFORE`].
 
 mod disks;
+mod members;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -23,9 +24,7 @@ use tokio::{
 };
 use tracing::{debug, error, info, warn};
 use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
-use walrus_metadata::{
-    Address, Command, Leader, Metadata, NodeState, Reply, quorum, quorum::MembershipChange,
-};
+use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
 use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
 use walrus_replication::UptimeMs;
 use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
@@ -75,8 +74,6 @@ const BALANCE_EACH_MS: u64 = 1_000;
 const REPAIR_EACH_MS: u64 = 1_000;
 /// Timeout of a roll request.
 const ORDER_MAX: Duration = Duration::from_secs(2);
-/// Timeout of a change of the metadata quorum.
-const MEMBERSHIP_MAX: Duration = Duration::from_secs(10);
 
 /// The facts about a broker whose changes matter here.
 type Seen = (NodeId, BrokerEpoch, NodeState, StorageId);
@@ -491,57 +488,12 @@ impl<C: Cluster> ControllerTerm<C> {
             });
         }
     }
-
-    /// Changes the metadata quorum if necessary, one change at a time.
-    fn look_at_members(&mut self, now: UptimeMs) {
-        self.membership_at = Some(UptimeMs(now.0 + MEMBERSHIP_EACH_MS));
-        let members = self.cluster.members().into_iter().map(|one| quorum::Member {
-            node: one.peer.node,
-            id: one.id.into(),
-            votes: one.votes,
-            lag_entries: one.lag_entries,
-        });
-        let (members, me) = (members.collect::<Vec<_>>(), self.cluster.me());
-        let has_heartbeat = |node| self.state.has_heartbeat(node, now);
-        let Some(change) =
-            quorum::next_change(&members, me.storage, &self.metadata(), has_heartbeat)
-        else {
-            return;
-        };
-        self.membership_at = None;
-        let cluster = Arc::clone(&self.cluster);
-        self.under_way.spawn(async move {
-            let changed = timeout(MEMBERSHIP_MAX, cluster.change_membership(change)).await;
-            match &changed {
-                Ok(Ok(())) => log_membership(change),
-                Ok(Err(why)) => {
-                    warn!(?change, %why, "cannot change the metadata quorum; will retry");
-                }
-                Err(_elapsed) => warn!(?change, "changing the metadata quorum takes too long"),
-            }
-            Event::MembershipChanged { done: matches!(changed, Ok(Ok(()))) }
-        });
-    }
 }
 
 /// Extends the time until which this broker is certainly the only controller.
 fn note_quorum<C: Cluster>(cluster: &C, state: &ControllerState, now: UptimeMs) {
     if let Some(age_ms) = cluster.quorum_age_ms() {
         state.quorum_until(UptimeMs((now.0 + ms(QUORUM_AGE_MAX)).saturating_sub(age_ms)));
-    }
-}
-
-fn log_membership(change: MembershipChange) {
-    match change {
-        MembershipChange::Promote(member) => {
-            info!(storage = %member, "broker became a voter of the metadata quorum");
-        }
-        MembershipChange::Expel(member) => {
-            info!(storage = %member, "removed broker left the metadata quorum");
-        }
-        MembershipChange::HandOver(member) => {
-            info!(storage = %member, "transferring leadership of the metadata quorum");
-        }
     }
 }
 

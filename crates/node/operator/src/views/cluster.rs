@@ -1,7 +1,7 @@
 //! The cluster as the metadata has it.
 
 use walrus_admin_api::cluster::{ClusterStatus, MetadataQuorum};
-use walrus_metadata::Metadata;
+use walrus_metadata::{Metadata, quorum::voters_wanted};
 
 use super::{nodes, raft};
 use crate::{Operator, operations::census_of};
@@ -24,6 +24,7 @@ pub fn status(operator: &Operator, metadata: &Metadata) -> ClusterStatus {
             leader: group.leader,
             term: group.term,
             voters: group.voters,
+            voters_wanted: Some(size(voters_wanted(metadata))),
             quorum: group.quorum,
             silent_ms: group.silent_ms,
         },

@@ -240,6 +240,25 @@ fn five_members_vote_and_a_sixth_listens() {
 }
 
 #[test]
+fn a_learner_that_got_the_vote_of_a_dead_voter_counts_in_its_place() {
+    let mut group = Quorum::of(3, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    group.start(4);
+    group.admit(4);
+    group.kill(3);
+    group.eventually("the swap", |group| {
+        let Some(life) = group.leader().map(|leader| group.life(leader)) else { return false };
+        life.runtime.block_on(life.node.quorum().swap(id(3), id(4))).is_ok()
+    });
+    group.kill(2);
+    make(&group, 4, 1).unwrap();
+    group.start(3);
+    group.eventually("the topic, at the earlier voter", |group| topics(group, 3) == 1);
+    let members = group.life(3).node.quorum().members();
+    assert_eq!(members.iter().map(|one| one.votes).collect::<Vec<_>>(), [true, true, false, true]);
+}
+
+#[test]
 fn every_member_tells_how_far_all_of_them_are_as_the_leader_knows() {
     let mut group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();

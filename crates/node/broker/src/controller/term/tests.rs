@@ -1,6 +1,7 @@
 //! The controller in a cluster that answers by script.
 
 use walrus_controller::liveness::{Answer, Heartbeat};
+use walrus_metadata::quorum::MembershipChange;
 use walrus_raft::RaftPeer;
 use walrus_replication::isr::LagReport;
 use walrus_types::ClusterId;
@@ -59,6 +60,7 @@ fn voters(nodes: &[i32]) -> Vec<walrus_raft::QuorumMember> {
         id: RaftId::from(fake::member(*node).storage),
         peer: RaftPeer { node: NodeId(*node), host: "h".into(), port: 1 },
         votes: true,
+        is_changing: false,
         lag_entries: Some(0),
     };
     nodes.iter().map(member).collect()

@@ -31,6 +31,7 @@ impl World {
                 id: RaftId::from(storage(node)),
                 peer: RaftPeer { node: NodeId(node), host: "h".into(), port: 6001 },
                 votes: true,
+                is_changing: false,
                 lag_entries: None,
             });
         }
