@@ -13,6 +13,7 @@
 //!   write quorum with it: then the replica set gets smaller (M5).
 //! - Missing replicas are added from the active nodes: first those that reach the others, then
 //!   those in other racks, then those with the fewest open segments (M13).
+//! - The balance exchanges a replica whose rack has more of them than need be.
 //! - The metadata rejects fewer than min(replication factor, active nodes) replicas, so unsuitable
 //!   nodes are used if there are no others.
 //! - The leader is chosen among the replicas by the topic's policy ([`LeaderPolicy`]), preferably

@@ -1,6 +1,6 @@
 //! Which open segments should roll so that leaderships and replicas are where they belong: not on
-//! nodes that drain or are gone, as many as the replication factor, and evenly distributed. A new
-//! node gets its share this way, without any copying.
+//! nodes that drain or are gone, as many as the replication factor, spread over racks, and even. A
+//! new node gets its share this way, without any copying.
 //!
 //! The result is ordered by priority, and by traffic within each part: first wrong replica sets
 //! (leaders stay if possible), then leaderships, then replicas. Only nodes whose counts differ by
@@ -197,6 +197,7 @@ impl Plan<'_> {
             && is_there
             && segment.write_quorum == write_quorum(n, segment.min_insync)
             && segment.replicas.iter().all(well)
+            && !self.nodes.is_crowded(segment.replicas)
     }
 
     fn make(&mut self, at: usize, placed: Placed, cause: Cause) {
@@ -309,8 +310,7 @@ impl Plan<'_> {
             if segment.leader != from || segment.rotates() || !self.may_move(at) {
                 continue;
             }
-            let replicas: Vec<NodeId> = segment.replicas.iter().map(|m| m.node).collect();
-            let is_member = replicas.contains(&to);
+            let is_member = segment.replicas.iter().any(|replica| replica.node == to);
             let spreads = self.spreads_topic(segment.partition.topic, from, to);
             let is_kept = segment.policy == LeaderPolicy::Keep;
             let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member];
@@ -318,6 +318,7 @@ impl Plan<'_> {
                 continue;
             }
             let step = if is_member {
+                let replicas = segment.replicas.iter().map(|replica| replica.node).collect();
                 Some(Step { at, replicas, left: None })
             } else {
                 self.exchanged(at, to, |_| true)

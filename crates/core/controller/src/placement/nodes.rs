@@ -148,6 +148,25 @@ impl Nodes {
         if rack.is_none() { 0 } else { set.iter().filter(beside).count() }
     }
 
+    /// The nodes that should replace one of `set`, because another rack has too many of it. None
+    /// while a node of `set` is down: it may return, or is replaced anyway.
+    pub fn better_racks<'a>(&'a self, set: &'a [NodeId]) -> impl Iterator<Item = &'a Node> {
+        let all_run = set.iter().all(|id| self.is_alive(*id));
+        let beside = set.iter().filter(|_| all_run).map(|id| self.same_rack(*id, set));
+        let is_better = move |most, node: &Node| {
+            node.takes_segments() && !set.contains(&node.id) && self.same_rack(node.id, set) < most
+        };
+        let most = beside.max().filter(|most| *most > 0).into_iter();
+        most.flat_map(move |most| self.iter().filter(move |node| is_better(most, node)))
+    }
+
+    /// Whether a node of another rack should replace one of these replicas.
+    #[must_use]
+    pub fn is_crowded(&self, replicas: &[ReplicaId]) -> bool {
+        let set: Vec<NodeId> = replicas.iter().map(|replica| replica.node).collect();
+        self.better_racks(&set).next().is_some()
+    }
+
     /// Number of pairs in `set` that share a rack.
     pub(super) fn rack_pairs(&self, set: &[NodeId]) -> usize {
         set.iter().map(|id| self.same_rack(*id, set)).sum::<usize>() / 2

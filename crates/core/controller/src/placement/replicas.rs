@@ -18,6 +18,7 @@ pub(super) fn choose(nodes: &Nodes, request: &Request<'_>, load: &Load) -> (Vec<
     draft.fill_and_narrow();
     draft.swap_full();
     draft.swap_cut_off();
+    draft.swap_crowded();
     draft.fill_to_least();
     draft.fall_back_on_draining();
     draft.note();
@@ -214,6 +215,28 @@ impl Draft<'_> {
                 }
                 _ => return,
             }
+        }
+    }
+
+    /// Exchanges a follower for a node in a rack with fewer replicas. Only the controller's balance
+    /// does, so that failovers and the rolls of full segments stay quick.
+    fn swap_crowded(&mut self) {
+        let Request { occasion, assigned, previous, .. } = self.request;
+        if *occasion != Occasion::Planned(RollReason::Reshape) || !assigned.is_empty() {
+            return;
+        }
+        let leader = previous.map(|previous| previous.leader);
+        let worst = |at: &usize| {
+            let id = self.set[*at];
+            (self.nodes.same_rack(id, &self.set), Some(id) != leader, self.nodes.at(id).held)
+        };
+        let Some(at) = (0..self.set.len()).max_by_key(worst) else { return };
+        let others = self.without(at);
+        let spares = self.nodes.better_racks(&self.set);
+        let spares = spares.filter(|node| self.nodes.cut(node.id, &others) == 0);
+        if let Some(spare) = spares.min_by_key(|node| self.rank(node, &others)).map(|node| node.id)
+        {
+            self.swap(at, spare, Leave::Crowded);
         }
     }
 

@@ -65,6 +65,8 @@ pub enum Leave {
     DiskFull,
     /// There are more replicas than the replication factor.
     TooMany,
+    /// Its rack has too many of the replicas.
+    Crowded,
     /// Another node has fewer segments.
     Balance,
     /// The partition is reassigned to it.
@@ -152,6 +154,7 @@ impl fmt::Display for Leave {
             Self::CutOff => f.write_str("the other replicas cannot reach it"),
             Self::DiskFull => f.write_str("its disk is full"),
             Self::TooMany => f.write_str("there are more replicas than the replication factor"),
+            Self::Crowded => f.write_str("another rack has fewer replicas"),
             Self::Balance => f.write_str("it has more segments than other nodes"),
             Self::Assigned => f.write_str("the partition is reassigned to other nodes"),
         }

@@ -233,6 +233,23 @@ fn nodes_that_drain_or_are_away_end_with_nothing() {
 }
 
 #[test]
+fn open_segments_leave_a_rack_that_is_away_and_come_back_with_it() {
+    let with_c = |c: &str| format!("1:rack=a 2:rack=b 3:rack=c{c} 4:rack=a 5:rack=b 6:rack=c{c}");
+    let mut cluster = Cluster::of(&with_c(",fenced=60"), 30, 3, 5);
+    assert_eq!(cluster.settle(7), 0);
+    for (c, racks) in [(",full", 2), ("", 3)] {
+        cluster.all = nodes(&with_c(c));
+        cluster.settle(7);
+        for placed in &cluster.placed {
+            let mut seen: Vec<_> = placed.replicas.iter().map(|one| one.node.0 % 3).collect();
+            seen.sort_unstable();
+            seen.dedup();
+            assert_eq!(seen.len(), racks, "{c}: {placed}");
+        }
+    }
+}
+
+#[test]
 fn racks_stay_spread_while_leases_move() {
     let mut cluster = Cluster::of("1:rack=a 2:rack=b 3:rack=c", 30, 3, 0);
     cluster.all = nodes("1:rack=a 2:rack=b 3:rack=c 4:rack=a");
