@@ -1,44 +1,46 @@
-//! Which copies of sealed segments are missing, and which replicas are no longer needed.
-//!
-//! A copy counts if its node is active, or was lost less than [`MISSING_MS`] ago: a node that
-//! returns has all its segments. Copies on a draining node do not count but can be read; they are
-//! dropped when enough other replicas have everything. A lost disk and a removed node count for
-//! nothing and are dropped at once. If a partition is reassigned to named nodes, those get all of
-//! it, and then the others are dropped.
+//! Which copies of sealed segments are made, by which nodes, and when.
 //!
 //! ```text
-//!  under-replicated segments: fewest copies first, internal topics first
-//!    -> a target with capacity: replica of the open segment, other rack, least copied to
-//!    -> a source with capacity
+//!  segments that need a copy (`holders.rs`): fewest copies first, internal topics first
+//!    -> a target with capacity: other rack, replica of the open segment, least copied to
+//!    -> a source with capacity: same rack as the target, least copied from
 //! ```
 //!
 //! Contains the copies in progress and the recent load of each node, so that producers keep their
-//! share of disks and network. `walrus-background` has the copies made, and the metadata checks
-//! each change of a replica set.
+//! share of disks and network. The controller has the copies made, and the metadata checks each
+//! change of a replica set.
+
+mod holders;
 
 use std::collections::BTreeMap;
 
 use walrus_replication::{ReplicaId, UptimeMs};
 use walrus_types::{NodeId, SegmentId};
 
-use crate::placement::{Availability, Node, Nodes};
+pub use self::holders::{Holders, Wish};
+use crate::placement::Node;
 
-/// The copies of a node that was silent for this time do not count until it returns.
-pub const MISSING_MS: u64 = 30_000;
 /// The first pause after a failed copy. It doubles each time.
 const AGAIN_MS_MIN: u64 = 1_000;
 const AGAIN_MS_MAX: u64 = 60_000;
+/// Concurrent copies of one node, as source or target.
+const AT_ONCE: usize = 4;
 
-/// Limits for copies.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// Concurrent copies of one node, as source or target.
-    pub at_once: usize,
-    /// Average rate of one node.
-    pub bytes_per_second: u64,
+/// The average rate of copies of each node, in bytes per second.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Rates {
+    /// Of nodes that are not listed.
+    pub default: u64,
+    pub of: BTreeMap<NodeId, u64>,
 }
 
-/// A sealed segment that may have too few copies.
+impl Rates {
+    fn at(&self, node: NodeId) -> u64 {
+        self.of.get(&node).copied().unwrap_or(self.default).max(1)
+    }
+}
+
+/// A sealed segment that may need a copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UnderReplicated<'a> {
     pub segment: SegmentId,
@@ -47,12 +49,9 @@ pub struct UnderReplicated<'a> {
     pub replicas: &'a [ReplicaId],
     /// The replicas of the partition's open segment, which are preferred as targets.
     pub beside: &'a [ReplicaId],
-    /// The topic's replication factor.
-    pub target: usize,
     /// Whether it belongs to an internal topic.
     pub is_internal: bool,
-    /// The replicas of a reassignment; empty without one.
-    pub assigned: &'a [ReplicaId],
+    pub wish: Wish<'a>,
 }
 
 /// A copy to make.
@@ -63,99 +62,8 @@ pub struct CopyWanted {
     /// In the order in which to try them.
     pub sources: Vec<ReplicaId>,
     pub to: ReplicaId,
-}
-
-/// Whether a copy counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Worth {
-    Counts,
-    /// Its node is draining.
-    Leaving,
-    /// Its node was silent for a long time.
-    Missing,
-    /// Its disk is lost, or its node was removed.
-    Gone,
-}
-
-fn worth(nodes: &Nodes, replica: ReplicaId) -> Worth {
-    let node = nodes.get(replica.node).filter(|node| node.storage == replica.storage);
-    match node.map(|node| (node.availability, node.silent_ms)) {
-        None | Some((Availability::Removed, _)) => Worth::Gone,
-        Some((Availability::Draining, _)) => Worth::Leaving,
-        Some((_, Some(ms))) if ms >= MISSING_MS => Worth::Missing,
-        Some((Availability::Active | Availability::Fenced, _)) => Worth::Counts,
-    }
-}
-
-/// Whether the copy of that replica counts towards the replication factor.
-#[must_use]
-pub fn counts(nodes: &Nodes, replica: ReplicaId) -> bool {
-    worth(nodes, replica) == Worth::Counts
-}
-
-impl UnderReplicated<'_> {
-    /// Replicas of the reassignment that lack the segment and can receive it now.
-    fn lacking<'s>(&'s self, nodes: &'s Nodes) -> impl Iterator<Item = ReplicaId> + 's {
-        let takes = move |replica: &ReplicaId| {
-            let node = nodes.get(replica.node).filter(|node| node.storage == replica.storage);
-            node.is_some_and(Node::takes_segments)
-        };
-        let lacks = move |replica: &&ReplicaId| !self.replicas.contains(replica);
-        self.assigned.iter().filter(lacks).copied().filter(move |replica| takes(replica))
-    }
-}
-
-/// Whether any node's copies may be dropped.
-#[must_use]
-pub fn anybody_leaves(nodes: &Nodes) -> bool {
-    let of_node = |node: &Node| ReplicaId { node: node.id, storage: node.storage };
-    nodes.iter().any(|node| matches!(worth(nodes, of_node(node)), Worth::Leaving | Worth::Missing))
-}
-
-/// Whether the node can be read from now.
-fn can_give(nodes: &Nodes, replica: ReplicaId) -> bool {
-    let node = nodes.get(replica.node).filter(|node| node.storage == replica.storage);
-    node.is_some_and(Node::is_alive)
-}
-
-/// The new replica set of a sealed segment. `with` has received a complete copy.
-///
-/// A draining replica is dropped when the target number of others have the segment and can be read.
-/// On a cluster without a spare node it therefore stays. A missing replica stays listed until there
-/// are enough copies, because it may return. When all replicas of a reassignment have the segment
-/// and can be read, only they remain. At least one of the previous replicas always stays, because
-/// the metadata checks where the copies came from.
-#[must_use]
-pub fn regroup(
-    nodes: &Nodes,
-    replicas: &[ReplicaId],
-    with: Option<ReplicaId>,
-    (target, assigned): (usize, &[ReplicaId]),
-) -> Vec<ReplicaId> {
-    let there = replicas.iter().filter(|replica| worth(nodes, **replica) != Worth::Gone).copied();
-    let new = with.filter(|new| !replicas.contains(new));
-    let all: Vec<ReplicaId> = there.chain(new).collect();
-    let copies = all.iter().filter(|replica| counts(nodes, **replica)).count();
-    let at_hand = |replica: &&ReplicaId| counts(nodes, **replica) && can_give(nodes, **replica);
-    let readable = all.iter().filter(at_hand).count();
-    let stays = |replica: &ReplicaId| match worth(nodes, *replica) {
-        Worth::Counts => true,
-        Worth::Leaving => readable < target.max(1),
-        Worth::Missing => copies < target.max(1),
-        Worth::Gone => false,
-    };
-    let is_at_hand = |replica: &ReplicaId| all.contains(replica) && at_hand(&replica);
-    let kept: Vec<ReplicaId> = if !assigned.is_empty() && assigned.iter().all(is_at_hand) {
-        assigned.to_vec()
-    } else {
-        all.iter().filter(|replica| stays(replica)).copied().collect()
-    };
-    let is_traced = kept.iter().any(|replica| replicas.contains(replica));
-    match (is_traced, all.is_empty()) {
-        (true, _) => kept,
-        (false, false) => all,
-        (false, true) => replicas.to_vec(),
-    }
+    /// The lower rate of the first source and the target.
+    pub bytes_per_second: u64,
 }
 
 /// A copy in progress.
@@ -172,22 +80,24 @@ struct Failed {
     wait_ms: u64,
 }
 
+/// What a node has copied ahead of its rate. In bytes, so that a new rate applies at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Debt {
+    bytes: u64,
+    at: UptimeMs,
+}
+
 /// Copies in progress, and the recent load of each node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Repairs {
-    limits: Limits,
+    /// May change at any time.
+    pub rates: Rates,
     making: BTreeMap<SegmentId, Making>,
-    /// When a node's previous copies are finished at its average rate.
-    paid_at: BTreeMap<NodeId, UptimeMs>,
+    debts: BTreeMap<NodeId, Debt>,
     failed: BTreeMap<SegmentId, Failed>,
 }
 
 impl Repairs {
-    #[must_use]
-    pub const fn new(limits: Limits) -> Self {
-        Self { limits, making: BTreeMap::new(), paid_at: BTreeMap::new(), failed: BTreeMap::new() }
-    }
-
     /// Number of copies in progress.
     #[must_use]
     pub fn under_way(&self) -> usize {
@@ -196,34 +106,33 @@ impl Repairs {
 
     /// Whether any node can receive a copy now.
     #[must_use]
-    pub fn has_room(&self, nodes: &Nodes, now: UptimeMs) -> bool {
-        nodes.iter().any(|node| node.takes_segments() && self.has_room_at(node.id, now))
+    pub fn has_room(&self, holders: &Holders, now: UptimeMs) -> bool {
+        holders.nodes.iter().any(|node| node.takes_segments() && self.has_room_at(node.id, now))
+    }
+
+    /// The segments whose last copy failed and that are not tried again yet.
+    pub fn paused(&self, now: UptimeMs) -> impl Iterator<Item = SegmentId> {
+        self.failed.iter().filter(move |(_, failed)| now < failed.again_at).map(|(id, _)| *id)
     }
 
     /// The copies to start now. They count as in progress from here on.
     pub fn plan(
         &mut self,
-        nodes: &Nodes,
+        holders: &Holders,
         short: &[UnderReplicated<'_>],
         now: UptimeMs,
     ) -> Vec<CopyWanted> {
         self.failed.retain(|_, failed| now.since(failed.again_at) < AGAIN_MS_MAX);
-        let mut order: Vec<(usize, bool, SegmentId, &UnderReplicated<'_>)> = short
-            .iter()
-            .filter(|short| self.is_due(nodes, short, now))
-            .map(|short| {
-                let left =
-                    short.replicas.iter().filter(|replica| is_left(nodes, **replica)).count();
-                (left, !short.is_internal, short.segment, short)
-            })
-            .collect();
-        order.sort_by_key(|(left, other, segment, _)| (*left, *other, *segment));
+        let mut order: Vec<_> = short.iter().filter(|short| self.is_due(short, now)).collect();
+        order.sort_by_cached_key(|short| {
+            (holders.left(short.replicas), !short.is_internal, short.segment)
+        });
         let mut wanted = Vec::new();
-        for (_, _, _, short) in order {
-            if !self.has_room(nodes, now) {
+        for short in order {
+            if !self.has_room(holders, now) {
                 break;
             }
-            wanted.extend(self.place(nodes, short, now));
+            wanted.extend(self.place(holders, short, now));
         }
         wanted
     }
@@ -239,70 +148,60 @@ impl Repairs {
         }
     }
 
-    fn is_due(&self, nodes: &Nodes, short: &UnderReplicated<'_>, now: UptimeMs) -> bool {
-        let copies = short.replicas.iter().filter(|replica| counts(nodes, **replica)).count();
+    fn is_due(&self, short: &UnderReplicated<'_>, now: UptimeMs) -> bool {
         let waits = self.failed.get(&short.segment).is_some_and(|failed| now < failed.again_at);
-        let is_wanted =
-            copies < short.target.min(nodes.active()) || short.lacking(nodes).next().is_some();
-        is_wanted && !waits && !self.making.contains_key(&short.segment)
+        !waits && !self.making.contains_key(&short.segment)
     }
 
     fn place(
         &mut self,
-        nodes: &Nodes,
+        holders: &Holders,
         short: &UnderReplicated<'_>,
         now: UptimeMs,
     ) -> Option<CopyWanted> {
+        let (nodes, kept) = (&holders.nodes, holders.counted(short.replicas));
         let has_room = |id: NodeId| self.has_room_at(id, now);
-        let holds = |node: &Node| {
-            short.replicas.contains(&ReplicaId { node: node.id, storage: node.storage })
-        };
-        let kept: Vec<NodeId> = short
-            .replicas
-            .iter()
-            .filter(|replica| counts(nodes, **replica))
-            .map(|replica| replica.node)
-            .collect();
         let rank = |node: &&Node| {
             let is_beside = short.beside.iter().any(|replica| replica.node == node.id);
-            let paid_at = self.paid_at.get(&node.id).copied().unwrap_or(UptimeMs(0));
-            (!is_beside, nodes.same_rack(node.id, &kept), paid_at, node.held, node.id)
+            // A busy node of the best rack is worth the wait: otherwise the copy is made twice.
+            let rack = nodes.same_rack(node.id, &kept);
+            (rack, !has_room(node.id), !is_beside, self.last_copy(node.id), node.held, node.id)
         };
-        let named: Vec<NodeId> = short.lacking(nodes).map(|replica| replica.node).collect();
-        let is_wanted = |node: &Node| named.is_empty() || named.contains(&node.id);
-        let able = |node: &&Node| node.takes_segments() && !holds(node) && has_room(node.id);
-        let target = nodes.iter().filter(able).filter(|node| is_wanted(node)).min_by_key(rank)?;
+        let target = holders.targets(short.replicas, short.wish).into_iter().min_by_key(rank);
+        let target = target.filter(|node| has_room(node.id))?;
         let to = ReplicaId { node: target.id, storage: target.storage };
-        let mut sources: Vec<ReplicaId> =
-            short.replicas.iter().filter(|replica| can_give(nodes, **replica)).copied().collect();
+        let mut sources: Vec<ReplicaId> = holders.sources(short.replicas).collect();
         sources.sort_by_key(|source| {
-            let paid_at = self.paid_at.get(&source.node).copied().unwrap_or(UptimeMs(0));
-            (!has_room(source.node), !nodes.linked(source.node, to.node), paid_at)
+            let is_far = nodes.same_rack(to.node, &[source.node]) == 0;
+            let is_cut = !nodes.linked(source.node, to.node);
+            (is_cut, is_far, !has_room(source.node), self.last_copy(source.node))
         });
         let from = sources.first().filter(|source| has_room(source.node))?.node;
         self.making.insert(short.segment, Making { from, to: to.node });
         for node in [from, to.node] {
-            self.charge(node, short.bytes, now);
+            let bytes = self.owed(node, now).saturating_add(short.bytes);
+            self.debts.insert(node, Debt { bytes, at: now });
         }
-        Some(CopyWanted { segment: short.segment, bytes: short.bytes, sources, to })
+        let bytes_per_second = self.rates.at(from).min(self.rates.at(to.node));
+        let UnderReplicated { segment, bytes, .. } = *short;
+        Some(CopyWanted { segment, bytes, sources, to, bytes_per_second })
     }
 
     fn has_room_at(&self, node: NodeId, now: UptimeMs) -> bool {
         let takes_part = |making: &&Making| making.from == node || making.to == node;
-        let is_paid = self.paid_at.get(&node).is_none_or(|paid_at| *paid_at <= now);
-        is_paid && self.making.values().filter(takes_part).count() < self.limits.at_once
+        // Less than a millisecond is left to pay.
+        let is_paid = self.owed(node, now).saturating_mul(1_000) < self.rates.at(node);
+        is_paid && self.making.values().filter(takes_part).count() < AT_ONCE
     }
 
-    fn charge(&mut self, node: NodeId, bytes: u64, now: UptimeMs) {
-        let costs_ms = bytes.saturating_mul(1_000) / self.limits.bytes_per_second.max(1);
-        let paid_at = self.paid_at.entry(node).or_insert(now);
-        *paid_at = UptimeMs(now.max(*paid_at).0.saturating_add(costs_ms));
+    fn last_copy(&self, node: NodeId) -> Option<UptimeMs> {
+        self.debts.get(&node).map(|debt| debt.at)
     }
-}
 
-/// Whether that replica still has data, even if it does not count.
-fn is_left(nodes: &Nodes, replica: ReplicaId) -> bool {
-    counts(nodes, replica) || can_give(nodes, replica)
+    fn owed(&self, node: NodeId, now: UptimeMs) -> u64 {
+        let paid = |debt: &Debt| now.since(debt.at).saturating_mul(self.rates.at(node)) / 1_000;
+        self.debts.get(&node).map_or(0, |debt| debt.bytes.saturating_sub(paid(debt)))
+    }
 }
 
 #[cfg(test)]

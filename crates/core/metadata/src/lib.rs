@@ -55,7 +55,7 @@ pub use operation::{
     BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Target, Work,
 };
 pub use partition::{Assignment, Partition};
-pub use queries::{Holding, Outstanding, Short};
+pub use queries::{Holding, Outstanding};
 pub use reply::{
     AddRefusal, AssignRefusal, BucketRefusal, CompactRefusal, ConfigBounds, ConfigRefusal,
     CoverageRefusal, CreateRefusal, FenceRefusal, Fenced, NodeStateRefusal, OperationRefusal,

@@ -169,6 +169,12 @@ impl Metadata {
         &self.cluster_configs
     }
 
+    /// A dynamic broker config: that of the node, or else that of all nodes.
+    pub fn node_config(&self, node: NodeId, key: &str) -> Option<&str> {
+        let own = self.node(node).and_then(|node| node.configs.get(key));
+        own.or_else(|| self.cluster_configs.get(key)).map(String::as_str)
+    }
+
     /// What may be written, because every node of the cluster can read it.
     pub fn features(&self) -> Features {
         self.features

@@ -1,5 +1,5 @@
-//! Queries of the controller: which node leads what, which segments have to be sealed or need more
-//! replicas, and what a node still stores.
+//! Queries of the controller: which node leads what, which segments have to be sealed, and what a
+//! node still stores.
 //!
 //! Leases are counted as they change, so a query about leaders without open segments costs nothing,
 //! and one about others stops at the last partition that it finds. Queries about copies look at
@@ -12,7 +12,6 @@ use walrus_types::{NodeId, Offset, PartitionIndex, SegmentId, TimestampMs, Topic
 
 use crate::{
     bucket::Inherited,
-    limits::REPLICAS_MAX,
     metadata::Metadata,
     node::{Leader, NodeState, ReplicaId},
     partition::Partition,
@@ -30,18 +29,6 @@ pub struct Holding {
     pub sealed: u32,
     /// One of these segments, as an example.
     pub one: Option<SegmentId>,
-}
-
-/// A segment that has fewer replicas than it could have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Short {
-    pub segment: SegmentId,
-    /// An open segment gets replicas with the next roll, a sealed one by copying.
-    pub is_open: bool,
-    /// The number of replicas that count.
-    pub copies: u8,
-    /// The replication factor of the topic, even if there are not enough nodes for it.
-    pub target: u8,
 }
 
 /// What remains to be done until a partition has reached the nodes that it is assigned to.
@@ -216,36 +203,6 @@ impl Metadata {
             holding.one = holding.one.or(Some(id_of(partition, segment)));
         }
         holding
-    }
-
-    /// Up to `limit` segments that need another replica: they have fewer replicas which `count`
-    /// than the replication factor and the active nodes allow, or lack an assigned one. Segments
-    /// with a single copy come first, and those without any last, because there is nothing to copy.
-    /// Looks at all segments.
-    pub fn short_of_copies(&self, count: impl Fn(ReplicaId) -> bool, limit: usize) -> Vec<Short> {
-        let active = self.active_total();
-        let mut found: [Vec<Short>; REPLICAS_MAX + 1] = Default::default();
-        for (id, partition) in self.partitions() {
-            let target = self.topics.get(&id.topic).map_or(0, |t| t.replicas_target);
-            let assigned = self.assigned(partition);
-            for segment in partition.chain().filter(|segment| segment.is_local()) {
-                let replicas = segment.replicas();
-                let copies = replicas.iter().filter(|replica| count(**replica)).count();
-                let is_wanted = copies < active.min(target.into())
-                    || assigned.iter().any(|replica| !replicas.contains(replica));
-                if !is_wanted || found[copies].len() >= limit {
-                    continue;
-                }
-                found[copies].push(Short {
-                    segment: id_of(id, segment),
-                    is_open: matches!(segment, Segment::Open(_)),
-                    copies: u8::try_from(copies).expect("no more than replicas"),
-                    target,
-                });
-            }
-        }
-        found.rotate_left(1);
-        found.into_iter().flatten().take(limit).collect()
     }
 
     fn segments(&self) -> impl Iterator<Item = (TopicPartition, Segment<'_>)> {

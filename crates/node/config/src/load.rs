@@ -14,8 +14,8 @@ use super::{
     AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
     CompactionConfig, ConfigError, Flags, GroupsConfig, HistoryConfig, KafkaKind, ListenersConfig,
     Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig,
-    RaftConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source, StorageConfig, Tls,
-    TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
+    RaftConfig, RepairConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source,
+    StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -53,6 +53,8 @@ pub struct Config {
     pub segments: SegmentsConfig,
     /// The compaction of topics.
     pub compaction: CompactionConfig,
+    /// Copies of sealed segments.
+    pub repair: RepairConfig,
     /// The checks of sealed segments.
     pub scrub: ScrubConfig,
     /// The samples of the last day.
@@ -234,7 +236,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 21] {
+    fn sections(&mut self) -> [&mut dyn Section; 22] {
         let Self {
             node,
             cluster,
@@ -251,6 +253,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            repair,
             scrub,
             history,
             bucket,
@@ -279,6 +282,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            repair,
             scrub,
             history,
             bucket,

@@ -1,14 +1,16 @@
 use walrus_types::{Epoch, Offset, PartitionIndex, StorageId, TopicPartition};
 
 use super::*;
+use crate::placement::Availability;
 
 /// Nodes by a word each: `3` is active, `3d` drains, `3f200` is fenced and silent for so long,
-/// `3s200` only silent, `3x` was removed, `3n` has another disk than before, `3@r` is in rack r.
-fn nodes(words: &str) -> Nodes {
-    words.split_whitespace().map(node).collect()
+/// `3s200` only silent, `3x` was removed, `3n` has another disk than before. `@r` adds a rack.
+fn nodes(words: &str) -> Holders {
+    Holders::new(words.split_whitespace().map(node).collect(), 30_000)
 }
 
 fn node(word: &str) -> Node {
+    let (word, rack) = word.split_once('@').map_or((word, None), |(word, rack)| (word, Some(rack)));
     let digits = word.chars().take_while(char::is_ascii_digit).count();
     let (id, what) = word.split_at(digits);
     let id: i32 = id.parse().unwrap();
@@ -16,6 +18,7 @@ fn node(word: &str) -> Node {
         id: NodeId(id),
         storage: member(id).storage,
         availability: Availability::Active,
+        rack: rack.map(str::to_owned),
         may_take_leases: true,
         ..Node::default()
     };
@@ -27,11 +30,14 @@ fn node(word: &str) -> Node {
         Some('s') => node.silent_ms = ms(what),
         Some('x') => node.availability = Availability::Removed,
         Some('n') => node.storage = member(id + 100).storage,
-        Some('@') => node.rack = Some(what[1..].to_owned()),
         Some('h') => node.held = what[1..].parse().unwrap(),
         Some(other) => panic!("{other}?"),
     }
     node
+}
+
+fn wish(target: usize) -> Wish<'static> {
+    Wish { target, assigned: &[] }
 }
 
 fn member(id: i32) -> ReplicaId {
@@ -47,15 +53,13 @@ fn segment(number: i64) -> SegmentId {
     SegmentId::original(partition, Offset(number), Epoch(1))
 }
 
-const LIMITS: Limits = Limits { at_once: 2, bytes_per_second: 1_000 };
-
 fn repairs() -> Repairs {
-    Repairs::new(LIMITS)
+    Repairs { rates: Rates { default: 1_000, of: BTreeMap::new() }, ..Repairs::default() }
 }
 
 /// Who gets a copy of a segment with these replicas, and from whom.
 fn placed(
-    nodes: &Nodes,
+    nodes: &Holders,
     holders: &[i32],
     beside: &[i32],
     target: usize,
@@ -66,9 +70,8 @@ fn placed(
         bytes: 10,
         replicas: &holders,
         beside: &beside,
-        target,
         is_internal: false,
-        assigned: &[],
+        wish: wish(target),
     };
     let wanted = repairs().plan(nodes, &[short], UptimeMs(5)).pop()?;
     Some((wanted.to.node.0, wanted.sources.iter().map(|source| source.node.0).collect()))
@@ -109,11 +112,11 @@ fn a_segment_is_copied_as_long_as_it_has_fewer_copies_than_there_could_be() {
 }
 
 #[test]
-fn replicas_of_the_open_segment_come_first_then_other_racks_then_who_has_least() {
+fn other_racks_come_first_then_replicas_of_the_open_segment_then_who_has_least() {
     for (cluster, holders, beside, expected) in [
         ("1 2 3 4", &[1][..], &[1, 4][..], 4),
         ("1@a 2@a 3@b", &[1], &[], 3),
-        ("1@a 2@a 3@b", &[1], &[2], 2),
+        ("1@a 2@a 3@b", &[1], &[2], 3),
         ("1 2h5 3h4", &[1], &[], 3),
         ("1 2 3", &[1], &[1], 2),
     ] {
@@ -133,9 +136,8 @@ fn single_copies_come_first_and_internal_topics_before_others() {
             bytes: 0,
             replicas,
             beside: &[],
-            target: 3,
             is_internal: number >= 2,
-            assigned: &[],
+            wish: wish(3),
         })
         .collect();
     let wanted = repairs().plan(&nodes, &short, UptimeMs(0));
@@ -144,7 +146,7 @@ fn single_copies_come_first_and_internal_topics_before_others() {
 }
 
 /// Ten segments of this size, all on node 1 of three.
-fn ten(nodes: &Nodes, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64> {
+fn ten(nodes: &Holders, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64> {
     let holders = replicas(&[1]);
     let short: Vec<UnderReplicated<'_>> = (0..10)
         .map(|number| UnderReplicated {
@@ -152,9 +154,8 @@ fn ten(nodes: &Nodes, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64> {
             bytes,
             replicas: &holders,
             beside: &holders,
-            target: 3,
             is_internal: false,
-            assigned: &[],
+            wish: wish(3),
         })
         .collect();
     let wanted = repairs.plan(nodes, &short, UptimeMs(now));
@@ -164,12 +165,12 @@ fn ten(nodes: &Nodes, repairs: &mut Repairs, bytes: u64, now: u64) -> Vec<i64> {
 #[test]
 fn a_node_takes_part_in_so_many_copies_at_once_and_each_is_made_once() {
     let (nodes, mut repairs) = (nodes("1 2 3"), repairs());
-    assert_eq!(ten(&nodes, &mut repairs, 0, 0), [0, 1], "node 1 gives two at once");
+    assert_eq!(ten(&nodes, &mut repairs, 0, 0), [0, 1, 2, 3], "node 1 gives four at once");
     assert_eq!(ten(&nodes, &mut repairs, 0, 1), [] as [i64; 0]);
     repairs.ended(segment(0), true, UptimeMs(2));
     // Whoever calls has not seen the new replica yet, perhaps: nothing is lost by one more.
     assert_eq!(ten(&nodes, &mut repairs, 0, 2), [0]);
-    assert_eq!(repairs.under_way(), 2);
+    assert_eq!(repairs.under_way(), 4);
 }
 
 #[test]
@@ -180,6 +181,10 @@ fn a_node_gets_no_more_bytes_than_its_rate_has() {
     repairs.ended(segment(0), true, UptimeMs(1));
     assert_eq!(ten(&nodes, &mut repairs, 2_000, 1_999), [] as [i64; 0]);
     assert_eq!(ten(&nodes, &mut repairs, 2_000, 2_000), [0]);
+    // A new rate also applies to what was copied before.
+    repairs.rates.of.insert(NodeId(1), 20_000);
+    assert_eq!(ten(&nodes, &mut repairs, 2_000, 2_099), [] as [i64; 0]);
+    assert_eq!(ten(&nodes, &mut repairs, 2_000, 2_100), [1]);
 }
 
 #[test]
@@ -218,25 +223,41 @@ fn a_list_of_replicas_lets_go_of_who_is_not_needed_and_never_of_all() {
         ("1f30000 2 3", &[1, 2, 3], None, 3, &[1, 2, 3]),
         ("1f30000 2 3 4", &[1, 2, 3], Some(4), 3, &[2, 3, 4]),
         ("1f10 2 3 4", &[1, 2, 3], Some(4), 3, &[1, 2, 3, 4]),
+        // A copy in an emptier rack replaces one of the fullest, if enough others can be read.
+        ("1@a 2@a 3@b 4@c", &[1, 2, 3], Some(4), 3, &[1, 3, 4]),
+        ("1@a 2@a 3f10@b 4@c", &[1, 2, 3], Some(4), 3, &[1, 2, 3, 4]),
+        ("1@a 2@a 3@b 4@c", &[1, 2], Some(4), 3, &[1, 2, 4]),
         // What is gone goes at once, if anything stays.
         ("1n 2 3", &[1, 2], Some(3), 3, &[2, 3]),
         ("1x 2 3", &[1, 2], None, 3, &[2]),
         ("1x 2 3", &[1], None, 3, &[1]),
     ] {
-        let regrouped = {
-            let to = (target, &[][..]);
-            regroup(&nodes(cluster), &replicas(holders), with.map(member), to)
-        };
+        let regrouped = nodes(cluster).regroup(&replicas(holders), with.map(member), wish(target));
         assert_eq!(regrouped, replicas(expected), "{cluster}, {holders:?} with {with:?}");
     }
 }
 
 #[test]
-fn nobody_leaves_a_cluster_in_which_all_are_well_or_just_away() {
-    for (cluster, expected) in
-        [("1 2 3", false), ("1 2f100 3", false), ("1 2d 3", true), ("1 2f30000 3", true)]
-    {
-        assert_eq!(anybody_leaves(&nodes(cluster)), expected, "{cluster}");
+fn copies_keep_to_the_racks() {
+    for (cluster, holders, expected) in [
+        // A rack has two, and another one none.
+        ("1@a 2@a 3@b 4@b 5@c", &[1, 2, 3][..], Some((5, vec![1, 2, 3]))),
+        ("1@a 2@a 3@b 4@b", &[1, 2, 3], None),
+        ("1@a 2@a 3@b 4@b 5f10@c", &[1, 2, 3], None),
+        ("1@a 2f10@a 3@b 4@b 5@c", &[1, 2, 3], None),
+        // The source is in the rack of the target.
+        ("1@a 2@b 3d@c 4@c", &[1, 2, 3], Some((4, vec![3, 1, 2]))),
+        // A lost node is replaced in its rack. A lost rack only by another one, or when asked.
+        ("1@a 2@b 3f30000@c 4@a 5@c", &[1, 2, 3], Some((5, vec![1, 2]))),
+        ("1@a 2@b 3f30000@c 4@a 5f10@c", &[1, 2, 3], None),
+        ("1@a 2@b 3f30000@c 4@a 5@d", &[1, 2, 3], Some((5, vec![1, 2]))),
+        ("1@a 2@b 3x@c 4@a 5f30000@c", &[1, 2, 3], Some((4, vec![1, 2]))),
+        ("1@a 2f30000@b 3f30000@c 4@b", &[1, 2, 3], Some((4, vec![1]))),
+    ] {
+        let nodes = nodes(cluster);
+        assert_eq!(placed(&nodes, holders, &[], 3), expected, "{cluster}");
+        let urgency = nodes.urgency(&replicas(holders), wish(3));
+        assert_eq!(urgency.is_some(), expected.is_some(), "{cluster}");
     }
 }
 
@@ -263,16 +284,16 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
             bytes: 10,
             replicas: &holders,
             beside: &[],
-            target: 3,
             is_internal: false,
-            assigned: &assigned,
+            wish: Wish { target: 3, assigned: &assigned },
         };
         let wanted = repairs().plan(&nodes, &[short], UptimeMs(5));
         let to = wanted.first().map(|wanted| wanted.to.node.0);
         assert_eq!(to, copied_to, "{cluster}, {holders:?} to {assigned:?}");
-        let now = regroup(&nodes, &holders, None, (3, &assigned));
+        let now = nodes.regroup(&holders, None, short.wish);
         assert_eq!(now, replicas(regrouped), "{cluster}, {holders:?} to {assigned:?}");
     }
-    let one = regroup(&nodes("1 2"), &replicas(&[1]), Some(member(2)), (1, &replicas(&[2])));
+    let to_two = Wish { target: 1, assigned: &[member(2)] };
+    let one = nodes("1 2").regroup(&replicas(&[1]), Some(member(2)), to_two);
     assert_eq!(one, replicas(&[1, 2]), "the only copy is let go with the next look");
 }

@@ -89,12 +89,11 @@ fn cost_of_questions(state: &Metadata) {
     let mut fenced = state.clone();
     apply(&mut fenced, &crate::world::fence(1, 1));
     type Question<'a> = (&'a str, &'a dyn Fn() -> usize);
-    let questions: [Question<'_>; 5] = [
+    let questions: [Question<'_>; 4] = [
         ("left open, none", &|| state.left_open().count()),
         ("left open, all", &|| fenced.left_open().count()),
         ("leases of a node", &|| state.leases_of(NodeId(1)) as usize),
         ("what a node holds", &|| state.holding(NodeId(1)).open as usize),
-        ("short of copies", &|| state.short_of_copies(|replica| replica.node.0 > 1, 100).len()),
     ];
     for (what, ask) in questions {
         let start = Instant::now();

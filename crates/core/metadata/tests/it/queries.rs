@@ -1,13 +1,9 @@
 //! The queries of the controller.
 
-use walrus_metadata::{
-    AddPartitions, Command, Coverage, Leader, Metadata, NodeState, Reason, ReplicaId, Roll, Short,
-};
-use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, SegmentId};
+use walrus_metadata::{AddPartitions, Command, Leader, Metadata, Roll};
+use walrus_types::{BrokerEpoch, NodeId};
 
-use crate::world::{
-    NOW, apply, fence, new_topic, on, partition, register, replica, roll, topic, world,
-};
+use crate::world::{NOW, apply, new_topic, on, partition, register, roll, topic, world};
 
 fn leases(state: &Metadata) -> Vec<(i32, u64, u32)> {
     state.leases().map(|(leader, n)| (leader.node.0, leader.broker_epoch.0, n)).collect()
@@ -45,47 +41,6 @@ fn leaderships_are_counted_by_broker_epoch_through_every_command() {
     assert_eq!(leases(&state), [(1, 2, 1)]);
     assert_eq!(state.left_open().count(), 0);
     assert_eq!(state.open_on(NodeId(3)), 1);
-}
-
-#[test]
-fn under_replicated_segments_are_listed_fewest_replicas_first() {
-    // Epoch 1 on one node, epoch 2 on two, epoch 3 on three; epoch 4 is open, on four.
-    let mut state = Metadata::default();
-    for (node, replicas) in
-        [(1, &[1][..]), (2, &[1, 2][..]), (3, &[1, 2, 3][..]), (4, &[1, 2, 3, 4][..])]
-    {
-        apply(&mut state, &Command::Register(register(node, 1)));
-        let step = match node {
-            1 => Command::CreateTopics(vec![new_topic(1, "t", 1, replicas)]),
-            _ => Command::Roll(vec![roll(node - 1, i64::from(node) * 10, replicas)]),
-        };
-        apply(&mut state, &step);
-    }
-    let active = |state: &Metadata, replica: ReplicaId| {
-        state.node(replica.node).is_some_and(|node| node.state == NodeState::Active)
-    };
-    let found = |state: &Metadata, limit| {
-        let short = state.short_of_copies(|replica| active(state, replica), limit);
-        short.iter().map(|short| (short.segment.epoch.0, short.copies)).collect::<Vec<_>>()
-    };
-    assert_eq!(found(&state, 9), [(1, 1), (2, 2)]);
-    assert_eq!(found(&state, 1), [(1, 1)]);
-    let short = state.short_of_copies(|_| true, 1);
-    let segment = SegmentId::original(partition(1, 0), Offset(0), Epoch(1));
-    assert_eq!(short, [Short { segment, is_open: false, copies: 1, target: 3 }]);
-    // A segment without copies comes last, because there is nothing to copy. A segment with as many
-    // replicas as there are nodes is not in the list.
-    apply(&mut state, &fence(1, 1));
-    assert_eq!(found(&state, 9), [(2, 1), (3, 2), (1, 0)]);
-    apply(&mut state, &fence(2, 1));
-    assert_eq!(found(&state, 9), [(3, 1), (1, 0), (2, 0)]);
-    let mut narrow = roll(4, 50, &[3, 4]);
-    (narrow.reason, narrow.coverage) = (Reason::Failover, Coverage::Narrow(vec![replica(3)]));
-    apply(&mut state, &Command::Roll(vec![narrow]));
-    assert_eq!(found(&state, 9), [(3, 1), (4, 1), (1, 0), (2, 0)]);
-    apply(&mut state, &Command::Register(register(5, 1)));
-    let open = state.short_of_copies(|replica| active(&state, replica), 9);
-    assert!(open.iter().any(|short| short.is_open && short.copies == 2), "a roll widens it");
 }
 
 #[test]

@@ -98,8 +98,6 @@ fn remaining_work_is_the_segments_outside_the_assignment() {
     }
     assign(&mut state, None, Some(wish(&[4, 2, 1]))).unwrap();
     assert_eq!(left(&state), "421 +4 -3!");
-    let short = state.short_of_copies(|_| true, 9);
-    assert_eq!(short.len(), 2, "all but the first lack a replica: {short:?}");
     apply(&mut state, &Command::Roll(vec![roll(3, 20, &[4, 2, 1])]));
     assert_eq!(left(&state), "421 +4 -3");
     let chain = state.partition(partition(1, 0)).unwrap().clone();
@@ -114,7 +112,6 @@ fn remaining_work_is_the_segments_outside_the_assignment() {
         apply(&mut state, &Command::SetReplicas(vec![set]));
     }
     assert_eq!(left(&state), "421 + -");
-    assert_eq!(state.short_of_copies(|_| true, 9), []);
     let chain = state.partition(partition(1, 0)).unwrap();
     assert!(state.outstanding(chain).is_some_and(|outstanding| outstanding.is_done()));
     let assigned: Vec<_> = state.assigned(chain);

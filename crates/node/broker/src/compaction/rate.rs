@@ -8,8 +8,7 @@ pub const RATE_CONFIG: &str = "log.cleaner.io.max.bytes.per.second";
 
 /// The config of this node, or else that of all nodes, or else the node's setting.
 pub(super) fn bytes_per_second(metadata: &Metadata, me: NodeId, setting_mib: u32) -> u64 {
-    let own = metadata.node(me).and_then(|node| node.configs.get(RATE_CONFIG));
-    let set = own.or_else(|| metadata.cluster_configs().get(RATE_CONFIG));
+    let set = metadata.node_config(me, RATE_CONFIG);
     set.and_then(|rate| rate.parse().ok()).unwrap_or(u64::from(setting_mib) << 20)
 }
 

@@ -5,12 +5,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
     sync::Arc,
 };
 
 use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
-use walrus_metadata::{Metadata, Partition, Reason, Topic};
-use walrus_replication::{ReplicaId, RollReason, UptimeMs};
+use walrus_metadata::{Metadata, Reason, Topic};
+use walrus_replication::{RollReason, UptimeMs};
 use walrus_types::{Epoch, NodeId, TopicPartition};
 
 use crate::{
@@ -21,8 +22,9 @@ use crate::{
     nodes::{TopicTerms, assigned, placement},
 };
 
-/// Rolls requested in one round.
-const MOVES_MAX: usize = 100;
+/// One round moves at most this share of all partitions, within [`MOVES`].
+const ROUNDS: usize = 10;
+const MOVES: RangeInclusive<usize> = 100..=1_000;
 /// A roll that is not visible after this time has failed.
 const ORDER_MAX_MS: u64 = 10_000;
 /// Interval of the checks while the metadata does not change.
@@ -50,77 +52,28 @@ impl Balance {
         !self.looked.is_some_and(idle)
     }
 
-    /// The rolls to request now, by leader. Reads every partition. `unsequenced` are those with
+    /// Returns the work of a check, which reads every partition. `unsequenced` are those with
     /// producers without idempotence.
-    pub(crate) fn look(
+    pub(crate) fn look<T: Fn(&Arc<Topic>) -> TopicTerms>(
         &mut self,
-        metadata: &Metadata,
-        nodes: &Nodes,
-        unsequenced: &BTreeSet<TopicPartition>,
-        terms: impl Fn(&Arc<Topic>) -> TopicTerms,
+        metadata: Arc<Metadata>,
+        nodes: Nodes,
+        unsequenced: BTreeSet<TopicPartition>,
+        terms: T,
         now: UptimeMs,
-    ) -> BTreeMap<NodeId, Orders> {
+    ) -> impl FnOnce() -> Vec<Move> + use<T> {
         self.looked = Some((metadata.applied(), now));
         self.ordered.retain(|id, ordered| {
             let chain = metadata.partition(*id);
             let waits = chain.is_some_and(|chain| chain.open().key.epoch == ordered.epoch);
             waits && now.since(ordered.at) < ORDER_MAX_MS
         });
-        let set = |(id, chain): (TopicPartition, &Arc<Partition>)| {
-            (id, chain.open().replicas.to_vec(), assigned(metadata, chain))
-        };
-        let sets: Vec<(TopicPartition, Vec<ReplicaId>, Vec<NodeId>)> =
-            metadata.partitions().map(set).collect();
-        let mut segments = Vec::with_capacity(sets.len());
-        let mut of_topic: Option<(&Arc<Topic>, TopicTerms)> = None;
-        for (id, members, assigned) in &sets {
-            // Partitions are sorted by topic.
-            let topic = match of_topic {
-                Some((topic, terms)) if topic.id == id.topic => Some((topic, terms)),
-                Some(_) | None => metadata.topic(id.topic).map(|topic| (topic, terms(topic))),
-            };
-            of_topic = topic;
-            let Some((topic, terms)) = topic else { continue };
-            let Some(chain) = topic.partition(id.partition) else { continue };
-            segments.push(self.led(
-                *id,
-                unsequenced.contains(id),
-                members,
-                assigned,
-                (topic, terms),
-                chain,
-            ));
-        }
-        self.order(rebalance(nodes, &segments, MOVES_MAX), metadata, now)
+        let moving = self.ordered.iter().map(|(id, ordered)| (*id, ordered.to)).collect();
+        move || moves(&metadata, &nodes, &unsequenced, &moving, terms)
     }
 
-    fn led<'a>(
-        &self,
-        partition: TopicPartition,
-        is_unsequenced: bool,
-        members: &'a [ReplicaId],
-        assigned: &'a [NodeId],
-        (topic, terms): (&Topic, TopicTerms),
-        chain: &Partition,
-    ) -> LedSegment<'a> {
-        let open = chain.open();
-        LedSegment {
-            partition,
-            epoch: open.key.epoch,
-            replicas: members,
-            write_quorum: usize::from(open.write_quorum),
-            leader: open.leader.node,
-            target: usize::from(topic.replicas_target),
-            min_insync: terms.min_insync,
-            policy: terms.policy,
-            hotness: hotness(topic, chain),
-            moving_to: self.ordered.get(&partition).map(|ordered| ordered.to),
-            assigned,
-            is_unsequenced,
-        }
-    }
-
-    fn order(
+    /// The rolls to request now, by leader.
+    pub(crate) fn order(
         &mut self,
         moves: Vec<Move>,
         metadata: &Metadata,
@@ -129,6 +82,9 @@ impl Balance {
         let mut orders: BTreeMap<NodeId, Orders> = BTreeMap::new();
         for Move { partition, epoch, placed, cause } in moves {
             let Some(chain) = metadata.partition(partition) else { continue };
+            if chain.open().key.epoch != epoch {
+                continue;
+            }
             let leader = chain.open().leader.node;
             self.ordered.insert(partition, Ordered { epoch, to: placed.leader.node, at });
             let placement = placement(&placed);
@@ -150,6 +106,44 @@ impl Balance {
         }
         self.looked = None;
     }
+}
+
+/// `moving` has the next leaders of the rolls that were requested.
+fn moves(
+    metadata: &Metadata,
+    nodes: &Nodes,
+    unsequenced: &BTreeSet<TopicPartition>,
+    moving: &BTreeMap<TopicPartition, NodeId>,
+    terms: impl Fn(&Arc<Topic>) -> TopicTerms,
+) -> Vec<Move> {
+    let wishes = metadata.partitions().map(|(id, chain)| (id, assigned(metadata, chain)));
+    let wishes: BTreeMap<_, _> = wishes.filter(|(_, to)| !to.is_empty()).collect();
+    let mut segments = Vec::with_capacity(metadata.partitions_total());
+    for topic in metadata.topics() {
+        let TopicTerms { min_insync, policy, .. } = terms(topic);
+        for (index, chain) in topic.partitions() {
+            let (partition, open) =
+                (TopicPartition { topic: topic.id, partition: *index }, chain.open());
+            // A segment that is being sealed stays where it is.
+            let stays = (!metadata.is_led(chain)).then_some(open.leader.node);
+            segments.push(LedSegment {
+                partition,
+                epoch: open.key.epoch,
+                replicas: &open.replicas,
+                write_quorum: usize::from(open.write_quorum),
+                leader: open.leader.node,
+                target: usize::from(topic.replicas_target),
+                min_insync,
+                policy,
+                hotness: hotness(topic, chain),
+                moving_to: moving.get(&partition).copied().or(stays),
+                assigned: wishes.get(&partition).map_or(&[], Vec::as_slice),
+                is_unsequenced: unsequenced.contains(&partition),
+            });
+        }
+    }
+    let limit = (segments.len() / ROUNDS).clamp(*MOVES.start(), *MOVES.end());
+    rebalance(nodes, &segments, limit)
 }
 
 const fn reason(cause: Cause) -> Reason {
@@ -198,7 +192,10 @@ mod tests {
             policy: LeaderPolicy::LeastLoaded,
             lax: false,
         };
-        balance.look(metadata, &nodes, &BTreeSet::from([fake::partition(0)]), terms, UptimeMs(now))
+        let (view, unsequenced) =
+            (Arc::new(metadata.clone()), BTreeSet::from([fake::partition(0)]));
+        let moves = balance.look(view, nodes, unsequenced, terms, UptimeMs(now))();
+        balance.order(moves, metadata, UptimeMs(now))
     }
 
     /// Rolls as a leader does on request.

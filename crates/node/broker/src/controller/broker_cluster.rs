@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 use tracing::{debug, info};
+use walrus_config::RepairConfig;
 use walrus_controller::{liveness::Heartbeat, seal::Report};
 use walrus_metadata::{Address, Command, Metadata, Reply, Topic, quorum::MembershipChange};
 use walrus_raft::{Lane, LeaderAndTerm, MembershipError, ProposeError, RaftId};
@@ -131,6 +132,10 @@ impl Cluster for BrokerCluster {
 
     fn terms_of(&self, topic: &Arc<Topic>) -> TopicTerms {
         self.0.terms_of(topic)
+    }
+
+    fn repair_config(&self) -> RepairConfig {
+        self.0.config.repair
     }
 
     async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
+use walrus_config::RepairConfig;
 use walrus_controller::seal::Report;
 use walrus_metadata::{Address, Command, Metadata, Reply, Topic, quorum::MembershipChange};
 use walrus_raft::{LeaderAndTerm, MembershipError, ProposeError, RaftId};
@@ -19,30 +20,30 @@ use crate::{
 
 /// Records that a replica of a fenced segment has to copy from another replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Copying {
-    pub segment: SegmentId,
+pub(crate) struct Copying {
+    pub(crate) segment: SegmentId,
     /// The replica that has them.
-    pub from_member: ReplicaId,
+    pub(crate) from_member: ReplicaId,
     /// The replica that lacks them.
-    pub to_member: ReplicaId,
+    pub(crate) to_member: ReplicaId,
     /// The log end offset of `to_member`.
-    pub from: Offset,
+    pub(crate) from: Offset,
     /// The log end offset that it should reach.
-    pub to: Offset,
+    pub(crate) to: Offset,
 }
 
 /// A fence request to a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fencing {
+pub(crate) struct Fencing {
     /// The broker epoch that must not write any more.
-    pub fenced: Writer,
+    pub(crate) fenced: Writer,
     /// The metadata index of the fence.
-    pub index: u64,
+    pub(crate) index: u64,
     /// The segments whose log end the replica reports.
-    pub segments: Vec<SegmentId>,
+    pub(crate) segments: Vec<SegmentId>,
 }
 
-pub trait Cluster: Send + Sync + 'static {
+pub(crate) trait Cluster: Send + Sync + 'static {
     /// This broker.
     fn me(&self) -> ReplicaId;
 
@@ -57,6 +58,8 @@ pub trait Cluster: Send + Sync + 'static {
     fn leadership(&self) -> watch::Receiver<LeaderAndTerm>;
 
     fn terms_of(&self, topic: &Arc<Topic>) -> TopicTerms;
+
+    fn repair_config(&self) -> RepairConfig;
 
     /// Proposes a command. When it returns, this broker has applied it.
     fn propose(&self, command: Command)

@@ -12,6 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use walrus_config::RepairConfig;
 use walrus_controller::{liveness::Answer, placement::LeaderPolicy, seal::Report};
 use walrus_metadata::{
     Address, Command, Digest, Metadata, Reply, Roll, SegmentKey, Topic, quorum::MembershipChange,
@@ -190,6 +191,10 @@ impl Cluster for Fake {
 
     fn terms_of(&self, _: &Arc<Topic>) -> TopicTerms {
         TopicTerms { min_insync: 1, policy: LeaderPolicy::LeastLoaded, lax: false }
+    }
+
+    fn repair_config(&self) -> RepairConfig {
+        RepairConfig::default()
     }
 
     async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {

@@ -1,42 +1,44 @@
 //! Creates missing replicas of sealed segments, and removes replicas that are no longer needed.
 //!
 //! ```text
-//!  look: metadata ──> segments with too few replicas ──> backlog    replicas that leave ──> SetReplicas
-//!  next: backlog ──> `walrus-controller` decides ──> one copy each
-//!  make: request to the target until its copy is complete ──> SetReplicas, by compare-and-set
+//!  survey: metadata ──> segments that need a copy ──> backlog    replicas that leave ──> SetReplicas
+//!  next:   backlog ──> `walrus-controller` decides ──> one copy each
+//!  make:   request to the target until its copy is complete ──> SetReplicas, by compare-and-set
 //! ```
 //!
 //! A controller inherits nothing from the previous one: the metadata shows which replicas are
 //! missing, and a target continues a copy that it had begun.
+
+mod survey;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 use walrus_controller::{
-    placement::{Availability, Nodes},
-    repair::{CopyWanted, Limits, Repairs, UnderReplicated, anybody_leaves, counts, regroup},
+    placement::Availability,
+    repair::{CopyWanted, Holders, Rates, Repairs, UnderReplicated, Wish},
 };
 use walrus_metadata::{
-    Assign, Assignment, Command, Digest, Metadata, NodeState, Reply, Sealed, SegmentKey,
-    SetReplicas,
+    Assign, Command, Digest, Metadata, NodeState, Reply, Sealed, SegmentKey, SetReplicas,
 };
 use walrus_replication::{ReplicaId, UptimeMs};
-use walrus_types::SegmentId;
+use walrus_types::{NodeId, SegmentId};
 
+pub(crate) use self::survey::Survey;
+pub use self::survey::arrived;
 use crate::{
     controller::{cluster::Cluster, state::ControllerState},
     peer::PeerError,
     replica::messages::{RepairOrder, RepairReply},
 };
 
-/// Concurrent copies and their rate, low enough not to slow down producers.
-const LIMITS: Limits = Limits { at_once: 4, bytes_per_second: 64 << 20 };
-/// Segments found by one check; the others follow when these are copied.
-const BACKLOG_MAX: usize = 4_096;
-/// Replica changes in one command.
-const SETS_MAX: usize = 1_000;
-/// Interval of the checks while the metadata does not change.
+/// Kafka's dynamic broker configs for the rate, which `kafka-reassign-partitions --throttle` sets.
+pub const RATE_CONFIGS: [&str; 2] =
+    ["follower.replication.throttled.rate", "leader.replication.throttled.rate"];
+/// A throttle that was forgotten must not stop the repair.
+const BYTES_PER_SECOND_MIN: u64 = 64 << 10;
+/// Interval of the surveys while the metadata does not change.
 const IDLE_MS: u64 = 5_000;
 /// Timeout of one response. A target responds after a while even if the copy is in progress.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
@@ -48,89 +50,68 @@ const COPY_MAX: Duration = Duration::from_secs(600);
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Missing replicas, and the copies in progress.
-#[derive(Debug)]
-pub struct Repair {
+#[derive(Debug, Default)]
+pub(crate) struct Repair {
     decider: Repairs,
     backlog: Vec<SegmentId>,
-    /// The brokers at the last check.
-    nodes: Nodes,
-    /// Metadata index and time of the last check.
+    /// The brokers at the last survey.
+    holders: Holders,
+    /// Metadata index and time of the last survey.
     looked: Option<(u64, UptimeMs)>,
-    /// A command that removes replicas is in progress.
-    is_setting: bool,
-}
-
-impl Default for Repair {
-    fn default() -> Self {
-        Self {
-            decider: Repairs::new(LIMITS),
-            backlog: Vec::new(),
-            nodes: Nodes::default(),
-            looked: None,
-            is_setting: false,
-        }
-    }
 }
 
 impl Repair {
-    /// Whether a check may find something new: the metadata changed, or time has passed.
-    pub fn is_due(&self, metadata: &Metadata, now: UptimeMs) -> bool {
+    /// Whether a survey may find something new: the metadata changed, or time has passed.
+    pub(crate) fn is_due(&self, metadata: &Metadata, now: UptimeMs) -> bool {
         let idle = |(applied, at)| applied == metadata.applied() && now.since(at) < IDLE_MS;
         !self.looked.is_some_and(idle)
     }
 
-    /// Finds segments with too few replicas. Returns the replicas to remove, for one command. Reads
-    /// every segment.
-    pub fn look(&mut self, metadata: &Metadata, nodes: Nodes, now: UptimeMs) -> Vec<SetReplicas> {
+    /// Returns the work of a survey, which reads every segment.
+    pub(crate) fn survey<C: Cluster>(
+        &mut self,
+        cluster: &C,
+        state: &ControllerState,
+    ) -> impl FnOnce() -> Survey + use<C> {
+        let (metadata, now) = (Arc::clone(&cluster.views().borrow()), cluster.uptime());
         self.looked = Some((metadata.applied(), now));
-        self.nodes = nodes;
-        let nodes = &self.nodes;
-        let is_copy = |replica: ReplicaId| counts(nodes, replica);
-        let short = metadata.short_of_copies(is_copy, BACKLOG_MAX);
-        let sealed = short.into_iter().filter(|short| !short.is_open);
-        self.backlog = sealed.map(|short| short.segment).collect();
-        let is_assigned = metadata.partitions().any(|(_, chain)| chain.assignment().is_some());
-        if self.is_setting || !(is_assigned || anybody_leaves(nodes)) {
-            return Vec::new();
-        }
-        let sets = leave(metadata, nodes);
-        self.is_setting = !sets.is_empty();
-        sets
+        self.holders = view(cluster, state, &metadata);
+        self.decider.rates = rates(&metadata, cluster.repair_config().mib_per_second);
+        let (holders, paused) = (self.holders.clone(), self.decider.paused(now).collect());
+        move || Survey::take(&metadata, &holders, &paused)
     }
 
-    /// Completed reassignments, for one command. Returned again until the metadata has it.
-    pub fn arrived(metadata: &Metadata) -> Vec<Assign> {
-        let done = metadata.partitions().filter_map(|(partition, chain)| {
-            let expected = chain.assignment().map(|wish| Assignment::clone(wish))?;
-            // If all assigned brokers left the cluster, there is nothing to wait for.
-            let outstanding = metadata.outstanding(chain)?;
-            let is_over = outstanding.is_done() || outstanding.to.is_empty();
-            is_over.then_some(Assign { partition, expected: Some(expected), assignment: None })
-        });
-        done.take(SETS_MAX).collect()
-    }
-
-    /// The command with the result of [`Repair::look`] has ended.
-    pub fn is_set(&mut self) {
-        self.is_setting = false;
-        self.looked = None;
+    /// Takes the segments that a survey has found.
+    pub(crate) fn found(&mut self, backlog: Vec<SegmentId>) {
+        self.backlog = backlog;
     }
 
     /// The copies to start now.
-    pub fn next(&mut self, metadata: &Metadata, now: UptimeMs) -> Vec<CopyWanted> {
-        if self.backlog.is_empty() || !self.decider.has_room(&self.nodes, now) {
+    pub(crate) fn next(&mut self, metadata: &Metadata, now: UptimeMs) -> Vec<CopyWanted> {
+        if self.backlog.is_empty() || !self.decider.has_room(&self.holders, now) {
             return Vec::new();
         }
         let lists: Vec<Lists> =
             self.backlog.iter().filter_map(|id| Lists::of(metadata, *id)).collect();
         let short: Vec<UnderReplicated<'_>> = lists.iter().map(Lists::short).collect();
-        self.decider.plan(&self.nodes, &short, now)
+        self.decider.plan(&self.holders, &short, now)
     }
 
     /// A copy has ended; `is_made` if the metadata has the new replica.
-    pub fn ended(&mut self, segment: SegmentId, is_made: bool, now: UptimeMs) {
+    pub(crate) fn ended(&mut self, segment: SegmentId, is_made: bool, now: UptimeMs) {
         self.decider.ended(segment, is_made, now);
     }
+}
+
+/// Kafka's throttles where they are set, and else the setting.
+fn rates(metadata: &Metadata, setting_mib: u32) -> Rates {
+    let throttle = |node: NodeId| {
+        let set = RATE_CONFIGS.iter().filter_map(|key| metadata.node_config(node, key));
+        let lowest = set.filter_map(|rate| rate.parse::<u64>().ok()).min()?;
+        Some((node, lowest.max(BYTES_PER_SECOND_MIN)))
+    };
+    let of = metadata.nodes().iter().filter_map(|(node, _)| throttle(*node)).collect();
+    Rates { default: u64::from(setting_mib) << 20, of }
 }
 
 /// What the metadata says about a segment with too few replicas.
@@ -166,9 +147,8 @@ impl Lists {
             bytes: self.bytes,
             replicas: &self.members,
             beside: &self.beside,
-            target: self.target,
             is_internal: self.is_internal,
-            assigned: &self.assigned,
+            wish: Wish { target: self.target, assigned: &self.assigned },
         }
     }
 }
@@ -178,7 +158,7 @@ fn key(segment: SegmentId) -> SegmentKey {
 }
 
 /// The brokers as input for copies: a fenced broker that was draining still drains.
-pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Nodes {
+fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Holders {
     let seen = state.nodes(metadata, cluster.uptime(), cluster.now());
     let drains: BTreeSet<_> = metadata
         .nodes()
@@ -193,38 +173,16 @@ pub fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadat
         }
         node
     };
-    seen.iter().map(of_copies).collect()
-}
-
-/// Replicas that are no longer needed. Reads every segment.
-fn leave(metadata: &Metadata, nodes: &Nodes) -> Vec<SetReplicas> {
-    let mut sets = Vec::new();
-    for (partition, chain) in metadata.partitions() {
-        let Some(topic) = metadata.topic(partition.topic) else { continue };
-        let assigned = metadata.assigned(chain);
-        let wish = (usize::from(topic.replicas_target), &assigned[..]);
-        for (key, sealed) in chain.sealed() {
-            let of = key.of(partition);
-            let set = set_members(of, sealed, nodes, None, wish, None);
-            sets.extend(set);
-            if sets.len() >= SETS_MAX {
-                return sets;
-            }
-        }
-    }
-    sets
+    Holders::new(seen.iter().map(of_copies).collect(), cluster.repair_config().delay_ms)
 }
 
 /// The change of a segment's replicas, if there is one.
 fn set_members(
     of: SegmentId,
     sealed: &Sealed,
-    nodes: &Nodes,
-    with: Option<ReplicaId>,
-    wish: (usize, &[ReplicaId]),
+    now: Vec<ReplicaId>,
     digest: Option<Digest>,
 ) -> Option<SetReplicas> {
-    let now = regroup(nodes, &sealed.replicas, with, wish);
     (*now != *sealed.replicas).then(|| SetReplicas {
         partition: of.partition,
         segment: key(of),
@@ -234,7 +192,7 @@ fn set_members(
     })
 }
 
-pub async fn remove_replicas<C: Cluster>(cluster: Arc<C>, sets: Vec<SetReplicas>) {
+pub(crate) async fn remove_replicas<C: Cluster>(cluster: Arc<C>, sets: Vec<SetReplicas>) {
     let asked = sets.len();
     match cluster.propose(Command::SetReplicas(sets)).await {
         Ok(Reply::ReplicasSet(each)) => {
@@ -250,7 +208,7 @@ pub async fn remove_replicas<C: Cluster>(cluster: Arc<C>, sets: Vec<SetReplicas>
 }
 
 /// Ends completed reassignments in the metadata.
-pub async fn note_arrived<C: Cluster>(cluster: Arc<C>, arrived: Vec<Assign>) {
+pub(crate) async fn note_arrived<C: Cluster>(cluster: Arc<C>, arrived: Vec<Assign>) {
     let partitions = arrived.len();
     match cluster.propose(Command::Assign(arrived)).await {
         Ok(Reply::Assigned(each)) => {
@@ -278,7 +236,7 @@ enum RepairError {
 }
 
 /// Copies a segment to a new replica and adds that to the metadata. Returns whether both succeeded.
-pub async fn make<C: Cluster>(
+pub(crate) async fn make<C: Cluster>(
     cluster: Arc<C>,
     state: Arc<ControllerState>,
     wanted: CopyWanted,
@@ -307,9 +265,9 @@ async fn copied<C: Cluster>(cluster: &C, wanted: &CopyWanted) -> Result<(u64, Di
         to_storage: wanted.to.storage,
         index: cluster.views().borrow().applied(),
         sources: wanted.sources.clone(),
-        bytes_per_second: LIMITS.bytes_per_second,
+        bytes_per_second: wanted.bytes_per_second,
     };
-    let at_rate = Duration::from_secs(wanted.bytes / LIMITS.bytes_per_second);
+    let at_rate = Duration::from_secs(wanted.bytes / wanted.bytes_per_second);
     let late = || PeerError::NoAnswer("timed out".into());
     let asking = async {
         let mut missed = 0;
@@ -346,10 +304,9 @@ async fn add<C: Cluster>(
     let chain = topic.partition(of.partition.partition);
     let chain = chain.ok_or(RepairError::Deleted("partition"))?;
     let sealed = chain.sealed().get(&key(of)).ok_or(RepairError::Deleted("segment"))?;
-    let nodes = view(cluster, state, &metadata);
-    let assigned = metadata.assigned(chain);
-    let (with, wish) = (Some(wanted.to), (usize::from(topic.replicas_target), &assigned[..]));
-    let Some(set) = set_members(of, sealed, &nodes, with, wish, Some(digest)) else {
+    let wish = Wish { target: topic.replicas_target.into(), assigned: &metadata.assigned(chain) };
+    let now = view(cluster, state, &metadata).regroup(&sealed.replicas, Some(wanted.to), wish);
+    let Some(set) = set_members(of, sealed, now, Some(digest)) else {
         return Ok(());
     };
     let why = match cluster.propose(Command::SetReplicas(vec![set])).await {

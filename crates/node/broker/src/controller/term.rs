@@ -14,8 +14,13 @@
 
 mod disks;
 mod members;
+mod upkeep;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::{
     sync::watch,
@@ -23,7 +28,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior, sleep, sleep_until, timeout},
 };
 use tracing::{debug, error, info, warn};
-use walrus_controller::{liveness::Fence, seal::UnsealedSegment};
+use walrus_controller::{liveness::Fence, placement::Move, seal::UnsealedSegment};
 use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
 use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
 use walrus_replication::UptimeMs;
@@ -34,14 +39,12 @@ use crate::{
         balance::Balance,
         cluster::Cluster,
         messages::Orders,
-        repair,
-        repair::Repair,
+        repair::{Repair, Survey},
         rolls,
         seal::{Seal, whole},
         state::ControllerState,
     },
     nodes::is_alone,
-    peer::PeerError,
 };
 
 /// Interval of the timer.
@@ -72,8 +75,9 @@ const MEMBERSHIP_AGAIN_MS: u64 = 1_000;
 const BALANCE_EACH_MS: u64 = 1_000;
 /// Interval of the checks for missing replicas.
 const REPAIR_EACH_MS: u64 = 1_000;
-/// Timeout of a roll request.
-const ORDER_MAX: Duration = Duration::from_secs(2);
+/// The balance waits this long for a seal, whose partitions get new leaders anyway. One that lacks
+/// replicas may never end.
+const SEAL_WAIT_MS: u64 = 3_000;
 
 /// The facts about a broker whose changes matter here.
 type Seen = (NodeId, BrokerEpoch, NodeState, StorageId);
@@ -184,13 +188,27 @@ async fn deposed(leadership: &mut watch::Receiver<LeaderAndTerm>, term: u64) {
 /// The end of a task.
 enum Event {
     Fenced((NodeId, BrokerEpoch)),
-    Probed { broker: (NodeId, BrokerEpoch), ended: BrokerEpoch, gone: Gone },
+    Probed {
+        broker: (NodeId, BrokerEpoch),
+        ended: BrokerEpoch,
+        gone: Gone,
+    },
     Sealed(Leader),
-    MembershipChanged { done: bool },
-    Ordered { orders: Orders, given: bool },
-    Copied { segment: SegmentId, is_made: bool },
-    Left,
-    Arrived,
+    MembershipChanged {
+        done: bool,
+    },
+    Ordered {
+        orders: Orders,
+        given: bool,
+    },
+    Copied {
+        segment: SegmentId,
+        is_made: bool,
+    },
+    Planned(Vec<Move>),
+    Surveyed(Survey),
+    /// The commands that follow from a survey have ended.
+    Regrouped,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -207,15 +225,18 @@ struct ControllerTerm<C> {
     under_way: JoinSet<Event>,
     fencing: BTreeSet<(NodeId, BrokerEpoch)>,
     probing: BTreeSet<(NodeId, BrokerEpoch)>,
-    sealing: BTreeSet<Leader>,
+    /// With the time at which each seal began.
+    sealing: BTreeMap<Leader, UptimeMs>,
     /// The next check of the metadata quorum; `None` while a change is in progress.
     membership_at: Option<UptimeMs>,
     balance: Balance,
-    balance_at: UptimeMs,
+    /// The next check of the balance; `None` during one.
+    balance_at: Option<UptimeMs>,
     /// Brokers with full or slow disks, at the last check.
     troubled: BTreeSet<NodeId>,
     repair: Repair,
-    repair_at: UptimeMs,
+    /// The next survey; `None` until the last one and its commands have ended.
+    repair_at: Option<UptimeMs>,
 }
 
 impl<C: Cluster> ControllerTerm<C> {
@@ -229,13 +250,13 @@ impl<C: Cluster> ControllerTerm<C> {
             under_way: JoinSet::new(),
             fencing: BTreeSet::new(),
             probing: BTreeSet::new(),
-            sealing: BTreeSet::new(),
+            sealing: BTreeMap::new(),
             membership_at: Some(now),
             balance: Balance::default(),
-            balance_at: UptimeMs(now.0 + BALANCE_EACH_MS),
+            balance_at: Some(UptimeMs(now.0 + BALANCE_EACH_MS)),
             troubled: BTreeSet::new(),
             repair: Repair::default(),
-            repair_at: UptimeMs(now.0 + REPAIR_EACH_MS),
+            repair_at: Some(UptimeMs(now.0 + REPAIR_EACH_MS)),
         }
     }
 
@@ -291,14 +312,14 @@ impl<C: Cluster> ControllerTerm<C> {
         let over = metadata.leases().map(|(leader, _)| leader);
         let over: Vec<Leader> = over.filter(|leader| !metadata.may_lead(*leader)).collect();
         for leader in over {
-            if self.sealing.contains(&leader) {
+            if self.sealing.contains_key(&leader) {
                 continue;
             }
             let unsealed = self.unsealed(metadata, leader);
             if unsealed.is_empty() {
                 continue;
             }
-            self.sealing.insert(leader);
+            self.sealing.insert(leader, self.cluster.uptime());
             let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
             let seal = Seal::begin(cluster, state, leader, metadata, unsealed);
             self.under_way.spawn(async move {
@@ -374,9 +395,11 @@ impl<C: Cluster> ControllerTerm<C> {
                 self.repair.ended(segment, is_made, self.cluster.uptime());
                 self.make_copies();
             }
-            Event::Left => self.repair.is_set(),
-            // The rest is in the metadata.
-            Event::Arrived => {}
+            Event::Planned(moves) => self.order(moves),
+            Event::Surveyed(survey) => self.surveyed(survey),
+            Event::Regrouped => {
+                self.repair_at = Some(UptimeMs(self.cluster.uptime().0 + REPAIR_EACH_MS));
+            }
         }
     }
 
@@ -390,11 +413,11 @@ impl<C: Cluster> ControllerTerm<C> {
         if self.membership_at.is_some_and(|at| now >= at) {
             self.look_at_members(now);
         }
-        // Partitions that are being sealed get new leaders anyway.
-        if now >= self.balance_at && self.sealing.is_empty() {
+        let fails_over = self.sealing.values().any(|began| now.since(*began) < SEAL_WAIT_MS);
+        if self.balance_at.is_some_and(|at| now >= at) && !fails_over {
             self.look_at_balance(now);
         }
-        if now >= self.repair_at && self.sealing.is_empty() {
+        if self.repair_at.is_some_and(|at| now >= at) {
             self.look_at_copies(now);
         }
         self.make_copies();
@@ -423,70 +446,6 @@ impl<C: Cluster> ControllerTerm<C> {
             }
             Event::Fenced((node, broker_epoch))
         });
-    }
-
-    /// Asks leaders to roll segments that should be on other brokers.
-    fn look_at_balance(&mut self, now: UptimeMs) {
-        self.balance_at = UptimeMs(now.0 + BALANCE_EACH_MS);
-        let metadata = self.metadata();
-        if !self.balance.is_due(&metadata, now) {
-            return;
-        }
-        let nodes = self.state.nodes(&metadata, now, self.cluster.now());
-        let terms = |topic: &_| self.cluster.terms_of(topic);
-        let unsequenced = self.state.unsequenced();
-        for (node, orders) in self.balance.look(&metadata, &nodes, &unsequenced, terms, now) {
-            info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
-            let cluster = Arc::clone(&self.cluster);
-            self.under_way.spawn(async move {
-                let given = timeout(ORDER_MAX, cluster.order(node, orders.clone())).await;
-                let late = |_elapsed| Err(PeerError::NoAnswer("timed out".into()));
-                let given = given.unwrap_or_else(late);
-                if let Err(why) = &given {
-                    debug!(%node, %why, "cannot reach the leader to move its partitions; will retry");
-                }
-                Event::Ordered { orders, given: given.is_ok() }
-            });
-        }
-    }
-
-    /// Looks for sealed segments with too few replicas, and for replicas to remove.
-    fn look_at_copies(&mut self, now: UptimeMs) {
-        self.repair_at = UptimeMs(now.0 + REPAIR_EACH_MS);
-        let metadata = self.metadata();
-        if !self.repair.is_due(&metadata, now) {
-            return;
-        }
-        let nodes = repair::view(&*self.cluster, &self.state, &metadata);
-        let sets = self.repair.look(&metadata, nodes, now);
-        let arrived = Repair::arrived(&metadata);
-        if !arrived.is_empty() {
-            let cluster = Arc::clone(&self.cluster);
-            self.under_way.spawn(async move {
-                repair::note_arrived(cluster, arrived).await;
-                Event::Arrived
-            });
-        }
-        if !sets.is_empty() {
-            let cluster = Arc::clone(&self.cluster);
-            self.under_way.spawn(async move {
-                repair::remove_replicas(cluster, sets).await;
-                Event::Left
-            });
-        }
-    }
-
-    /// Starts the copies that are due.
-    fn make_copies(&mut self) {
-        let metadata = self.metadata();
-        for wanted in self.repair.next(&metadata, self.cluster.uptime()) {
-            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
-            let segment = wanted.segment;
-            self.under_way.spawn(async move {
-                let is_made = repair::make(cluster, state, wanted).await;
-                Event::Copied { segment, is_made }
-            });
-        }
     }
 }
 

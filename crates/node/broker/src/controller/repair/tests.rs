@@ -1,5 +1,5 @@
-use walrus_metadata::{NodeChange, SetNodeState};
-use walrus_types::{NodeId, Offset};
+use walrus_metadata::{ConfigResource, NodeChange, SetConfigs, SetNodeState};
+use walrus_types::Offset;
 
 use super::*;
 use crate::{
@@ -29,12 +29,10 @@ impl Desk {
 
     /// One check with everything that follows from it. Returns the number of copies.
     async fn go(&mut self) -> usize {
-        let metadata = self.cluster.metadata();
-        let nodes = view(&*self.cluster, &self.state, &metadata);
-        let sets = self.repair.look(&metadata, nodes, self.cluster.uptime());
+        let Survey { backlog, sets, .. } = self.repair.survey(&*self.cluster, &self.state)();
+        self.repair.found(backlog);
         if !sets.is_empty() {
             remove_replicas(Arc::clone(&self.cluster), sets).await;
-            self.repair.is_set();
         }
         let wanted = self.repair.next(&self.cluster.metadata(), self.cluster.uptime());
         let count = wanted.len();
@@ -129,8 +127,8 @@ async fn a_node_that_drains_is_let_go_when_others_have_what_it_had() {
 async fn a_segment_that_is_gone_meanwhile_is_let_be() {
     let mut desk = Desk::of(grown(1));
     let metadata = desk.cluster.metadata();
-    let nodes = view(&*desk.cluster, &desk.state, &metadata);
-    desk.repair.look(&metadata, nodes, UptimeMs(0));
+    let survey = desk.repair.survey(&*desk.cluster, &desk.state)();
+    desk.repair.found(survey.backlog);
     let prune = walrus_metadata::Prune {
         partition: fake::partition(0),
         expected: metadata.partition(fake::partition(0)).unwrap().open().key.epoch,
@@ -138,4 +136,24 @@ async fn a_segment_that_is_gone_meanwhile_is_let_be() {
     };
     desk.cluster.apply(&Command::Prune(vec![prune]));
     assert_eq!(desk.repair.next(&desk.cluster.metadata(), UptimeMs(0)), []);
+}
+
+#[tokio::test]
+async fn a_copy_goes_at_the_lowest_throttle_of_its_nodes_or_else_at_the_setting() {
+    let [follower, leader] = RATE_CONFIGS;
+    let (all, source) = (ConfigResource::Cluster, ConfigResource::Node(NodeId(1)));
+    for (configs, expected) in [
+        (vec![], 64 << 20),
+        (vec![(all, follower, 900_000_000)], 900_000_000),
+        (vec![(all, follower, 900_000), (source, leader, 700_000)], 700_000),
+        (vec![(source, leader, 0)], BYTES_PER_SECOND_MIN),
+    ] {
+        let mut desk = Desk::of(grown(1));
+        for (resource, key, rate) in configs {
+            let changes = vec![(key.to_owned(), Some(format!("{rate}")))];
+            desk.cluster.apply(&Command::SetConfigs(vec![SetConfigs { resource, changes }]));
+        }
+        assert_eq!(desk.go().await, 1);
+        assert_eq!(desk.cluster.log.lock().repairs[0].1.bytes_per_second, expected);
+    }
 }

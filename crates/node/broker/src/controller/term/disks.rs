@@ -26,7 +26,7 @@ impl<C: Cluster> ControllerTerm<C> {
             }
             self.troubled = troubled;
             self.balance.look_again();
-            self.balance_at = now;
+            self.balance_at = self.balance_at.and(Some(now));
         }
     }
 }

@@ -362,3 +362,30 @@ async fn a_node_that_has_too_many_leases_is_asked_to_give_some_away() {
     let orders: Vec<_> = log.orders.iter().map(|(node, orders)| (*node, orders.0.len())).collect();
     assert_eq!(orders, [(1, 6)]);
 }
+
+#[tokio::test]
+async fn a_seal_that_lacks_replicas_stops_neither_repair_nor_balance_of_other_partitions() {
+    let mut metadata = fake::cluster(4, 9);
+    fake::seal(&mut metadata, &[1], &[1, 2, 3]);
+    fake::add_topic(&mut metadata, walrus_types::TopicId::default(), &[4], 1);
+    fake::apply(&mut metadata, &fake::fence(4, 1));
+    let cluster = Fake::of(metadata);
+    cluster.down(4);
+    let mut controller = controller(&cluster);
+    let has_both = || {
+        let log = cluster.log.lock();
+        !log.repairs.is_empty() && !log.orders.is_empty()
+    };
+    while !has_both() {
+        assert!(cluster.uptime().0 < 60_000, "{:?}", cluster.log.lock());
+        cluster.pass(50);
+        for node in 1..=3 {
+            beat(&controller, node, 1);
+        }
+        controller.tick();
+        if let Ok(Some(event)) = timeout(TICK / 10, controller.under_way.join_next()).await {
+            controller.ended(whole(event));
+        }
+    }
+    assert_eq!(controller.sealing.len(), 1);
+}

@@ -4,7 +4,7 @@
 //! that are settings of the node are rejected, with the name of that setting. The broker's defaults
 //! of topic configs follow the table of topic configs.
 
-use walrus_broker::compaction;
+use walrus_broker::{compaction, controller::repair::RATE_CONFIGS};
 use walrus_config::{
     Config, KafkaKind,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
@@ -30,7 +30,7 @@ struct NodeEntry {
 
 const BYTES_PER_SECOND: Values = Values::Numbers(&[(0, i64::MAX)]);
 const AT_LEAST_ONE: Values = Values::Numbers(&[(1, i32::MAX as i64)]);
-const COPYING: &str = "No effect: Walrus limits the rate of copies between nodes by itself";
+const COPYING: &str = "Bytes per second of sealed segments that the node sends and receives as copies, in place of repair.mib-per-second. The lower of the two rates applies, 64 KiB at least, to copies that begin afterwards";
 const THREADS: &str = "No effect: the number of threads follows the number of cores";
 const CLEANER: &str = "No effect: see the settings compaction.* of the node";
 
@@ -47,20 +47,8 @@ const fn kept_entry(
 /// The broker configs that are kept in the metadata, by name.
 const KEPT: &[NodeEntry] = &[
     kept_entry("background.threads", KafkaKind::Int, AT_LEAST_ONE, Some("10"), THREADS),
-    kept_entry(
-        "follower.replication.throttled.rate",
-        KafkaKind::Long,
-        BYTES_PER_SECOND,
-        None,
-        COPYING,
-    ),
-    kept_entry(
-        "leader.replication.throttled.rate",
-        KafkaKind::Long,
-        BYTES_PER_SECOND,
-        None,
-        COPYING,
-    ),
+    kept_entry(RATE_CONFIGS[0], KafkaKind::Long, BYTES_PER_SECOND, None, COPYING),
+    kept_entry(RATE_CONFIGS[1], KafkaKind::Long, BYTES_PER_SECOND, None, COPYING),
     kept_entry(
         "log.cleaner.backoff.ms",
         KafkaKind::Long,

@@ -174,7 +174,7 @@ fn progress_follows_from_the_segments() {
         let left = if at == 0 { &all[..] } else { &[] };
         assert_eq!(under_way(&metadata, None), left);
     }
-    let arrived = walrus_broker::controller::repair::Repair::arrived(&metadata);
+    let arrived = walrus_broker::controller::repair::arrived(&metadata);
     assert_eq!(arrived.len(), 1, "the controller removes it");
     fake::apply(&mut metadata, &Command::Assign(arrived));
     let none = ResponseError::NoReassignmentInProgress.code();

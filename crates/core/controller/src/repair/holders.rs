@@ -1,0 +1,175 @@
+//! Which replicas of a sealed segment count, which nodes should get one, and which are dropped.
+//!
+//! | a replica on a node that | counts | is dropped |
+//! |---|---|---|
+//! | runs, or is silent for less than the delay | yes | if a copy in a rack with fewer replaces it |
+//! | is silent for longer | no | when enough others count: until then it may return |
+//! | drains | no, but it is a source | when enough others can be read |
+//! | was removed or lost its disk | no | at once |
+//!
+//! A replica in a rack that is lost as a whole is replaced only in a rack that has none. The others
+//! may lack the room, and all would be copied back afterwards. An operator who wants that drains or
+//! removes the lost nodes. If a partition is reassigned to named nodes, those get all of it, and
+//! then the others are dropped.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_replication::ReplicaId;
+use walrus_types::NodeId;
+
+use crate::placement::{Availability, Node, Nodes};
+
+/// The replicas that a segment should have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Wish<'a> {
+    /// The topic's replication factor.
+    pub target: usize,
+    /// The replicas of a reassignment; empty without one.
+    pub assigned: &'a [ReplicaId],
+}
+
+/// A row of the table above.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Worth {
+    Counts,
+    Missing { with_its_rack: bool },
+    Leaving,
+    Gone,
+}
+
+/// The nodes, with what their replicas are worth.
+#[derive(Debug, Clone, Default)]
+pub struct Holders {
+    pub(super) nodes: Nodes,
+    worth: BTreeMap<ReplicaId, Worth>,
+}
+
+impl Holders {
+    /// A node may be silent for `delay_ms` before its replicas are made again.
+    #[must_use]
+    pub fn new(nodes: Nodes, delay_ms: u64) -> Self {
+        let running = nodes.iter().filter(|node| node.is_alive());
+        let racks: BTreeSet<&String> = running.filter_map(|node| node.rack.as_ref()).collect();
+        let worth = |node: &Node| match (node.availability, node.silent_ms) {
+            (Availability::Removed, _) => Worth::Gone,
+            (Availability::Draining, _) => Worth::Leaving,
+            (_, Some(ms)) if ms >= delay_ms => Worth::Missing {
+                with_its_rack: node.rack.as_ref().is_some_and(|rack| !racks.contains(rack)),
+            },
+            (Availability::Active | Availability::Fenced, _) => Worth::Counts,
+        };
+        let worth = nodes.iter().map(|node| (replica_on(node), worth(node))).collect();
+        Self { nodes, worth }
+    }
+
+    fn worth(&self, replica: ReplicaId) -> Worth {
+        self.worth.get(&replica).copied().unwrap_or(Worth::Gone)
+    }
+
+    /// Whether the replica can be read now.
+    fn can_give(&self, replica: ReplicaId) -> bool {
+        self.worth(replica) != Worth::Gone
+            && self.nodes.get(replica.node).is_some_and(Node::is_alive)
+    }
+
+    fn is_at_hand(&self, replica: ReplicaId) -> bool {
+        self.worth(replica) == Worth::Counts && self.can_give(replica)
+    }
+
+    /// The nodes whose replicas count towards the replication factor.
+    pub(super) fn counted(&self, replicas: &[ReplicaId]) -> Vec<NodeId> {
+        let counted = replicas.iter().filter(|replica| self.worth(**replica) == Worth::Counts);
+        counted.map(|replica| replica.node).collect()
+    }
+
+    pub(super) fn sources(&self, replicas: &[ReplicaId]) -> impl Iterator<Item = ReplicaId> {
+        replicas.iter().copied().filter(|replica| self.can_give(*replica))
+    }
+
+    /// The number of replicas that still have the data, even if they do not count.
+    pub(super) fn left(&self, replicas: &[ReplicaId]) -> usize {
+        let is_left = |one: &&ReplicaId| self.worth(**one) == Worth::Counts || self.can_give(**one);
+        replicas.iter().filter(is_left).count()
+    }
+
+    /// How urgent a copy is, if one is needed and can be made now: the smaller, the more.
+    #[must_use]
+    pub fn urgency(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Option<usize> {
+        let is_possible =
+            self.sources(replicas).next().is_some() && !self.targets(replicas, wish).is_empty();
+        is_possible.then(|| self.left(replicas))
+    }
+
+    /// The nodes of which one should get a copy now.
+    pub(super) fn targets(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
+        let lacks = |node: &&Node| node.takes_segments() && !replicas.contains(&replica_on(node));
+        let able = || self.nodes.iter().filter(lacks);
+        let is_named = |node: &&Node| wish.assigned.contains(&replica_on(node));
+        let named: Vec<&Node> = able().filter(is_named).collect();
+        let kept = self.counted(replicas);
+        let in_lost_rack =
+            |one: &&ReplicaId| self.worth(**one) == Worth::Missing { with_its_rack: true };
+        if !named.is_empty() {
+            named
+        } else if kept.len() + replicas.iter().filter(in_lost_rack).count() < wish.target {
+            able().collect()
+        } else if kept.len() < wish.target {
+            able().filter(|node| self.nodes.same_rack(node.id, &kept) == 0).collect()
+        } else if wish.assigned.is_empty() {
+            let better: Vec<NodeId> = self.nodes.better_racks(&kept).map(|node| node.id).collect();
+            able().filter(|node| better.contains(&node.id)).collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// The new replica set of a sealed segment. `with` has received a complete copy.
+    ///
+    /// On a cluster without a spare node a draining replica stays. At least one of the previous
+    /// replicas always stays, because the metadata checks where the copies came from.
+    #[must_use]
+    pub fn regroup(
+        &self,
+        replicas: &[ReplicaId],
+        with: Option<ReplicaId>,
+        Wish { target, assigned }: Wish<'_>,
+    ) -> Vec<ReplicaId> {
+        let there = replicas.iter().copied().filter(|replica| self.worth(*replica) != Worth::Gone);
+        let new = with.filter(|new| !replicas.contains(new));
+        let all: Vec<ReplicaId> = there.chain(new).collect();
+        let copies = self.counted(&all).len();
+        let at_hand: Vec<ReplicaId> =
+            all.iter().copied().filter(|one| self.is_at_hand(*one)).collect();
+        let is_spare = at_hand.len() > target.max(1) && assigned.is_empty();
+        let replaced = new.filter(|_| is_spare).and_then(|new| self.replaced_by(new, &at_hand));
+        let stays = |replica: &ReplicaId| match self.worth(*replica) {
+            Worth::Counts => Some(*replica) != replaced,
+            Worth::Leaving => at_hand.len() < target.max(1),
+            Worth::Missing { .. } => copies < target.max(1),
+            Worth::Gone => false,
+        };
+        let kept = if !assigned.is_empty() && assigned.iter().all(|one| at_hand.contains(one)) {
+            assigned.to_vec()
+        } else {
+            all.iter().copied().filter(stays).collect()
+        };
+        let is_traced = kept.iter().any(|replica| replicas.contains(replica));
+        match (is_traced, all.is_empty()) {
+            (true, _) => kept,
+            (false, false) => all,
+            (false, true) => replicas.to_vec(),
+        }
+    }
+
+    /// One replica of the fullest rack, if the rack of `new` had fewer.
+    fn replaced_by(&self, new: ReplicaId, all: &[ReplicaId]) -> Option<ReplicaId> {
+        let set = self.counted(all);
+        let beside = |replica: &ReplicaId| self.nodes.same_rack(replica.node, &set);
+        let fullest = all.iter().copied().filter(|one| *one != new).max_by_key(beside)?;
+        (all.contains(&new) && beside(&fullest) > beside(&new)).then_some(fullest)
+    }
+}
+
+const fn replica_on(node: &Node) -> ReplicaId {
+    ReplicaId { node: node.id, storage: node.storage }
+}

@@ -1,0 +1,74 @@
+//! One pass over all sealed segments. With millions of them it takes longer than a lease, so it
+//! runs on a thread for blocking work.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use walrus_controller::repair::{Holders, Wish};
+use walrus_metadata::{Assign, Assignment, Metadata, SetReplicas};
+use walrus_replication::ReplicaId;
+use walrus_types::{SegmentId, limits::CHANGES_PER_COMMAND_MAX};
+
+use super::set_members;
+
+/// Segments found by one survey; the others follow when these are copied.
+const BACKLOG_MAX: usize = 4_096;
+
+/// What has to be done.
+#[derive(Debug)]
+pub(crate) struct Survey {
+    /// Segments that need a copy which can be made now, the most urgent first.
+    pub(crate) backlog: Vec<SegmentId>,
+    /// Replicas that are no longer needed, for one command.
+    pub(crate) sets: Vec<SetReplicas>,
+    pub(crate) arrived: Vec<Assign>,
+}
+
+impl Survey {
+    /// Segments in `paused` are left out, so that copies which fail do not fill the backlog.
+    pub(super) fn take(
+        metadata: &Metadata,
+        holders: &Holders,
+        paused: &BTreeSet<SegmentId>,
+    ) -> Self {
+        let mut by_urgency: BTreeMap<(usize, bool), Vec<SegmentId>> = BTreeMap::new();
+        let mut sets = Vec::new();
+        // A cluster has far fewer sets of replicas than segments.
+        let mut judged: BTreeMap<(u8, &[ReplicaId]), _> = BTreeMap::new();
+        for (partition, chain) in metadata.partitions() {
+            let Some(topic) = metadata.topic(partition.topic) else { continue };
+            let assigned = metadata.assigned(chain);
+            let wish = Wish { target: topic.replicas_target.into(), assigned: &assigned };
+            let mut judged_here = BTreeMap::new();
+            let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
+            for (key, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+                let (id, replicas) = (key.of(partition), &*sealed.replicas);
+                let (urgency, kept) =
+                    judged.entry((topic.replicas_target, replicas)).or_insert_with(|| {
+                        (holders.urgency(replicas, wish), holders.regroup(replicas, None, wish))
+                    });
+                if let Some(urgency) = urgency.filter(|_| !paused.contains(&id)) {
+                    let equal =
+                        by_urgency.entry((urgency, !topic.name.starts_with("__"))).or_default();
+                    equal.extend((equal.len() < BACKLOG_MAX).then_some(id));
+                }
+                if kept != replicas && sets.len() < CHANGES_PER_COMMAND_MAX {
+                    sets.extend(set_members(id, sealed, kept.clone(), None));
+                }
+            }
+        }
+        let backlog = by_urgency.into_values().flatten().take(BACKLOG_MAX).collect();
+        Self { backlog, sets, arrived: arrived(metadata) }
+    }
+}
+
+/// Completed reassignments, for one command. Returned again until the metadata has it.
+pub fn arrived(metadata: &Metadata) -> Vec<Assign> {
+    let done = metadata.partitions().filter_map(|(partition, chain)| {
+        let expected = chain.assignment().map(|wish| Assignment::clone(wish))?;
+        // If all assigned brokers left the cluster, there is nothing to wait for.
+        let outstanding = metadata.outstanding(chain)?;
+        let is_over = outstanding.is_done() || outstanding.to.is_empty();
+        is_over.then_some(Assign { partition, expected: Some(expected), assignment: None })
+    });
+    done.take(CHANGES_PER_COMMAND_MAX).collect()
+}

@@ -1,0 +1,92 @@
+//! Balance and repair. Their passes over all partitions and segments run on threads for blocking
+//! work: the controller's loop must go on, or no lease is extended.
+
+use std::{sync::Arc, time::Duration};
+
+use tokio::time::timeout;
+use tracing::{debug, info};
+use walrus_controller::placement::Move;
+use walrus_replication::UptimeMs;
+
+use super::{BALANCE_EACH_MS, Cluster, ControllerTerm, Event, REPAIR_EACH_MS};
+use crate::{
+    controller::repair::{self, Survey},
+    peer::PeerError,
+};
+
+/// Timeout of a roll request.
+const ORDER_MAX: Duration = Duration::from_secs(2);
+
+impl<C: Cluster> ControllerTerm<C> {
+    /// Looks for open segments that should be on other brokers.
+    pub(super) fn look_at_balance(&mut self, now: UptimeMs) {
+        let metadata = self.metadata();
+        if !self.balance.is_due(&metadata, now) {
+            self.balance_at = Some(UptimeMs(now.0 + BALANCE_EACH_MS));
+            return;
+        }
+        self.balance_at = None;
+        let nodes = self.state.nodes(&metadata, now, self.cluster.now());
+        let cluster = Arc::clone(&self.cluster);
+        let terms = move |topic: &_| cluster.terms_of(topic);
+        let plan = self.balance.look(metadata, nodes, self.state.unsequenced(), terms, now);
+        self.under_way.spawn_blocking(move || Event::Planned(plan()));
+    }
+
+    /// Asks the leaders for these rolls.
+    pub(super) fn order(&mut self, moves: Vec<Move>) {
+        let (metadata, now) = (self.metadata(), self.cluster.uptime());
+        self.balance_at = Some(UptimeMs(now.0 + BALANCE_EACH_MS));
+        for (node, orders) in self.balance.order(moves, &metadata, now) {
+            info!(%node, rolls = orders.0.len(), "asking a leader to move partitions for balance");
+            let cluster = Arc::clone(&self.cluster);
+            self.under_way.spawn(async move {
+                let given = timeout(ORDER_MAX, cluster.order(node, orders.clone())).await;
+                let late = |_elapsed| Err(PeerError::NoAnswer("timed out".into()));
+                let given = given.unwrap_or_else(late);
+                if let Err(why) = &given {
+                    debug!(%node, %why, "cannot reach the leader to move its partitions; will retry");
+                }
+                Event::Ordered { orders, given: given.is_ok() }
+            });
+        }
+    }
+
+    /// Looks for sealed segments that need a copy, and for replicas to remove.
+    pub(super) fn look_at_copies(&mut self, now: UptimeMs) {
+        if !self.repair.is_due(&self.metadata(), now) {
+            self.repair_at = Some(UptimeMs(now.0 + REPAIR_EACH_MS));
+            return;
+        }
+        self.repair_at = None;
+        let survey = self.repair.survey(&*self.cluster, &self.state);
+        self.under_way.spawn_blocking(move || Event::Surveyed(survey()));
+    }
+
+    pub(super) fn surveyed(&mut self, Survey { backlog, sets, arrived }: Survey) {
+        self.repair.found(backlog);
+        let cluster = Arc::clone(&self.cluster);
+        self.under_way.spawn(async move {
+            if !arrived.is_empty() {
+                repair::note_arrived(Arc::clone(&cluster), arrived).await;
+            }
+            if !sets.is_empty() {
+                repair::remove_replicas(cluster, sets).await;
+            }
+            Event::Regrouped
+        });
+    }
+
+    /// Starts the copies that are due.
+    pub(super) fn make_copies(&mut self) {
+        let metadata = self.metadata();
+        for wanted in self.repair.next(&metadata, self.cluster.uptime()) {
+            let (cluster, state) = (Arc::clone(&self.cluster), Arc::clone(&self.state));
+            let segment = wanted.segment;
+            self.under_way.spawn(async move {
+                let is_made = repair::make(cluster, state, wanted).await;
+                Event::Copied { segment, is_made }
+            });
+        }
+    }
+}
