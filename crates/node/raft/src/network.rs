@@ -21,6 +21,11 @@ use crate::{
 /// Timeout for a member to write entries to disk and acknowledge them. After it the leader sends
 /// them again, so it also limits how long a member stays behind after a network failure.
 const ENTRIES_MAX: Duration = Duration::from_millis(500);
+/// Each byte of a request adds this to its timeout: a link of 1 Mbit/s is enough.
+const EACH_BYTE: Duration = Duration::from_micros(8);
+/// The bytes of the entries in one request, unless a single one has more. Heartbeats wait behind
+/// them.
+pub(crate) const REQUEST_BYTES_MAX: usize = 256 << 10;
 
 /// Creates a connection per member.
 #[derive(Debug)]
@@ -58,6 +63,7 @@ impl Connection {
         limit: Duration,
     ) -> Result<Response, RPCError<TypeConfig>> {
         let bytes = message::encode(request);
+        let limit = limit + EACH_BYTE * u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         match self.transport.call(self.to.clone(), lane, bytes, limit).await {
             Ok(answer) => message::decode(&answer).map_err(|why| self.odd(why.to_string())),
             // Nobody listens at the other end: openraft waits before it retries.

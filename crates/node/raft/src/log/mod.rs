@@ -20,7 +20,7 @@ use std::{
 
 pub use memory::LogInconsistency;
 use openraft::{
-    OptionalSend, RaftLogReader,
+    EntryPayload, OptionalSend, RaftLogReader,
     entry::RaftEntry as _,
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
@@ -34,6 +34,7 @@ use walrus_storage::{
 use self::memory::Memory;
 use crate::{
     config::RaftConfig,
+    network::REQUEST_BYTES_MAX,
     types::{Entry, LogId, TypeConfig, Vote},
 };
 
@@ -197,6 +198,19 @@ impl RaftLogReader<TypeConfig> for LogStore {
         range: R,
     ) -> io::Result<Vec<Entry>> {
         Ok(self.shared.memory.lock().range(&range))
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        let mut entries = self.shared.memory.lock().range(&(start..end));
+        let sums = entries.iter().scan(0, |sum, entry| {
+            if let EntryPayload::Normal(proposal) = &entry.payload {
+                *sum += proposal.0.len();
+            }
+            Some(*sum)
+        });
+        let fit = sums.take_while(|sum| *sum <= REQUEST_BYTES_MAX).count();
+        entries.truncate(fit.max(1));
+        Ok(entries)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
