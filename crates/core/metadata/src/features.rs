@@ -132,6 +132,8 @@ pub enum Feature {
     LagWithoutMarkers,
     /// Fewer nodes vote than could, where racks ask for that. Older nodes wait for more voters.
     FewerVoters,
+    /// Snapshots travel in pieces, and a restore may be as large as a snapshot.
+    SnapshotPieces,
 }
 
 impl Feature {
@@ -155,7 +157,8 @@ impl Feature {
             | Self::ProducerConnections
             | Self::Journal
             | Self::LagWithoutMarkers
-            | Self::FewerVoters => FeatureLevel(3),
+            | Self::FewerVoters
+            | Self::SnapshotPieces => FeatureLevel(3),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Limits of the metadata, beside those of [`walrus_types::limits`]. `apply` refuses what exceeds
 //! them, so the state stays small whatever is proposed.
 
+use crate::{Feature, Features};
+
 /// The greatest number of replicas of a segment.
 pub const REPLICAS_MAX: usize = 16;
 
@@ -60,5 +62,12 @@ pub const TOMBSTONE_RANGES_MAX: usize = 16;
 /// The greatest number of restores, forks and undeletes that the records of a partition went through.
 pub const INHERITED_MAX: usize = 255;
 
-/// The greatest size of a restore or a fork: about four million segments.
-pub const STAGED_BYTES_MAX: usize = 256 << 20;
+/// The greatest size of a snapshot that a node can get, and of a restore or a fork. A segment takes
+/// about 50 bytes.
+pub fn snapshot_bytes_max(features: Features) -> u64 {
+    // Until then a snapshot is one frame between nodes.
+    if features.allows(Feature::SnapshotPieces) { SNAPSHOT_BYTES_MAX } else { 256 << 20 }
+}
+
+/// [`snapshot_bytes_max`] at the newest feature level.
+pub const SNAPSHOT_BYTES_MAX: u64 = 4 << 30;

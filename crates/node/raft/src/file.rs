@@ -1,4 +1,4 @@
-//! Small files that are always written and replaced as a whole.
+//! Files that are always written and replaced as a whole.
 //!
 //! ```text
 //!  0  [u8; 8]  kind of file
@@ -23,9 +23,6 @@ use walrus_types::batch::crc32c;
 
 const HEAD_BYTES: usize = 24;
 const CRC_AT: usize = 20;
-
-/// A file that claims to be larger is damaged.
-const FILE_BYTES_MAX: u64 = 4 << 30;
 
 /// The magic bytes and the format version that this program writes.
 #[derive(Debug, Clone, Copy)]
@@ -99,7 +96,7 @@ pub(crate) fn read(
     };
     let damaged = |what: String| FileError::Damaged { path: path.into(), what };
     let length = file.len_bytes().map_err(at)?;
-    let Some(length) = usize::try_from(length).ok().filter(|_| length <= FILE_BYTES_MAX) else {
+    let Ok(length) = usize::try_from(length) else {
         return Err(damaged(format!("its size is {length} bytes")));
     };
     let mut bytes = vec![0; length];

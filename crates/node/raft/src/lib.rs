@@ -23,6 +23,7 @@ mod message;
 mod metrics;
 mod network;
 mod node;
+mod pieces;
 mod propose;
 mod quorum;
 mod restart_guard;

@@ -96,17 +96,18 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, state: Bytes) -> io::Result<()> {
-        let metadata = Metadata::decode(&state)
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
-        let snapshots = self.snapshots.clone();
-        let to_write = meta.clone();
-        // At a restart, openraft installs the snapshot that it has just read from here.
-        blocking(move || match snapshots.newest() {
-            Ok(Some(newest)) if newest.meta == to_write => Ok(()),
-            _ => snapshots.write(&to_write, &state),
+        let (snapshots, to_write) = (self.snapshots.clone(), meta.clone());
+        self.metadata = blocking(move || {
+            let metadata = Metadata::decode(&state)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?;
+            // At a restart, openraft installs the snapshot that it has just read from here.
+            match snapshots.newest() {
+                Ok(Some(newest)) if newest.meta == to_write => {}
+                _ => snapshots.write(&to_write, &state)?,
+            }
+            Ok(metadata)
         })
         .await?;
-        self.metadata = metadata;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.publish();

@@ -40,6 +40,17 @@ pub(crate) enum Request {
     AddLearner(RaftId, RaftPeer),
     /// The replication status of all members. Only the leader knows it.
     QuorumStatus,
+    /// As `Snapshot`, in several requests.
+    SnapshotPiece(SnapshotPiece),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct SnapshotPiece {
+    /// The position of `part.state` in the whole state.
+    pub(crate) at: usize,
+    /// The length of the whole state.
+    pub(crate) of: usize,
+    pub(crate) part: SnapshotRequest,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -65,6 +76,8 @@ pub(crate) enum Response {
     Failed(String),
     /// `None` if the member is not the leader.
     QuorumStatus(Option<QuorumStatus>),
+    /// The position of the next piece. The response to the last one is `Snapshot`.
+    SnapshotWanted(usize),
 }
 
 /// An applied command.

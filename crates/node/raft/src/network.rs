@@ -11,9 +11,11 @@ use openraft::{
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
+use tokio::sync::watch;
+use walrus_metadata::{Feature, Metadata};
 
 use crate::{
-    message::{self, Request, Response, SnapshotRequest},
+    message::{self, Request, Response, SnapshotPiece, SnapshotRequest},
     transport::{CallError, Destination, Lane, Transport},
     types::{RaftId, RaftPeer, Snapshot, TypeConfig, Vote},
 };
@@ -27,15 +29,24 @@ const EACH_BYTE: Duration = Duration::from_micros(8);
 /// them.
 pub(crate) const REQUEST_BYTES_MAX: usize = 256 << 10;
 
+/// A snapshot is sent in pieces of this size.
+const PIECE_BYTES: usize = 1 << 20;
+/// The time that a member may take for each piece when it installs a snapshot.
+const INSTALL_PIECE: Duration = Duration::from_millis(200);
+
 /// Creates a connection per member.
 #[derive(Debug)]
-pub(crate) struct Network(pub(crate) Arc<dyn Transport>);
+pub(crate) struct Network {
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) views: watch::Receiver<Arc<Metadata>>,
+}
 
 /// The connection to one member.
 #[derive(Debug)]
 pub(crate) struct Connection {
     to: Destination,
     transport: Arc<dyn Transport>,
+    views: watch::Receiver<Arc<Metadata>>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -43,7 +54,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, to: RaftId, peer: &RaftPeer) -> Connection {
         let to = Destination { member: to, peer: peer.clone() };
-        Connection { to, transport: Arc::clone(&self.0) }
+        Connection { to, transport: Arc::clone(&self.transport), views: self.views.clone() }
     }
 }
 
@@ -69,6 +80,31 @@ impl Connection {
             // Nobody listens at the other end: openraft waits before it retries.
             Err(why @ CallError::NotSent(_)) => Err(Unreachable::new(&why).into()),
             Err(why @ CallError::NoAnswer(_)) => Err(NetworkError::new(&why).into()),
+        }
+    }
+
+    /// Sends a snapshot, from where the member says that it needs it. Returns the last response.
+    async fn send(
+        &self,
+        whole: SnapshotRequest,
+        limit: Duration,
+    ) -> Result<Response, RPCError<TypeConfig>> {
+        if !self.views.borrow().features().allows(Feature::SnapshotPieces) {
+            return self.ask(&Request::Snapshot(whole), Lane::Bulk, limit).await;
+        }
+        let SnapshotRequest { vote, meta, state } = whole;
+        let mut at = 0;
+        loop {
+            let end = state.len().min(at + PIECE_BYTES);
+            let part = SnapshotRequest { vote, meta: meta.clone(), state: state.slice(at..end) };
+            let piece = Request::SnapshotPiece(SnapshotPiece { at, of: state.len(), part });
+            // After the last piece the member decodes and writes all of them.
+            let pieces = if end == state.len() { end / PIECE_BYTES } else { 0 };
+            let limit = limit + INSTALL_PIECE * u32::try_from(pieces).unwrap_or(u32::MAX);
+            match self.ask(&piece, Lane::Bulk, limit).await? {
+                Response::SnapshotWanted(from) if from < state.len() && from != at => at = from,
+                last => return Ok(last),
+            }
         }
     }
 
@@ -134,9 +170,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let Snapshot { meta, snapshot: state } = snapshot;
-        let request = Request::Snapshot(SnapshotRequest { vote, meta, state });
         let asked = tokio::select! {
-            asked = self.ask(&request, Lane::Bulk, option.soft_ttl()) => asked,
+            asked = self.send(SnapshotRequest { vote, meta, state }, option.soft_ttl()) => asked,
             closed = cancel => return Err(closed.into()),
         };
         match asked {

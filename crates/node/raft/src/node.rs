@@ -10,6 +10,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy, async_runtime::WatchReceiver as _};
+use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
 use walrus_metadata::{Command, Metadata, Reply};
 use walrus_storage::{disk::Disk, wal::WalStats};
@@ -22,6 +23,7 @@ use crate::{
     machine::Machine,
     metrics,
     network::Network,
+    pieces::Pieces,
     propose::{ProposeError, Proposer, StopSignal, stopped},
     quorum::Quorum,
     restart_guard::{RestartGuard, VOTE_LEASE},
@@ -44,6 +46,8 @@ pub struct MetadataNode {
     proposer: Proposer,
     stop: watch::Sender<bool>,
     restarted: RestartGuard,
+    pieces: Arc<Mutex<Pieces>>,
+    snapshots: Snapshots,
     watcher: JoinHandle<()>,
     /// Starts the election timers when [`RestartGuard`] permits it.
     candidate: Option<JoinHandle<()>>,
@@ -131,9 +135,9 @@ impl MetadataNode {
             let Files { log, snapshots, entries, wal_bytes } = files;
 
             let restarted = RestartGuard::new(log.clone());
-            let (machine, views) = Machine::new(snapshots);
+            let (machine, views) = Machine::new(snapshots.clone());
             let id = RaftId::from(identity.storage);
-            let network = Network(Arc::clone(&transport));
+            let network = Network { transport: Arc::clone(&transport), views: views.clone() };
             let raft = raft_config(&config);
             let raft =
                 Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;
@@ -142,9 +146,20 @@ impl MetadataNode {
             let (handle, stops) = (raft.clone(), StopSignal(stops));
             let proposer =
                 Proposer::new(handle, log.clone(), views.clone(), transport, stops, &config);
-            let candidate = None;
-            let mut node =
-                Self { raft, log, views, signals, proposer, stop, restarted, watcher, candidate };
+            let (candidate, pieces) = (None, Arc::default());
+            let mut node = Self {
+                raft,
+                log,
+                views,
+                signals,
+                proposer,
+                stop,
+                restarted,
+                pieces,
+                snapshots,
+                watcher,
+                candidate,
+            };
             let bootstrapped = node.begin(id, start, config.start_timeout).await?;
             let opened = Opened { bootstrapped, entries, wal_bytes, took: started.elapsed() };
             Ok((node, opened))
@@ -206,7 +221,12 @@ impl MetadataNode {
 
     pub fn quorum(&self) -> Quorum {
         let (raft, proposer) = (self.raft.clone(), self.proposer.clone());
-        Quorum { raft, proposer, restarted: self.restarted.clone() }
+        Quorum {
+            raft,
+            proposer,
+            restarted: self.restarted.clone(),
+            pieces: Arc::clone(&self.pieces),
+        }
     }
 
     /// Proposes a command through the current leader and returns the state machine's reply.
@@ -263,6 +283,11 @@ impl MetadataNode {
     /// Statistics of the log's WAL.
     pub fn wal_stats(&self) -> WalStats {
         self.log.wal_stats()
+    }
+
+    /// The size of the metadata in the newest snapshot; 0 before the first one.
+    pub fn snapshot_bytes(&self) -> u64 {
+        self.snapshots.newest_bytes()
     }
 
     /// Starts a snapshot, after which the log before it is purged.
@@ -346,7 +371,7 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
     let raft = Config {
         cluster_name: "walrus".into(),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
-        // A member that lags gets the snapshot: the ring is small, and so is the state.
+        // A member that lags gets the snapshot: the ring is small.
         max_in_snapshot_log_to_keep: 0,
         // An entry may carry 1,000 rolls, so a request has few entries.
         max_payload_entries: 64,
@@ -355,7 +380,7 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
         heartbeat_interval: 100,
         election_timeout_min: 300,
         election_timeout_max: u64::try_from(VOTE_LEASE.as_millis()).unwrap_or(u64::MAX),
-        // Enough for a snapshot of the largest state over a slow network.
+        // For each request, beside the time for its bytes.
         install_snapshot_timeout: 60_000,
         backoff: "20ms 40ms 80ms ..500ms".into(),
         // The only voter needs no timers: it starts its election itself and has no follower. They

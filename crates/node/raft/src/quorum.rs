@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::Raft;
-use walrus_metadata::Metadata;
+use parking_lot::Mutex;
+use walrus_metadata::{Metadata, limits::SNAPSHOT_BYTES_MAX};
 
 use crate::{
     machine::Machine,
     membership,
     message::{self, NotProposed, Request, Response, SnapshotRequest},
+    pieces::{Added, Pieces},
     propose::{ProposeError, Proposer},
     restart_guard::RestartGuard,
     types::{Snapshot, TypeConfig},
@@ -23,6 +25,7 @@ pub struct Quorum {
     pub(crate) raft: Raft<TypeConfig, Machine>,
     pub(crate) proposer: Proposer,
     pub(crate) restarted: RestartGuard,
+    pub(crate) pieces: Arc<Mutex<Pieces>>,
 }
 
 impl Quorum {
@@ -51,6 +54,10 @@ impl Quorum {
         {
             return Response::Vote(refusal);
         }
+        if matches!(&request, Request::Append(append) if !append.entries.is_empty()) {
+            // Another leader has the entries, so no more pieces follow.
+            *self.pieces.lock() = Pieces::default();
+        }
         match request {
             Request::Append(request) => match self.raft.append_entries(request).await {
                 Ok(answer) => Response::Append(answer),
@@ -64,11 +71,15 @@ impl Quorum {
                 Ok(answer) => Response::Vote(answer),
                 Err(error) => failed(&error),
             },
-            Request::Snapshot(SnapshotRequest { vote, meta, state }) => {
-                let snapshot = Snapshot { meta, snapshot: state };
-                match self.raft.install_full_snapshot(vote, snapshot).await {
-                    Ok(answer) => Response::Snapshot(answer),
-                    Err(error) => failed(&error),
+            Request::Snapshot(whole) => self.install(whole).await,
+            Request::SnapshotPiece(piece) => {
+                let added = self.pieces.lock().add(piece);
+                match added {
+                    Added::Wanted(from) => Response::SnapshotWanted(from),
+                    Added::Whole(whole) => self.install(*whole).await,
+                    Added::TooLarge => Response::Failed(format!(
+                        "the snapshot is longer than announced, or than {SNAPSHOT_BYTES_MAX} bytes"
+                    )),
                 }
             }
             Request::Transfer(request) => {
@@ -91,6 +102,13 @@ impl Quorum {
             Request::QuorumStatus => Response::QuorumStatus(self.status_here()),
         }
     }
+
+    async fn install(&self, SnapshotRequest { vote, meta, state }: SnapshotRequest) -> Response {
+        match self.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: state }).await {
+            Ok(answer) => Response::Snapshot(answer),
+            Err(error) => Response::Failed(error.to_string()),
+        }
+    }
 }
 
 /// The response when the node stops before a request is finished. A change may have been made.
@@ -102,6 +120,7 @@ fn stopped(request: &Request) -> Response {
         | Request::Vote(_)
         | Request::PreVote(_)
         | Request::Snapshot(_)
+        | Request::SnapshotPiece(_)
         | Request::Transfer(_)
         | Request::QuorumStatus => Response::Failed("this node is shutting down".into()),
     }

@@ -13,7 +13,10 @@
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use bytes::Bytes;
@@ -32,11 +35,17 @@ const KEPT: usize = 2;
 pub(crate) struct Snapshots {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
+    /// The length of the state that was last written or read.
+    newest_bytes: Arc<AtomicU64>,
 }
 
 impl Snapshots {
     pub(crate) fn new(disk: Arc<dyn Disk>, dir: &Path) -> Self {
-        Self { disk, dir: dir.into() }
+        Self { disk, dir: dir.into(), newest_bytes: Arc::default() }
+    }
+
+    pub(crate) fn newest_bytes(&self) -> u64 {
+        self.newest_bytes.load(Relaxed)
     }
 
     /// Writes a snapshot durably, then deletes old ones. Blocks on the disk.
@@ -48,6 +57,7 @@ impl Snapshots {
         body.extend(state);
         let index = meta.last_log_id.map_or(0, |log_id| log_id.index);
         file::replace(&self.disk, &self.dir, &format!("{PREFIX}{index:020}"), KIND, &body)?;
+        self.newest_bytes.store(state.len() as u64, Relaxed);
         let names = self.names()?;
         for name in names.iter().rev().skip(KEPT) {
             self.disk.remove_file(&self.dir.join(name))?;
@@ -64,6 +74,7 @@ impl Snapshots {
         let damaged = |what: String| FileError::Damaged { path: path.clone(), what };
         let body = body.ok_or_else(|| damaged("it disappeared while it was read".into()))?;
         let (meta, state) = split(&body).map_err(|error| damaged(error.to_string()))?;
+        self.newest_bytes.store(state.len() as u64, Relaxed);
         Ok(Some(Snapshot { meta, snapshot: state }))
     }
 

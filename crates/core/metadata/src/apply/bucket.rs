@@ -12,7 +12,7 @@ use crate::{
     },
     compaction::Compaction,
     features,
-    limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, STAGED_BYTES_MAX},
+    limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, snapshot_bytes_max},
     metadata::Metadata,
     partition::Partition,
     reply::{BucketRefusal, CreateRefusal},
@@ -167,7 +167,7 @@ impl Metadata {
         if (staged.change, length as u64) != (change, position) {
             return Err(BucketRefusal::Interrupted);
         }
-        if length + bytes.len() > STAGED_BYTES_MAX {
+        if (length + bytes.len()) as u64 > snapshot_bytes_max(self.features) {
             return Err(BucketRefusal::Invalid("the change is too large".into()));
         }
         staged.parts.push(Arc::new(bytes.to_vec()));

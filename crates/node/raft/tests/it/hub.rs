@@ -30,6 +30,8 @@ struct Wires {
     cut: BTreeSet<(RaftId, RaftId)>,
     /// Answers take so long.
     distance: Duration,
+    /// The length of the longest request.
+    longest: usize,
 }
 
 /// The network of all members.
@@ -57,7 +59,8 @@ impl Transport for Port {
         request: Bytes,
         limit: Duration,
     ) -> BoxFuture<'_, Result<Bytes, CallError>> {
-        let wires = self.hub.0.lock().unwrap();
+        let mut wires = self.hub.0.lock().unwrap();
+        wires.longest = wires.longest.max(request.len());
         let cut = wires.cut.contains(&(self.from, to.member));
         let answer_cut = wires.cut.contains(&(to.member, self.from));
         let target = wires.running.get(&to.member).cloned();
@@ -167,6 +170,11 @@ impl Quorum {
     /// Answers take so long from now on.
     pub(crate) fn stretch(&self, distance: Duration) {
         self.hub.0.lock().unwrap().distance = distance;
+    }
+
+    /// The length of the longest request since the last call.
+    pub(crate) fn longest_request(&self) -> usize {
+        std::mem::take(&mut self.hub.0.lock().unwrap().longest)
     }
 
     /// All links work again.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use walrus_metadata::Reply;
+use walrus_metadata::{Command, ConfigResource, FeatureLevel, Reply, SetConfigs, features};
 use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, VOTE_LEASE};
 use walrus_types::limits::VOTERS_MAX;
 
@@ -334,4 +334,31 @@ fn a_voter_that_is_alone_waits_for_nobody_when_it_starts() {
         begun.elapsed()
     });
     assert!(starts.any(|took| took < VOTE_LEASE));
+}
+
+#[test]
+fn no_request_grows_with_the_log_or_the_snapshot_that_a_new_member_needs() {
+    for (has_snapshot, bytes_max) in [(false, 300 << 10), (true, 1_100 << 10)] {
+        let mut group = Quorum::of(1, RaftConfig::default());
+        let set = |changes| {
+            let set = SetConfigs { resource: ConfigResource::Cluster, changes };
+            group.life(1).propose(&Command::SetConfigs(vec![set])).unwrap();
+        };
+        set(vec![(features::CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()))]);
+        for number in 0..190 {
+            set(vec![(number.to_string(), Some("x".repeat(8_000)))]);
+        }
+        if has_snapshot {
+            let life = group.life(1);
+            life.runtime.block_on(life.node.snapshot()).unwrap();
+            group.eventually("the purge", |_| !life.node.metrics()["purged"].is_null());
+            assert!(life.node.snapshot_bytes() > 190 * 8_000);
+        }
+        group.start(2);
+        group.admit(2);
+        group.eventually("the state", |group| group.life(2).state() == group.life(1).state());
+        assert_eq!(group.life(2).node.snapshot_bytes() > 0, has_snapshot);
+        let longest = group.longest_request();
+        assert!(longest <= bytes_max, "{longest} bytes, with a snapshot: {has_snapshot}");
+    }
 }
