@@ -66,7 +66,7 @@ pub fn run(config: Config) -> Result<()> {
     }
     let files_max = process::raise_open_files();
     let wanted =
-        u64::from(config.client.connections_max) + u64::from(config.storage.open_files_max);
+        u64::from(config.client.connections_max) + 3 * u64::from(config.storage.open_files_max);
     if files_max.is_some_and(|max| max < wanted + 64) {
         warn!(
             files_max,

@@ -24,7 +24,7 @@ use rustix::{
     io::Errno,
 };
 
-use super::{DiskFile, writeback};
+use super::{DiskFile, descriptors::when_free, writeback};
 
 /// From this number of files on, one flush of the file system is cheaper than one for each.
 const AT_ONCE_MIN: usize = 4;
@@ -78,7 +78,7 @@ pub(super) fn dirs(dirs: &[PathBuf]) -> io::Result<()> {
 /// # Errors
 /// The error of the file system; the names may or may not be durable then.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
-    flush_dir(&File::open(dir)?, dir)
+    flush_dir(&when_free(|| File::open(dir))?, dir)
 }
 
 fn flush_dir(opened: &File, dir: &Path) -> io::Result<()> {
@@ -100,7 +100,7 @@ fn flush_dir(opened: &File, dir: &Path) -> io::Result<()> {
 
 /// Opens a folder; `None` if it was removed.
 fn open_if_there(dir: &Path) -> io::Result<Option<File>> {
-    match File::open(dir) {
+    match when_free(|| File::open(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         opened => opened.map(Some),
     }

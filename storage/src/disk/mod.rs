@@ -8,6 +8,7 @@
 //! The formats of the files are defined in `wal/` and `segment/`.
 
 mod buffer;
+mod descriptors;
 mod direct;
 mod faulty;
 mod flush;

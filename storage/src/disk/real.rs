@@ -24,6 +24,7 @@ use rustix::{
 
 use super::{
     ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, OpenMode,
+    descriptors::when_free,
     direct::{self, DirectWriter},
     flush, writeback,
 };
@@ -63,7 +64,7 @@ impl Disk for RealDisk {
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         let mut entries = Vec::new();
-        for entry in fs::read_dir(dir)? {
+        for entry in when_free(|| fs::read_dir(dir))? {
             let entry = entry?;
             let is_dir = entry.file_type()?.is_dir();
             if let Ok(name) = entry.file_name().into_string() {
@@ -77,15 +78,15 @@ impl Disk for RealDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = OpenOptions::new();
         options.read(true).write(mode != OpenMode::Read).create(mode == OpenMode::Create);
-        Ok(Arc::new(RealFile::new(options.open(path)?)))
+        Ok(Arc::new(RealFile::new(when_free(|| options.open(path))?)))
     }
 
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        Ok(Arc::new(RealFile::new(direct::open(path)?)))
+        Ok(Arc::new(RealFile::new(when_free(|| direct::open(path))?)))
     }
 
     fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        match open_direct(path) {
+        match when_free(|| open_direct(path)) {
             Err(refused) if refused.kind() == io::ErrorKind::InvalidInput => {
                 self.open(path, OpenMode::ReadWrite)
             }
@@ -102,7 +103,7 @@ impl Disk for RealDisk {
     }
 
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
-        fs::remove_dir_all(dir)
+        when_free(|| fs::remove_dir_all(dir))
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
@@ -123,7 +124,7 @@ impl Disk for RealDisk {
     }
 
     fn fill(&self, path: &Path, bytes: u64, zeroed: u64) -> io::Result<u64> {
-        let file = File::create(path)?;
+        let file = when_free(|| File::create(path))?;
         update_in_place(&file);
         let zeroed = match fallocate(&file, FallocateFlags::empty(), 0, bytes) {
             Ok(()) => zeroed.next_multiple_of(ALIGN_BYTES as u64).min(bytes),
@@ -166,7 +167,7 @@ fn update_in_place(file: &File) {
 
 /// Writes whole pages of zeros past the page cache, and returns the file to be flushed.
 fn write_zeros(path: &Path, from: u64, to: u64) -> io::Result<File> {
-    let direct = direct::open(path)?;
+    let direct = when_free(|| direct::open(path))?;
     let zeros = AlignedBuffer::zeroed(FILL_BYTES);
     let end = to - to % ALIGN_BYTES as u64;
     let mut at = from;

@@ -19,8 +19,8 @@ pub struct StoreConfig {
     pub checkpoint_bytes: u64,
     /// Segment files are flushed at the latest after this time. 1 ..= 600,000.
     pub checkpoint_age_ms: u32,
-    /// The number of segment files that stay open. At least 4. During a checkpoint twice as many
-    /// may be open.
+    /// The number of segment files that stay open. At least 4. During a checkpoint three times as
+    /// many may be open.
     pub open_files_max: usize,
     /// The distance between index entries in a log. 1 KiB ..= 1 MiB.
     pub index_interval_bytes: u64,

@@ -29,16 +29,28 @@ pub(super) struct Unsynced {
     files: BTreeMap<PathBuf, Option<Arc<dyn DiskFile>>>,
     dirs: BTreeSet<PathBuf>,
     open: usize,
+    /// Files that were flushed ahead of the checkpoint.
+    flushed: usize,
 }
 
 impl Unsynced {
     pub(super) fn is_empty(&self) -> bool {
-        self.files.is_empty() && self.dirs.is_empty()
+        self.files() == 0 && self.dirs.is_empty()
     }
 
     /// The number of files.
     pub(super) fn files(&self) -> usize {
-        self.files.len()
+        self.files.len() + self.flushed
+    }
+
+    /// Flushes and closes all files when `files_max` are open. They are not closed without the
+    /// flush: the kernel may forget the write error of a file that nobody has open.
+    pub(super) fn make_room(
+        &mut self,
+        disk: &dyn Disk,
+        files_max: usize,
+    ) -> Result<(), StoreFailed> {
+        if self.open < files_max { Ok(()) } else { self.sync_files(disk) }
     }
 
     /// Closes all files when more than `files_max` are open. Only recovery does this, because it
@@ -112,9 +124,18 @@ impl Unsynced {
     }
 
     /// Flushes all files, then all directories.
-    pub(super) fn sync(self, disk: &dyn Disk) -> Result<(), StoreFailed> {
-        let Self { files, dirs, open: _ } = self;
-        let files: Vec<_> = files.into_iter().collect();
+    pub(super) fn sync(mut self, disk: &dyn Disk) -> Result<(), StoreFailed> {
+        self.sync_files(disk)?;
+        // From the top: the name of a directory before the names in it.
+        let dirs: Vec<PathBuf> = self.dirs.into_iter().collect();
+        let first = dirs.first().cloned().unwrap_or_default();
+        disk.sync_dirs(&dirs).map_err(|source| failed(&first, "flushed", source))
+    }
+
+    fn sync_files(&mut self, disk: &dyn Disk) -> Result<(), StoreFailed> {
+        let files: Vec<_> = std::mem::take(&mut self.files).into_iter().collect();
+        self.open = 0;
+        self.flushed += files.len();
         for some in files.chunks(FILES_AT_ONCE) {
             let mut opened = Vec::with_capacity(some.len());
             for (path, file) in some {
@@ -130,10 +151,7 @@ impl Unsynced {
             let synced = if opened.is_empty() { Ok(()) } else { disk.sync_files(&opened) };
             synced.map_err(|source| failed(&some[0].0, "flushed", source))?;
         }
-        // From the top: the name of a directory before the names in it.
-        let dirs: Vec<PathBuf> = dirs.into_iter().collect();
-        let first = dirs.first().cloned().unwrap_or_default();
-        disk.sync_dirs(&dirs).map_err(|source| failed(&first, "flushed", source))
+        Ok(())
     }
 }
 

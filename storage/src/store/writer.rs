@@ -159,7 +159,13 @@ impl Writer {
         Ok(())
     }
 
+    /// Keeps the limit of open files, however many segments one pass writes.
+    fn make_room(&mut self) -> Result<(), StoreFailed> {
+        self.unsynced.make_room(&*self.shared.disk, self.shared.config.open_files_max)
+    }
+
     fn write_segment(&mut self, segment: &Arc<Segment>, may_wait: bool) -> Result<(), StoreFailed> {
+        self.make_room()?;
         // The lock prevents that files are deleted while they are written, which would create them
         // again.
         let shared = Arc::clone(&self.shared);
@@ -330,6 +336,7 @@ impl Writer {
             };
             let swept = segment.sweep();
             if swept == Swept::StoreIndex {
+                self.make_room()?;
                 let shared = Arc::clone(&self.shared);
                 let _writing = shared.writing.lock();
                 self.write_index(&segment, IndexWhen::All)?;
@@ -355,6 +362,7 @@ impl Writer {
     pub(super) fn store_indexes(&mut self) -> Result<(), StoreFailed> {
         for segment in self.shared.segments_in_use(|_| true) {
             if segment.has_index_worth_storing() {
+                self.make_room()?;
                 self.write_index(&segment, IndexWhen::All)?;
             }
         }

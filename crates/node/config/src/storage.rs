@@ -115,8 +115,8 @@ impl Section for StorageConfig {
             Setting::new(
                 "storage.open-files-max",
                 "Segment files that are open at once",
-                "The default fits the usual limit of 1024 open files of a process. Raise both if \
-                 consumers read many old segments at once.",
+                "Three times as many may be open while files are flushed. Raise it if consumers read \
+                 many old segments at once.",
                 whole(open_files_max, 16..=1_000_000),
             ),
             Setting::new(
