@@ -1,5 +1,7 @@
 //! The cluster as one node's metadata has it, and that node's own state.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use walrus_types::{BrokerEpoch, NodeId, StorageId, limits::VOTERS_MAX};
 
@@ -65,6 +67,9 @@ pub struct SelfStatus {
     /// The time of a flush, while the disk is slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow_flush_us: Option<u64>,
+    /// Limits of the node or the cluster of which 80 % or more is used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub near_limits: Vec<Finding>,
     /// Trouble of the groups, clients and transactions that the node serves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<Finding>,
@@ -124,6 +129,9 @@ pub struct Segments {
     pub unreachable: u64,
     /// Segments that were sealed by force and may lack acknowledged records.
     pub losses: u64,
+    /// Segments with more replicas in one rack than the running nodes make necessary.
+    #[serde(default)]
+    pub crowded: u64,
 }
 
 /// Topics in [`AffectedTopics::topics`], at most. `topics_more` counts the others.
@@ -141,6 +149,10 @@ pub struct Affected {
     pub repairable: AffectedTopics,
     /// Without those of `repairable`.
     pub below_target: AffectedTopics,
+    pub crowded: AffectedTopics,
+    /// For each rack, the partitions that could not be written without it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub needing_rack: BTreeMap<String, u64>,
 }
 
 /// Topics with segments in one of these states, and the nodes whose return would help.

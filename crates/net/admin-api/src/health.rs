@@ -15,6 +15,8 @@
 
 mod causes;
 mod findings;
+pub mod limits;
+mod racks;
 pub mod troubles;
 
 use std::fmt;

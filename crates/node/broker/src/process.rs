@@ -6,7 +6,10 @@ use std::{
     time::SystemTime,
 };
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::{
+    io::Errno,
+    process::{Resource, Rlimit, getrlimit, setrlimit},
+};
 
 /// Memory, CPU and open files; `None` where the system does not report it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -32,12 +35,16 @@ impl ProcessFacts {
         let field = |number: usize| fields.get(number - 3).copied();
         let page = u64::try_from(rustix::param::page_size()).unwrap_or(4096);
         let cpu = field(14).zip(field(15)).map(|(user, system)| seconds(user + system));
-        let files = fs::read_dir("/proc/self/fd").map(Iterator::count).ok();
+        let open_files_max = getrlimit(Resource::Nofile).current;
+        let open_files = match fs::read_dir("/proc/self/fd") {
+            Ok(files) => u64::try_from(files.count()).ok(),
+            Err(why) => open_files_max.filter(|_| Errno::from_io_error(&why) == Some(Errno::MFILE)),
+        };
         Self {
             resident_bytes: field(24).map(|pages| pages * page),
             cpu_seconds: cpu,
-            open_files: files.and_then(|count| u64::try_from(count).ok()),
-            open_files_max: getrlimit(Resource::Nofile).current,
+            open_files,
+            open_files_max,
             started: field(22).and_then(started),
         }
     }

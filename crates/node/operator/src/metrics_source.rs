@@ -63,6 +63,7 @@ fn read(operator: &Operator) -> NodeFacts {
         topics: count(metadata.topics_total()),
         partitions: count(metadata.partitions_total()),
         segments: count(segments),
+        metadata_bytes: Some(operator.broker.raft.snapshot_bytes()),
         open_segment_files: count(stats.open_files),
         raft: raft(&operator.broker.raft, operator),
         cluster: Some(cluster(operator, &metadata)),

@@ -10,7 +10,7 @@ use walrus_types::{
     time::{Span, Utc},
 };
 
-use super::{Finding, NodeCheck, Relayed, Severity, count};
+use super::{Finding, NodeCheck, Relayed, Severity, count, racks};
 use crate::{
     cluster::{AffectedTopics, ClusterStatus, SelfStatus},
     finding::{Object, ObjectKind, critical, finding, lasting, millis, note, warning},
@@ -39,6 +39,12 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
             findings.push(full_disk(node, status.members().any(has_room)));
         }
     }
+    // Every node reports the limits of the cluster.
+    for near in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.near_limits) {
+        if !findings.iter().any(|one| (&one.code, &one.subject) == (&near.code, &near.subject)) {
+            findings.push(near.clone());
+        }
+    }
     for finding in &mut findings {
         finding.object = finding.subject.parse().ok().map(Object::node);
     }
@@ -47,6 +53,7 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
     // Without the quorum, the metadata only says what was.
     if status.group.silent_ms.is_none() {
         findings.extend(of_segments(status));
+        findings.extend(racks::of(status));
     }
     if status.members().count() == 1 {
         let what = "the cluster has one node: no record has a second replica";
@@ -449,7 +456,7 @@ fn unusable(status: &ClusterStatus) -> [Row<'_>; 3] {
 }
 
 /// Records that may be lost, and missing replicas.
-fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 3] {
+fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 4] {
     let (segments, affected) = (&status.segments, &status.affected);
     let example = affected.losses.example.as_deref().unwrap_or("TOPIC/PARTITION");
     [
@@ -471,7 +478,26 @@ fn short_of_copies(status: &ClusterStatus) -> [Row<'_>; 3] {
             severity: Severity::Warning,
             code: "short_of_copies",
             words: ["segment", "is under-replicated", "are under-replicated"],
-            next: "wait: the missing replicas are being copied".to_owned(),
+            next: match &affected.repairable.nodes[..] {
+                [] => "wait: the missing replicas are being copied".to_owned(),
+                nodes => format!(
+                    "{}; other nodes get copies after repair.delay-ms, unless a whole rack is \
+                     down, and at once with walrusctl node drain",
+                    start(nodes.iter().copied())
+                ),
+            },
+        },
+        Row {
+            number: segments.crowded,
+            places: &affected.crowded,
+            severity: Severity::Warning,
+            code: "rack_crowded",
+            words: [
+                "segment",
+                "has too many of its replicas in one rack",
+                "have too many of their replicas in one rack",
+            ],
+            next: "wait: they move to the other racks, as far as those have room".to_owned(),
         },
         Row {
             number: segments

@@ -71,6 +71,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         key_set_problem: None,
         awaits_restore: false,
         slow_flush_us: None,
+        near_limits: Vec::new(),
         troubles: Vec::new(),
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
@@ -240,11 +241,48 @@ fn segments_are_judged_by_whether_somebody_misses_them_now() {
         (Segments { leaderless: 1, ..none }, Verdict::Failed, "leaderless"),
         (Segments { below_min_insync: 1, ..none }, Verdict::Failed, "below_min_insync"),
         (Segments { unreachable: 1, ..none }, Verdict::Failed, "unreachable"),
+        (Segments { crowded: 1, ..none }, Verdict::Degraded, "rack_crowded"),
         (Segments { losses: 1, ..none }, Verdict::Degraded, "loss"),
         (Segments { below_target: 2, repairable: 2, ..none }, Verdict::Degraded, "short_of_copies"),
         (Segments { below_target: 2, ..none }, Verdict::Ok, "below_target"),
     ] {
         check(&with(segments), vec![], verdict, &[code]);
+    }
+}
+
+#[test]
+fn a_rack_whose_loss_would_stop_something_is_named() {
+    for (racks, level, partitions, verdict, codes) in [
+        ("aabbc", 3, 0, Verdict::Ok, &[][..]),
+        ("aaaaa", 3, 4, Verdict::Ok, &[]),
+        ("aaabc", 3, 0, Verdict::Degraded, &["rack_has_quorum"]),
+        // Waiting does not help.
+        ("aaabc", 2, 0, Verdict::Ok, &["rack_has_quorum"]),
+        ("aaabb", 3, 4, Verdict::Ok, &["rack_has_quorum", "rack_has_partitions"]),
+    ] {
+        let mut status = ClusterStatus { feature_level: level, ..cluster(5) };
+        for (node, rack) in status.nodes.iter_mut().zip(racks.chars()) {
+            node.rack = Some(rack.to_string());
+        }
+        status.affected.needing_rack.extend((partitions > 0).then(|| ("a".to_owned(), partitions)));
+        check(&status, vec![], verdict, codes);
+    }
+}
+
+#[test]
+fn a_limit_is_a_warning_from_four_fifths_on_and_one_of_the_cluster_is_named_once() {
+    for (used, verdict, codes) in [
+        (79, Verdict::Ok, &[][..]),
+        (80, Verdict::Degraded, &["partitions_near_limit", "files_near_limit", "files_near_limit"]),
+    ] {
+        let near = |node| {
+            let mut check = answered(node, "ready");
+            let limits = [limits::Limit::Partitions, limits::Limit::OpenFiles(NodeId(node))];
+            let near = limits.iter().filter_map(|limit| limit.near(used, 100));
+            check.answer.as_mut().unwrap().near_limits = near.collect();
+            check
+        };
+        check(&cluster(3), vec![near(1), near(2)], verdict, codes);
     }
 }
 
@@ -322,6 +360,7 @@ fn all_troubles() -> Vec<(ClusterStatus, Vec<NodeCheck>)> {
         single: 1,
         unreachable: 1,
         losses: 1,
+        crowded: 1,
     };
     let mut fenced = ClusterStatus { segments, ..cluster(3) };
     fenced.nodes[1].state = NodeState::Fenced;

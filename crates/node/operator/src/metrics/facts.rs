@@ -59,6 +59,8 @@ pub struct NodeFacts {
     pub partitions: Option<u64>,
     /// Segments of all partitions.
     pub segments: Option<u64>,
+    /// The size of the newest snapshot of the metadata.
+    pub metadata_bytes: Option<u64>,
     pub open_segment_files: Option<u64>,
     pub raft: Option<RaftFacts>,
     pub cluster: Option<ClusterFacts>,

@@ -15,6 +15,8 @@ use walrus_metadata::{
 };
 use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
+use super::racks::Racks;
+
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
     pub segments: Segments,
@@ -116,12 +118,15 @@ impl NodeStatuses {
 
 /// Counts the replicas of all segments. `min_insync` returns a topic's `min.insync.replicas`.
 pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> Census {
-    let mut census = Census::default();
+    let (mut census, mut racks) = (Census::default(), Racks::of(metadata));
     let states = NodeStatuses::take(metadata);
     for topic in metadata.topics() {
         let (target, least) = (usize::from(topic.replicas_target), min_insync(topic));
         let mut found = TopicDeficits::default();
         for (index, chain) in topic.partitions() {
+            for rack in racks.needed_by(chain.open(), least) {
+                *census.affected.needing_rack.entry(rack.to_owned()).or_default() += 1;
+            }
             let losses = chain.losses().len();
             if losses > 0 {
                 census.segments.losses += u64::try_from(losses).unwrap_or(u64::MAX);
@@ -134,7 +139,11 @@ pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usiz
             // Segments that only the bucket has need no replica.
             for segment in chain.chain().filter(|segment| segment.is_local()) {
                 let needs = count(&mut census, &states, segment, target, least);
+                let is_crowded =
+                    chain.assignment().is_none() && racks.is_crowded(segment.replicas());
+                census.segments.crowded += u64::from(is_crowded);
                 for (is_needed, places) in [
+                    (is_crowded, &mut found.crowded),
                     (needs.insync, &mut found.below_min_insync),
                     (needs.any, &mut found.unreachable),
                     (needs.copies, &mut found.repairable),
@@ -176,6 +185,7 @@ struct TopicDeficits {
     losses: Deficit,
     repairable: Deficit,
     below_target: Deficit,
+    crowded: Deficit,
 }
 
 /// The first partition of a topic with a deficit, and the nodes whose return would help.
@@ -212,6 +222,7 @@ impl TopicDeficits {
         self.losses.add_to(topic, &mut all.losses);
         self.repairable.add_to(topic, &mut all.repairable);
         self.below_target.add_to(topic, &mut all.below_target);
+        self.crowded.add_to(topic, &mut all.crowded);
     }
 }
 

@@ -20,6 +20,7 @@ pub(crate) mod node_change;
 pub(crate) mod plan;
 pub(crate) mod plans;
 pub(crate) mod progress;
+mod racks;
 pub mod refusal;
 pub mod removal;
 pub mod requests;

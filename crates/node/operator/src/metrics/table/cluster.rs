@@ -58,6 +58,11 @@ pub(super) const CLUSTER: &[Family] = &[
         out.known(node.facts.segments);
     }),
     Family::gauge(
+        "walrus_metadata_bytes",
+        "Size of the newest snapshot of the metadata; 0 before the first",
+        |node, out| out.known(node.facts.metadata_bytes),
+    ),
+    Family::gauge(
         "partition_isr_size",
         "In-sync replicas of each partition that this node leads",
         |node, out| led(node, out, |one| one.in_sync),

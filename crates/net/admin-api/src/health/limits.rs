@@ -1,0 +1,69 @@
+//! Limits announce themselves before they are reached.
+
+use walrus_types::{NodeId, size::Size};
+
+use crate::finding::{Finding, warning};
+
+/// A limit is a finding from this share on.
+const PERCENT: u64 = 80;
+
+/// Something of which a node or the cluster can have only so much.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Limit {
+    Partitions,
+    /// Those that were removed count too.
+    NodeIds,
+    /// The bytes of a snapshot.
+    Metadata,
+    Connections(NodeId),
+    OpenFiles(NodeId),
+}
+
+impl Limit {
+    /// The finding, if so much is used that there is one.
+    pub fn near(self, used: u64, max: u64) -> Option<Finding> {
+        if u128::from(used) * 100 < u128::from(max) * u128::from(PERCENT) {
+            return None;
+        }
+        let (code, noun, next) = match self {
+            Self::Partitions => (
+                "partitions_near_limit",
+                "partitions",
+                "at the limit no topic can be created; find unused ones: walrusctl topic list",
+            ),
+            Self::NodeIds => (
+                "node_ids_near_limit",
+                "node ids",
+                "at the limit no new id can join; give new nodes the ids of removed ones",
+            ),
+            Self::Metadata => (
+                "metadata_near_limit",
+                "of metadata",
+                "at the limit no node can join or return; make fewer segments with a larger \
+                 segment.bytes or segment.ms",
+            ),
+            Self::Connections(_) => (
+                "connections_near_limit",
+                "client connections",
+                "at the limit clients are refused; raise client.connections-max and send SIGHUP",
+            ),
+            Self::OpenFiles(_) => (
+                "files_near_limit",
+                "open files",
+                "at the limit clients and writes wait; raise it (ulimit -n, LimitNOFILE)",
+            ),
+        };
+        let shown =
+            |n: u64| if self == Self::Metadata { Size(n).to_string() } else { n.to_string() };
+        let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
+        let found = match self {
+            Self::Connections(node) | Self::OpenFiles(node) => {
+                warning(code, node, format!("{node} {has}"))
+            }
+            Self::Partitions | Self::NodeIds | Self::Metadata => {
+                warning(code, "cluster", format!("the cluster {has}"))
+            }
+        };
+        Some(found.next(next))
+    }
+}
