@@ -1,0 +1,69 @@
+//! A node keeps its limit of open files, and waits when clients have taken all descriptors.
+
+use std::net::TcpStream;
+
+use anyhow::{Result, ensure};
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use walrus_load::topic::{self, Topics};
+use walrus_tests::{Node, NodeSettings, load::until, raw::RawClient};
+use walrus_types::TimestampMs;
+use walrus_wire::{
+    kafka_protocol::{
+        messages::{
+            ProduceRequest, TopicName,
+            produce_request::{PartitionProduceData, TopicProduceData},
+        },
+        protocol::StrBytes,
+    },
+    records::{NewRecord, build_batch},
+};
+
+const FILES_MAX: u64 = 200;
+const PARTITIONS: i32 = 600;
+const WAITS: &str = "waiting for a free file descriptor";
+
+/// One request with a record for each partition.
+fn write_to_all(client: &mut RawClient) -> Result<()> {
+    let timestamp = TimestampMs(1_700_000_000_000);
+    let batch = build_batch(&[NewRecord { timestamp, key: None, value: None, headers: &[] }]);
+    let data = PartitionProduceData::default().with_records(Some(batch.into()));
+    let all = (0..PARTITIONS).map(|index| data.clone().with_index(index)).collect();
+    let name = TopicName(StrBytes::from_static_str("many"));
+    let topic = TopicProduceData::default().with_name(name).with_partition_data(all);
+    let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(20_000);
+    let answer = client.ask(9, &request.with_topic_data(vec![topic]))?;
+    let mut each = answer.responses.iter().flat_map(|topic| &topic.partition_responses);
+    let refused = each.find(|partition| partition.error_code != 0);
+    ensure!(refused.is_none(), "{refused:?}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
+    for connections in [0, FILES_MAX] {
+        let folder = tempfile::tempdir()?;
+        let file = folder.path().join("walrus.yaml");
+        std::fs::write(
+            &file,
+            "storage: { wal-ring-bytes: 128MiB, hot-tail-bytes: 32MiB, open-files-max: 16 }",
+        )?;
+        let settings = NodeSettings::default().flag("--config", file.display());
+        let mut node = Node::start(&folder.path().join("data"), settings)?;
+        let limit = Rlimit { current: Some(FILES_MAX), maximum: Some(FILES_MAX) };
+        prlimit(Pid::from_raw(node.pid()?.try_into()?), Resource::Nofile, limit)?;
+        topic::create(&node.cluster(), &Topics::one("many", PARTITIONS.try_into()?), 1, &[])?;
+        let mut client = RawClient::connect(node.client_address())?;
+        write_to_all(&mut client)?;
+        if connections > 0 {
+            write_to_all(&mut client)?;
+            let connect = |_| TcpStream::connect(node.client_address());
+            let _held = (0..connections).map(connect).collect::<Result<Vec<_>, _>>()?;
+            until("a wait", || node.log().contains(WAITS))?;
+        }
+        // The stop writes and flushes all files.
+        ensure!(node.terminate()?.success(), "{}", node.last_words());
+        ensure!(node.log().contains(WAITS) == (connections > 0), "{}", node.last_words());
+    }
+    Ok(())
+}
