@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{compaction::CompactionView, document::Kind, snapshot::DiskView};
+use crate::{compaction::CompactionView, document::Kind};
 
 /// Segments in [`GcView::held`], at most. `held_more` counts the others.
 pub const HELD_MAX: usize = 64;
@@ -66,6 +66,21 @@ pub struct RetentionPause {
     pub expected_ms: TimestampMs,
     /// Milliseconds since the pause began.
     pub for_ms: u64,
+}
+
+/// Space of a disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = DiskVitals))]
+pub struct DiskView {
+    pub total_bytes: u64,
+    pub free_bytes: u64,
+}
+
+impl DiskView {
+    #[must_use]
+    pub const fn used_bytes(self) -> u64 {
+        self.total_bytes.saturating_sub(self.free_bytes)
+    }
 }
 
 /// Segments that retention removed from their partitions and whose files are kept for a while, so

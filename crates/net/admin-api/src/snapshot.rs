@@ -9,6 +9,7 @@ use std::{cmp::Ordering, sync::Arc};
 use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, NodeId, Offset, PartitionIndex, TimestampMs};
 
+pub use crate::gc::DiskView;
 use crate::{
     bucket::BucketView,
     cluster::{MetadataQuorum, SelfStatus},
@@ -505,21 +506,6 @@ pub struct WritesView {
     pub unreplicated_records: u64,
     /// The processors that the node may use.
     pub cores: u64,
-}
-
-/// Space of a disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = DiskVitals))]
-pub struct DiskView {
-    pub total_bytes: u64,
-    pub free_bytes: u64,
-}
-
-impl DiskView {
-    #[must_use]
-    pub const fn used_bytes(self) -> u64 {
-        self.total_bytes.saturating_sub(self.free_bytes)
-    }
 }
 
 /// A topic.
