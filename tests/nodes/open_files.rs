@@ -38,6 +38,21 @@ fn write_to_all(client: &mut RawClient) -> Result<()> {
     Ok(())
 }
 
+/// The connections come first: a node that has written its files needs no descriptor.
+fn write_without_descriptors(node: &Node, client: &mut RawClient, connections: u64) -> Result<()> {
+    let connect = |_| TcpStream::connect(node.client_address());
+    let held = (0..connections).map(connect).collect::<Result<Vec<_>, _>>()?;
+    let open = format!("/proc/{}/fd", node.pid()?);
+    let are_taken = || std::fs::read_dir(&open).is_ok_and(|all| all.count() as u64 >= FILES_MAX);
+    until("all descriptors taken", are_taken)?;
+    std::thread::scope(|scope| {
+        let writing = scope.spawn(|| write_to_all(client));
+        until("a wait", || node.log().contains(WAITS))?;
+        drop(held);
+        writing.join().expect("the writer does not panic")
+    })
+}
+
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
@@ -54,13 +69,10 @@ fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
         prlimit(Pid::from_raw(node.pid()?.try_into()?), Resource::Nofile, limit)?;
         topic::create(&node.cluster(), &Topics::one("many", PARTITIONS.try_into()?), 1, &[])?;
         let mut client = RawClient::connect(node.client_address())?;
-        write_to_all(&mut client)?;
         if connections > 0 {
-            write_to_all(&mut client)?;
-            let connect = |_| TcpStream::connect(node.client_address());
-            let _held = (0..connections).map(connect).collect::<Result<Vec<_>, _>>()?;
-            until("a wait", || node.log().contains(WAITS))?;
+            write_without_descriptors(&node, &mut client, connections)?;
         }
+        write_to_all(&mut client)?;
         // The stop writes and flushes all files.
         ensure!(node.terminate()?.success(), "{}", node.last_words());
         ensure!(node.log().contains(WAITS) == (connections > 0), "{}", node.last_words());
