@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
+    recovery::EPOCH_JUMP,
 };
 use walrus_types::{ClusterId, Epoch, Offset, SegmentId, TopicPartition, planted};
 
@@ -14,11 +15,6 @@ use crate::{
     names::{Object, ObjectName},
     tail::Piece,
 };
-
-/// Each restore raises leader epochs by this much. Clients ignore epochs below one that they know.
-pub const EPOCH_JUMP: i32 = 1_000_000;
-/// Each restore raises producer ids by this much, beyond those that the snapshot does not know.
-pub const PRODUCER_JUMP: i64 = 1_000_000_000_000;
 
 /// What the bucket has that can be used.
 #[derive(Debug, Default)]
@@ -75,7 +71,8 @@ impl Holdings {
             sealed.push((name, one));
         }
         let pieces = self.pieces.get(&id).map_or(&[][..], Vec::as_slice);
-        let mut tail = tail(pieces, end, epoch);
+        let counts = |(_, it): &&(usize, Piece)| !is_given_up(chain, it.segment.epoch, it.to);
+        let mut tail = tail(&pieces.iter().filter(counts).copied().collect::<Vec<_>>(), end, epoch);
         let log_start = chain.log_start().max(start);
         end = tail.last().map_or(end, |(_, last)| last.to).max(log_start);
         sealed.retain(|(_, one)| one.end > log_start);
@@ -126,9 +123,15 @@ impl Holdings {
                 .take_while(|(name, _)| is_of(name, snapshot, id) && name.segment.base == at)
                 .map(|(name, one)| (*name, Archived { folder, ..*one }))
                 .filter(follows)
+                .filter(|(_, one)| !is_given_up(chain, one.key.epoch, one.end))
                 .max_by_key(|(_, one)| (Some(one.key) == known, one.key.revision))
         })
     }
+}
+
+/// Whether a lossy seal or a recovery has given some of these offsets to other records.
+fn is_given_up(chain: &Chain, epoch: Epoch, end: Offset) -> bool {
+    chain.lost_from(epoch).is_some_and(|from| end > from)
 }
 
 /// The least name in the snapshot's own folder for a segment from `base` on.

@@ -50,7 +50,8 @@ impl Bucket {
     }
 }
 
-/// The records that a partition got from the bucket: by a restore, a fork or an undelete.
+/// The records that a partition got from the bucket: by a restore, a fork or an undelete. Or those
+/// that a recovery has kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inherited {
     /// The offset after the inherited records. The source partition may have had more.
@@ -60,7 +61,8 @@ pub struct Inherited {
     /// Segments from this offset on, or with a greater revision, have names of a later owner.
     pub named_end: Offset,
     pub revision_max: u32,
-    /// After a restore: the number of the restored cluster's folder. Otherwise 0.
+    /// After a restore: the number of the restored cluster's folder. After a recovery: a number
+    /// of its own. Otherwise 0.
     pub restore: u8,
 }
 

@@ -30,6 +30,7 @@ mod operation;
 mod partition;
 mod queries;
 pub mod quorum;
+pub mod recovery;
 mod reply;
 mod segment;
 mod snapshot;

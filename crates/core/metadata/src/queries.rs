@@ -85,7 +85,7 @@ impl Metadata {
         Some(Outstanding { to, adding, removing, is_open_there })
     }
 
-    /// Whether the record at an offset of a partition came from the bucket.
+    /// Whether the record at an offset of a partition is older than a restore or a recovery.
     pub fn is_before_restore(&self, (id, at): (TopicPartition, Offset)) -> bool {
         self.partition(id).is_some_and(|chain| chain.inherited.iter().any(|one| at < one.end))
     }

@@ -176,8 +176,10 @@ impl Metadata {
     fn bucket_image(&self) -> BucketImage {
         let bucket = self.bucket.as_deref().cloned();
         let mut image = BucketImage { bucket, staged: self.staged.clone(), ..Default::default() };
-        for (id, chain) in self.partitions().filter(|_| self.bucket.is_some()) {
-            image.folders.extend(chain.sealed.iter().map(|(_, sealed)| sealed.folder));
+        for (id, chain) in self.partitions() {
+            if self.bucket.is_some() {
+                image.folders.extend(chain.sealed.iter().map(|(_, sealed)| sealed.folder));
+            }
             if !chain.inherited.is_empty() {
                 image.inherited.push((id, chain.inherited.to_vec()));
             }

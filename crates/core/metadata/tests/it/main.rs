@@ -13,6 +13,8 @@ mod quorum;
 #[cfg(test)]
 mod random;
 #[cfg(test)]
+mod recovery;
+#[cfg(test)]
 mod released;
 #[cfg(test)]
 mod rules_assign;

@@ -184,7 +184,8 @@ fn recover(
 fn seal_on_disk(store: &Store, chain: &walrus_metadata::Partition, id: TopicPartition) {
     let links: Vec<_> = chain.chain().collect();
     for link in links.iter().rev() {
-        let Some(end) = link.end() else { continue };
+        let is_here = link.replicas().iter().any(|one| one.node == chain.open().leader.node);
+        let Some(end) = link.end().filter(|_| is_here) else { continue };
         let segment = store.segment(segment_id(id, *link));
         let sealed = match segment.is_sealed() {
             Ok(true) => return,

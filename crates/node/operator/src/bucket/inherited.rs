@@ -1,5 +1,5 @@
-//! Aborts the transactions that were open where a restore or a fork has cut a partition. No
-//! coordinator knows them, so they would hold back `read_committed` consumers for ever.
+//! Aborts the transactions that were open where a restore, a fork or a recovery has cut a
+//! partition. No coordinator knows them, so they would hold back `read_committed` consumers for ever.
 
 use std::{
     sync::Arc,
@@ -24,7 +24,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Runs until the node stops.
 pub async fn run(operator: Arc<Operator>) {
     let work = async {
-        drop(operator.broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await);
+        // A recovery comes before the start of a node; all other cuts need a bucket.
+        if operator.broker.metadata().partitions().all(|(_, chain)| chain.inherited().is_empty()) {
+            drop(
+                operator.broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await,
+            );
+        }
         // In a read-only cluster the markers come with later segments.
         while !operator.broker.metadata().is_read_only() {
             let began = Instant::now();

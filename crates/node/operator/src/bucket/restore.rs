@@ -10,7 +10,7 @@ use walrus_admin_api::{Code, event::Severity};
 use walrus_backup::{
     follow,
     names::{self, Object},
-    restore::{Adoption, PRODUCER_JUMP, newest_folders},
+    restore::{Adoption, newest_folders},
 };
 use walrus_broker::{
     INTERNAL_TOPICS, TRANSACTIONS_TOPIC,
@@ -19,7 +19,9 @@ use walrus_broker::{
     node_events,
 };
 use walrus_bucket::{Bucket, BucketError};
-use walrus_metadata::{BucketChange, BucketRefusal, ReadOnly, Restore, Topic};
+use walrus_metadata::{
+    BucketChange, BucketRefusal, ReadOnly, Restore, Topic, recovery::PRODUCER_JUMP,
+};
 use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 
 use super::{

@@ -1,0 +1,128 @@
+//! What a recovery keeps of one partition. A chain has no gaps, so that is the longest stretch of
+//! offsets that the survivors and the bucket have; among equal ones the newest.
+
+use std::{ops::Range, sync::Arc};
+
+use serde::Serialize;
+use walrus_types::{Epoch, Offset, TimestampMs, TopicPartition};
+
+use super::{EPOCH_JUMP, Survivors};
+use crate::{
+    bucket::Inherited,
+    node::{Leader, ReplicaId},
+    partition::Partition,
+    segment::{Open, Reason, Sealed, SealedAt, Segment, SegmentKey},
+};
+
+/// The numbers are of offsets. Records after the last known offset may be lost too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Kept {
+    pub start: Offset,
+    pub end: Offset,
+    /// Kept, and only in the bucket.
+    pub from_bucket: u64,
+    /// Known, and not kept.
+    pub lost: u64,
+    /// The part of `lost` that has survived, but lies beyond a gap.
+    pub beyond_gap: u64,
+}
+
+pub(super) struct Cut<'a> {
+    pub(super) survivors: &'a Survivors,
+    /// Of the new open segments.
+    pub(super) leader: Leader,
+    pub(super) replicas: Arc<[ReplicaId]>,
+    /// See [`Inherited::restore`].
+    pub(super) number: u8,
+    pub(super) at: TimestampMs,
+}
+
+type Link = (SegmentKey, Sealed);
+
+impl Cut<'_> {
+    pub(super) fn apply(&self, id: TopicPartition, chain: &mut Partition) -> Kept {
+        let log_start = chain.log_start;
+        let left = chain.chain().filter_map(|link| Some((link.key(), self.left_of(id, link)?)));
+        let left: Vec<Link> = left.filter(|(_, sealed)| sealed.end > log_start).collect();
+        let offsets = |(key, sealed): &Link| sealed.end.since(key.base.max(log_start));
+        let sum = |links: &[Link]| links.iter().map(offsets).sum::<u64>();
+        let stretches = left.chunk_by(|(_, before), (next, _)| before.end == next.base);
+        let kept = stretches.max_by_key(|links| sum(links)).unwrap_or_default();
+        let known_end =
+            left.last().map_or(log_start, |(_, last)| last.end).max(chain.open.key.base);
+        let start = kept.first().map_or(known_end, |(key, _)| key.base.max(log_start));
+        let end = kept.last().map_or(known_end, |(_, last)| last.end);
+        chain.sealed = kept.iter().cloned().collect();
+        self.reopen(id, chain, start..end);
+        Kept {
+            start,
+            end,
+            from_bucket: kept.iter().filter(|(_, it)| it.replicas.is_empty()).map(offsets).sum(),
+            lost: known_end.since(log_start) - sum(kept),
+            beyond_gap: sum(&left) - sum(kept),
+        }
+    }
+
+    /// The whole segment, or else the longest start of it that a survivor has.
+    fn left_of(&self, id: TopicPartition, link: Segment<'_>) -> Option<Sealed> {
+        let key = link.key();
+        let copies = || {
+            let all = self.survivors.iter();
+            all.filter_map(|(replica, segments)| Some((*replica, *segments.get(&key.of(id))?)))
+        };
+        let reach = |end: Offset| -> Arc<[ReplicaId]> {
+            copies().filter(|(_, copy)| copy.end >= end).map(|(replica, _)| replica).collect()
+        };
+        if let Segment::Sealed(_, sealed) = link {
+            let replicas = reach(sealed.end);
+            if !replicas.is_empty() || sealed.folder > 0 {
+                return Some(Sealed { replicas, ..sealed.clone() });
+            }
+        }
+        let longest = copies().map(|(_, copy)| copy).max_by_key(|copy| copy.end)?;
+        let SealedAt { end, bytes, max_timestamp } = longest;
+        // A compacted segment lacks records that its later ones replace.
+        (end > key.base && key.revision == 0).then(|| Sealed {
+            end,
+            bytes,
+            max_timestamp,
+            replicas: reach(end),
+            leader: link.leader(),
+            reason: link.reason(),
+            digest: None,
+            folder: 0,
+        })
+    }
+
+    /// Opens a segment after the kept offsets, and records the cut for consumers and groups.
+    fn reopen(&self, id: TopicPartition, chain: &mut Partition, kept: Range<Offset>) {
+        let Range { start, end } = kept;
+        let epoch = Epoch(chain.open.key.epoch.0.saturating_add(EPOCH_JUMP));
+        chain.open = Open {
+            key: SegmentKey::original(end, epoch),
+            leader: self.leader,
+            replicas: Arc::clone(&self.replicas),
+            write_quorum: 1,
+            opened_at: self.at,
+            reason: Reason::Unsafe,
+        };
+        (chain.log_start, chain.led_since, chain.assignment) = (start, Some(epoch), None);
+        let losses = chain.losses.iter().filter(|(_, loss)| (start..=end).contains(&loss.from));
+        chain.losses = losses.map(|(key, loss)| (*key, *loss)).collect();
+        let earlier = chain.inherited.iter().map(|one| Inherited {
+            end: one.end.min(end),
+            named_end: one.named_end.min(end),
+            ..*one
+        });
+        let (topic, restore) = (id.topic, self.number);
+        let cut = Inherited { end, topic, named_end: Offset::ZERO, revision_max: 0, restore };
+        chain.inherited = earlier.chain([cut]).collect();
+        if let Some(compaction) = chain.compaction.as_mut().map(Arc::make_mut) {
+            (compaction.run, compaction.by) = (compaction.run.saturating_add(1), None);
+            compaction.cleaned.to = compaction.cleaned.to.min(end);
+            for (to, _) in &mut compaction.cleaned.tombstones {
+                *to = end.min(*to);
+            }
+        }
+    }
+}
