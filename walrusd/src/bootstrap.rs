@@ -41,7 +41,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// The interval of log lines while the node waits.
 const LOG_EVERY: Duration = Duration::from_secs(5);
 /// The time limit for the check of `--join` and `--peers` by a node that has a cluster.
-const HINTS_MAX: Duration = Duration::from_millis(500);
+pub(crate) const HINTS_MAX: Duration = Duration::from_millis(500);
 
 /// What the data directory knows of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,7 +120,7 @@ fn next_step(why: &HelloRefusal) -> String {
         ),
         HelloRefusal::OtherStorage { node, known, .. } => format!(
             "start {node} with the data directory of storage {known}; if it is lost, remove {node} \
-             from the cluster first; if this is a new node, give it another --node-id"
+             from the cluster, or see walrusd recover --help when most voters are lost; if this is a new node, give it another --node-id"
         ),
         HelloRefusal::Removed { .. } => REMOVED_NEXT.into(),
         HelloRefusal::OldProgram { .. } => {

@@ -30,6 +30,7 @@ pub mod logging;
 pub mod notify;
 pub mod registration;
 pub mod reload;
+mod removed;
 mod requests;
 mod running;
 pub mod server;

@@ -20,7 +20,9 @@ use walrus_frontend::{
     net::{listener, local_endpoint::ListenerId},
 };
 use walrus_metadata::NodeState;
-use walrus_operator::{Operator, bucket::inherited, metrics_source::MetricsSource, transactions};
+use walrus_operator::{
+    Operator, State, bucket::inherited, metrics_source::MetricsSource, transactions,
+};
 
 use crate::{
     admin::{AdminServer, Health},
@@ -31,6 +33,7 @@ use crate::{
     data_dir::DataDir,
     features,
     listeners::ClientListeners,
+    removed,
     server::Ended,
     shutdown::Signals,
     startup::{Peers, close_store},
@@ -184,6 +187,7 @@ async fn until_it_ends(
     signals: &mut Signals,
     health: &Health,
 ) -> Ending {
+    let is_cut_off = || operator.state() == State::NoQuorum;
     tokio::select! {
         () = accept(clients, &operator.frontend, tasks) => Ending::Asked,
         signal = signals.next() => {
@@ -198,6 +202,7 @@ async fn until_it_ends(
             Ending::Fenced
         }
         why = failure(&operator.broker) => Ending::Failed(why),
+        why = removed::wait(&operator.broker.raft, &peers.links, is_cut_off) => Ending::Failed(why.to_string()),
         why = health.failed() => Ending::Failed(why),
         task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
         task = peers.panicked() => Ending::Failed(format!("the task {task:?} panicked")),

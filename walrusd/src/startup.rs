@@ -38,6 +38,7 @@ use crate::{
     features,
     listeners::{ListenError, NodeAddresses},
     registration::{RegisterError, publish_listeners, register},
+    removed,
 };
 
 /// The connections between this node and others.
@@ -232,8 +233,15 @@ impl<'a> Startup<'a> {
         let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
         let registering = register(raft, &self.peers.links, new, waiting);
         // In parallel, so that they share a flush.
-        let (registered, ()) =
-            tokio::join!(registering, features::begin(raft, opened.founded, self.data_dir.level()));
+        let both = async {
+            Ok(tokio::join!(
+                registering,
+                features::begin(raft, opened.founded, self.data_dir.level())
+            ))
+        };
+        let is_wanted =
+            async { removed::ask(raft, &self.peers.links, |_| true).await.map_or(Ok(()), Err) };
+        let ((registered, ()), ()) = tokio::try_join!(both, is_wanted)?;
         let index = match registered {
             Ok(index) => index,
             Err(RegisterError::Refused {

@@ -216,6 +216,12 @@ impl PeerNode {
     }
 }
 
+/// A removed broker may have connected before the metadata was open. After a recovery it has a
+/// quorum of its own, which must not learn the term of this one.
+fn is_expelled(group: &Quorum, from: &PeerIdentity) -> bool {
+    group.state().disk_is_removed(from.storage) && !group.has(from.storage.into())
+}
+
 impl fmt::Debug for PeerNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PeerNode").field("me", &self.links.me()).finish_non_exhaustive()
@@ -238,7 +244,7 @@ impl PeerHandler for PeerNode {
         let nothing = || Box::pin(std::future::ready(Bytes::new()));
         let (group, cluster) = (self.group.get().cloned(), self.links.me().cluster);
         match subject {
-            Subject::Raft => match group {
+            Subject::Raft => match group.filter(|group| !is_expelled(group, &from)) {
                 Some(group) => Box::pin(async move { group.handle(&body).await }),
                 None => nothing(),
             },

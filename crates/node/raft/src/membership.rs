@@ -250,7 +250,8 @@ impl Quorum {
         }
     }
 
-    fn has(&self, member: RaftId) -> bool {
+    /// Whether it is a voter or a learner.
+    pub fn has(&self, member: RaftId) -> bool {
         self.members().iter().any(|known| known.id == member)
     }
 

@@ -65,9 +65,7 @@ pub enum HelloRefusal {
     #[error("wrong cluster: this broker belongs to cluster {ours}, the other one to {given}")]
     OtherCluster { ours: ClusterId, given: ClusterId },
     /// The id is registered with another disk.
-    #[error(
-        "node {node} is registered with storage {known} but has storage {given}: if its disk was replaced, remove the node first, then it can join as a new one"
-    )]
+    #[error("node {node} is registered with storage {known} but has storage {given}")]
     OtherStorage {
         node: NodeId,
         /// The registered one.
@@ -76,7 +74,9 @@ pub enum HelloRefusal {
         given: StorageId,
     },
     /// The broker was removed from the cluster.
-    #[error("node {node} with storage {storage} was removed from the cluster")]
+    #[error(
+        "node {node} with storage {storage} was removed from the cluster, by an operator or by walrusd recover"
+    )]
     Removed { node: NodeId, storage: StorageId },
     #[error("malformed hello: {0}")]
     Malformed(String),
