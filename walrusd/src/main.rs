@@ -40,20 +40,20 @@ fn main() -> ExitCode {
                 Ok(Verdict::Intact) => ExitCode::SUCCESS,
                 Ok(Verdict::Damaged) => ExitCode::from(DAMAGED),
                 Err(error) if error.downcast_ref().is_some_and(is_closed) => ExitCode::SUCCESS,
-                Err(error) => {
-                    complain(&format!("{error:#}"));
-                    ExitCode::FAILURE
-                }
+                Err(error) => ended(Err(error)),
             }
         }),
-        None => with_config(&args.flags, |config| match walrusd::run(config) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                complain(&format!("{error:#}"));
-                ExitCode::FAILURE
-            }
+        Some(Command::Recover(command)) => with_config(&args.flags, |config| {
+            ended(tools::recover::run(&command, &config, &mut io::stdout().lock()))
         }),
+        None => with_config(&args.flags, |config| ended(walrusd::run(config))),
     }
+}
+
+fn ended(result: anyhow::Result<()>) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    complain(&format!("{error:#}"));
+    ExitCode::FAILURE
 }
 
 fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCode) -> ExitCode {

@@ -98,7 +98,7 @@ pub async fn register(
         if let Some(refused) = sent_away(links, others).await {
             return Err(refused.into());
         }
-        let why = why.to_string();
+        let why = format!("{why}; if most voters are lost for good: walrusd recover --help");
         waiting(&why);
         patience.wait(&why).await;
     }

@@ -1,18 +1,21 @@
 //! The data directory of a stopped node, opened so that nothing in it can change.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     path::PathBuf,
     sync::Arc,
 };
 
 use anyhow::{Context as _, Result, bail};
+use rustix::fs::FlockOperation;
 use walrus_config::Config;
 use walrus_raft::{OpenError, Stored};
 use walrus_storage::{
     disk::{Backend, RealDisk, UntouchedDisk},
     store::{Store, StoreConfig, StoreDriver, StoreOpenError, StoreOpened},
 };
+use walrus_types::SegmentId;
 
 use crate::{
     data_dir::{self, Identity},
@@ -25,7 +28,7 @@ pub(super) struct Folder {
     pub(super) disk: UntouchedDisk,
     pub(super) settings: StoreConfig,
     /// Keeps the node from starting.
-    _lock: Option<File>,
+    lock: Option<File>,
 }
 
 impl Folder {
@@ -51,13 +54,19 @@ impl Folder {
             })?;
             let disk = UntouchedDisk::new(Arc::new(RealDisk::new(Backend::Blocking)));
             let settings = store_settings(&config.storage);
-            return Ok(Self { dir, identity, disk, settings, _lock: lock });
+            return Ok(Self { dir, identity, disk, settings, lock });
         }
         bail!(
             "{} has no data of {}\n  next: name the folder with --data-dir, and the node with --node-id",
             root.display(),
             config.node.id
         )
+    }
+
+    /// Keeps other tools out as well, before something is written.
+    pub(super) fn lock_alone(&self) -> Result<()> {
+        let alone = |lock| rustix::fs::flock(lock, FlockOperation::NonBlockingLockExclusive);
+        self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this folder")
     }
 
     pub(super) fn user_data(&self) -> PathBuf {
@@ -72,4 +81,14 @@ impl Folder {
     pub(super) fn store(&self) -> Result<(Store, StoreDriver, StoreOpened), StoreOpenError> {
         Store::open_inline(Arc::new(self.disk.clone()), &self.user_data(), self.settings)
     }
+}
+
+pub(super) fn segments_on_disk(store: &Store) -> Result<BTreeSet<SegmentId>> {
+    let mut ids = BTreeSet::new();
+    for topic in store.topics_on_disk()? {
+        for partition in store.partitions_on_disk(topic)? {
+            ids.extend(store.segments_on_disk(partition)?);
+        }
+    }
+    Ok(ids)
 }

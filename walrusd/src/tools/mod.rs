@@ -1,7 +1,8 @@
-//! `walrusd storage`: measures a disk, and reads the data directory of a node that is stopped.
+//! `walrusd storage` and `recover`: measure a disk, and work on the folder of a stopped node.
 
 mod dump;
 mod folder;
+pub mod recover;
 mod report;
 mod selftest;
 

@@ -1,6 +1,6 @@
 //! `walrusd storage inspect` and `verify`: what a data directory has, and what is damaged in it.
 
-use std::{collections::BTreeSet, fmt, ops::Range, path::PathBuf};
+use std::{fmt, ops::Range, path::PathBuf};
 
 use anyhow::Result;
 use serde::Serialize;
@@ -12,7 +12,11 @@ use walrus_storage::{
 };
 use walrus_types::{NodeId, Offset, SegmentId, StorageId};
 
-use super::{Progress, Verdict, folder::Folder, size};
+use super::{
+    Progress, Verdict,
+    folder::{Folder, segments_on_disk},
+    size,
+};
 
 const REPLACE: &str = "replace this node as after a lost disk: docs/operate.md";
 const SCRUB: &str = "start the node with walrusd --scrub: it heals this from another replica";
@@ -137,12 +141,7 @@ impl Report {
         metadata: &Metadata,
         opened: &StoreOpened,
     ) -> Result<()> {
-        let mut ids = BTreeSet::new();
-        for topic in store.topics_on_disk()? {
-            for partition in store.partitions_on_disk(topic)? {
-                ids.extend(store.segments_on_disk(partition)?);
-            }
-        }
+        let mut ids = segments_on_disk(store)?;
         // Those that should be here count too.
         for (partition, chain) in metadata.partitions() {
             let own =

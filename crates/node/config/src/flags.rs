@@ -8,6 +8,7 @@ use clap::{Parser, Subcommand};
 use super::{
     Output,
     node::{JOIN, PEERS},
+    recover_command::RecoverCommand,
     storage_commands::{self, StorageCommand, StorageOutput},
 };
 
@@ -67,7 +68,7 @@ pub struct Args {
     pub command: Option<Command>,
 }
 
-/// Commands that print something and exit.
+/// Commands other than running the broker.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Show the settings
@@ -93,6 +94,8 @@ pub enum Command {
         )]
         output: StorageOutput,
     },
+    /// Go on with this stopped node when most voters are lost for good (may lose records)
+    Recover(RecoverCommand),
     /// Write the man page to standard output
     Man,
 }

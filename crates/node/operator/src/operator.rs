@@ -112,6 +112,6 @@ impl Operator {
             ms / 1_000
         );
         Err(ApiError::new(Code::Unavailable, what)
-            .hint("start the nodes that walrusctl cluster health names"))
+            .hint("start the nodes that walrusctl cluster health names; if they are lost for good: walrusd recover --help"))
     }
 }

@@ -17,6 +17,8 @@ use crate::{
 pub struct Stored {
     /// The state after all entries.
     pub metadata: Metadata,
+    /// The term of the last entry. Of two logs, that with the greater term and index is newer.
+    pub term: u64,
     /// The index of the last entry in the snapshot, if there is one.
     pub snapshot: Option<u64>,
     /// The commands after it, with their indexes and without their authors.
@@ -36,14 +38,16 @@ impl Stored {
         let unreadable =
             |what: &str, why: &dyn Display| OpenError::Raft(format!("cannot decode {what}: {why}"));
         let mut stored =
-            Self { metadata: Metadata::default(), snapshot: None, commands: Vec::new() };
+            Self { metadata: Metadata::default(), term: 0, snapshot: None, commands: Vec::new() };
         if let Some(newest) = files.snapshots.newest()? {
             stored.snapshot = newest.meta.last_log_id.map(|log_id| log_id.index);
+            stored.term = newest.meta.last_log_id.map_or(0, |id| id.committed_leader_id().term);
             let metadata = Metadata::decode(&newest.snapshot);
             stored.metadata = metadata.map_err(|why| unreadable("the snapshot", &why))?;
         }
         for entry in files.log.entries_after(stored.snapshot.unwrap_or(0)) {
             let index = entry.index();
+            stored.term = entry.log_id().committed_leader_id().term;
             let EntryPayload::Normal(proposal) = entry.payload else {
                 stored.metadata.skip(index);
                 continue;

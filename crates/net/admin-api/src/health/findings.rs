@@ -360,7 +360,7 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
         return Some(
             critical("quorum_lost", "cluster", what)
                 .about(gone.first().copied().map(Object::node))
-                .next(start(gone)),
+                .next(format!("{}; if the data is lost: walrusd recover --help", start(gone))),
         );
     }
     if let Some(ms) = group.silent_ms {

@@ -1,0 +1,115 @@
+//! `walrusd recover`: makes a stopped node the only voter of a cluster that has lost its majority.
+//! `walrus-metadata` decides, in `recovery.rs`. No segment changes before the next start.
+
+mod plan;
+mod survivor;
+
+use std::{
+    io::{self, IsTerminal as _, Write as _},
+    sync::Arc,
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use futures::future::join_all;
+use tokio::{net::TcpStream, time::timeout};
+use walrus_broker::{TRANSACTIONS_TOPIC, clock::Clock};
+use walrus_config::{Config, RecoverCommand};
+use walrus_metadata::{Address, Command, Metadata, NodeState};
+use walrus_storage::disk::{Backend, RealDisk};
+use walrus_types::NodeId;
+
+use self::{plan::Plan, survivor::Survivor};
+use super::{Out, folder::Folder};
+
+const CONNECT_MAX: Duration = Duration::from_secs(2);
+
+/// Prints the plan to `out`, and carries it out when it is confirmed.
+///
+/// # Errors
+/// The recovery is refused or not confirmed, or the folder cannot be read or written.
+pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -> Result<()> {
+    let (folder, now) = (Folder::lock(config)?, Clock::start().now());
+    let stored =
+        folder.metadata()?.context("this node has no metadata\n  next: use another one")?;
+    let own = Survivor::of(&folder, &stored, now)?;
+    let (me, cluster) = (own.replica, own.cluster);
+    if let Some(path) = &command.export {
+        own.write(path)?;
+        let next = "copy it to the survivor that recovers, and name it there with --with";
+        return Ok(writeln!(io::stderr(), "{path:?} lists what {} has\n  next: {next}", me.node)?);
+    }
+    let all = with_others(own, command)?;
+    let mut old = stored.metadata;
+    // Partitions abort what was open at the cut, so no coordinator may commit it.
+    if let Some(topic) = old.topic_named(TRANSACTIONS_TOPIC).map(|topic| topic.id) {
+        old.apply(old.applied() + 1, &Command::DeleteTopics(vec![topic]));
+    }
+    let disks = all.iter().map(|one| (one.replica, one.segments.iter().copied().collect()));
+    let recovery = old.recover(me, &disks.collect(), now)?;
+    let plan = Plan::of(&old, &all, &recovery);
+    Out { output: command.output, out }.show(&plan)?;
+    ensure!(
+        !plan.removed.is_empty(),
+        "no node of the cluster is lost, or it is recovered already\n  next: start the nodes"
+    );
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(check_stopped(&old, me.node))?;
+    if command.dry_run {
+        return Ok(());
+    }
+    confirm(me.node, command.confirm)?;
+    folder.lock_alone()?;
+    let (disk, dir) = (Arc::new(RealDisk::new(Backend::Blocking)), folder.dir.join("raft_meta"));
+    let identity = walrus_raft::Identity { storage: me.storage, cluster };
+    runtime.block_on(walrus_raft::recover(disk, &dir, identity, &recovery.metadata))?;
+    let next =
+        "start it, then any other survivors as they are, then new nodes empty and with --join";
+    Ok(writeln!(io::stderr(), "{} is recovered\n  next: {next}", me.node)?)
+}
+
+/// This survivor, then those of `--with`.
+fn with_others(own: Survivor, command: &RecoverCommand) -> Result<Vec<Survivor>> {
+    let mut all = vec![own];
+    for path in &command.with {
+        let (other, ours) = (Survivor::read(path)?, all[0].cluster);
+        ensure!(other.cluster == ours, "{path:?} is of cluster {}, not of {ours}", other.cluster);
+        if all.iter().all(|known| known.replica != other.replica) {
+            all.push(other);
+        }
+    }
+    let newer = all.iter().filter(|one| one.last_entry > all[0].last_entry);
+    if let Some(newest) = newer.max_by_key(|one| one.last_entry).map(|one| one.replica.node) {
+        bail!("{newest} has the newest metadata\n  next: run --export here, and recover {newest}");
+    }
+    Ok(all)
+}
+
+/// A node that runs may have a quorum, or records that the plan gives up.
+async fn check_stopped(metadata: &Metadata, me: NodeId) -> Result<()> {
+    let nodes = metadata.nodes().iter();
+    let others = nodes.filter(|(id, node)| **id != me && node.state != NodeState::Removed);
+    let running = others.map(async |(id, node)| {
+        let Address { host, port } = &node.addresses.peer;
+        let connected = timeout(CONNECT_MAX, TcpStream::connect((host.as_str(), *port))).await;
+        matches!(connected, Ok(Ok(_))).then(|| format!("{id} at {host}:{port}"))
+    });
+    let running: Vec<String> = join_all(running).await.into_iter().flatten().collect();
+    ensure!(
+        running.is_empty(),
+        "other nodes still run: {}\n  next: if walrusctl cluster health says that the quorum is \
+         lost, stop them, and keep their records with --export and --with",
+        running.join(", ")
+    );
+    Ok(())
+}
+
+fn confirm(me: NodeId, mut given: Option<NodeId>) -> Result<()> {
+    if given.is_none() && io::stdin().is_terminal() {
+        write!(io::stderr(), "This cannot be undone. Type {} to recover {me}: ", me.0)?;
+        given = io::stdin().lines().next().transpose()?.and_then(|line| line.trim().parse().ok());
+    }
+    let next = format!("to recover {me}, repeat the command with --confirm={}", me.0);
+    ensure!(given == Some(me), "not confirmed, so nothing was changed\n  next: {next}");
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! The plan of a recovery, for people and as JSON.
+
+use std::{collections::BTreeMap, fmt};
+
+use serde::Serialize;
+use walrus_admin_api::printable;
+use walrus_metadata::{
+    FeatureLevel, Metadata, NodeState,
+    recovery::{Kept, Recovery},
+};
+use walrus_types::{NodeId, time::Utc};
+
+use super::survivor::Survivor;
+
+#[derive(Debug, Serialize)]
+#[serde(tag = "kind", rename = "RecoveryPlan")]
+pub(super) struct Plan {
+    /// The first one becomes the only voter.
+    survivors: Vec<NodeId>,
+    pub(super) removed: Vec<NodeId>,
+    metadata_version: u64,
+    /// By name, each with its partitions in order.
+    topics: BTreeMap<String, Vec<Kept>>,
+    warnings: Vec<String>,
+}
+
+impl Plan {
+    pub(super) fn of(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Self {
+        let survivors: Vec<NodeId> = all.iter().map(|one| one.replica.node).collect();
+        let there = old.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+        let removed = there.map(|(id, _)| *id).filter(|id| !survivors.contains(id)).collect();
+        let mut topics: BTreeMap<String, Vec<Kept>> = BTreeMap::new();
+        for (id, kept) in &recovery.partitions {
+            let topic = old.topic(id.topic).expect("a partition has a topic");
+            topics.entry(topic.name.to_string()).or_default().push(*kept);
+        }
+        let (metadata_version, warnings) = (all[0].last_entry.1, warnings(old, all, recovery));
+        Self { survivors, removed, metadata_version, topics, warnings }
+    }
+}
+
+fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String> {
+    let mut warnings = vec![
+        "the newest acknowledged records of any partition may be lost too; their number is unknown"
+            .to_owned(),
+        "a transaction is aborted in each partition that lacks its commit marker".to_owned(),
+    ];
+    warnings.extend(old.newest_opening().map(|at| {
+        format!("changes of topics, users and ACLs after {} may be lost", Utc::from(at))
+    }));
+    let beyond_gap: u64 = recovery.partitions.values().map(|kept| kept.beyond_gap).sum();
+    warnings.extend((beyond_gap > 0).then(|| {
+        format!(
+            "{beyond_gap} of the lost offsets have survived, but lie beyond a gap, and the next \
+             start deletes them: save them first with walrusd storage dump"
+        )
+    }));
+    warnings.extend(old.bucket().map(|bucket| {
+        format!(
+            "{} was not read, and may have newer records than the metadata lists: compare with \
+             walrusctl cluster restore --dry-run on an empty node",
+            bucket.url
+        )
+    }));
+    let newest = FeatureLevel::NEWEST;
+    warnings.extend((old.features().level() < newest).then(|| {
+        format!("the upgrade to feature level {newest} is finished: all nodes need this walrusd")
+    }));
+    for one in all {
+        let node = one.replica.node;
+        warnings.extend(one.damaged.iter().map(|why| format!("not used on {node}: {why}")));
+    }
+    warnings
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names =
+            |all: &[NodeId]| all.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
+        writeln!(f, "survivors         {}", names(&self.survivors))?;
+        writeln!(f, "removed for good  {}", names(&self.removed))?;
+        writeln!(f, "metadata version  {}\n", self.metadata_version)?;
+        let width = self.topics.keys().map(String::len).fold(5, usize::max);
+        writeln!(f, "{:width$}  PARTITIONS  OFFSETS KEPT  ONLY IN BUCKET  LOST AT LEAST", "TOPIC")?;
+        for (name, all) in &self.topics {
+            let sum = |of: fn(&Kept) -> u64| all.iter().map(of).sum::<u64>();
+            let (count, kept) = (all.len(), sum(|it| it.end.since(it.start)));
+            let (bucket, lost) = (sum(|it| it.from_bucket), sum(|it| it.lost));
+            writeln!(f, "{name:width$}  {count:>10}  {kept:>12}  {bucket:>14}  {lost:>13}")?;
+        }
+        self.warnings.iter().try_for_each(|one| write!(f, "\nwarning: {}", printable(one)))
+    }
+}
