@@ -35,6 +35,7 @@ mod order;
 mod partitions;
 mod quotas;
 mod reads;
+mod recover;
 mod released_data;
 mod repair;
 mod restarts;
