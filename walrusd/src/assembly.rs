@@ -5,7 +5,7 @@ use std::sync::Arc;
 use walrus_broker::{
     Broker, Parts,
     clock::{Clock, Timekeeper},
-    controller::{ControllerState, broker_cluster::RollHandler},
+    controller::{ControllerState, broker_cluster::RollHandler, times::Times},
     counters::Metrics,
     lease::Lease,
     partition::{
@@ -18,7 +18,6 @@ use walrus_broker::{
     tasks::Tasks,
 };
 use walrus_config::Config;
-use walrus_controller::liveness::LeaseTimes;
 use walrus_frontend::{Frontend, login::Provider};
 use walrus_operator::{Operator, certificates::Certificates, history_files::HistoryFiles};
 use walrus_replication::{ReplicaId, Writer};
@@ -57,11 +56,13 @@ pub(crate) fn assemble(
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
     let links = Arc::clone(&peers.links);
-    let (streams, lease) =
-        (ReplicationStreams::new(Arc::clone(&links)), Arc::new(Lease::new(LeaseTimes::default())));
+    let (streams, lease) = (
+        ReplicationStreams::new(Arc::clone(&links)),
+        Arc::new(Lease::new(Times(config.failover).lease())),
+    );
     // The node has just registered, which counts as a heartbeat.
     lease.contacted(clock.uptime());
-    let controller = ControllerState::new(identity.node, clock);
+    let controller = ControllerState::new(identity.node, clock, Times(config.failover));
     let replicas = Replicas::open(replica::Parts {
         store: store.clone(),
         metadata: raft.watch(),

@@ -196,7 +196,10 @@ impl<'a> Startup<'a> {
             raft_identity,
             formed.start,
             transport,
-            RaftConfig::default(),
+            RaftConfig {
+                election_timeout_ms: self.config.failover.election_timeout_ms,
+                ..RaftConfig::default()
+            },
         );
         let user_data = self.data_dir.user_data();
         let (store, raft) = tokio::join!(open_store(self.config, disk, &user_data), raft);

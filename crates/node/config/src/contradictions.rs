@@ -28,6 +28,13 @@ impl Config {
             memory.requests_bytes_max,
             "otherwise the largest request would not fit",
         );
+        at_most(
+            "failover.election-timeout-ms",
+            self.failover.election_timeout_ms,
+            "which is 30 % of failover.lease-ms",
+            self.failover.lease_ms * 3 / 10,
+            "an election must end before the leases do",
+        );
         let message = u64::from(topics.message_bytes_max);
         at_most(
             "topics.message-bytes-max",

@@ -12,10 +12,10 @@ use walrus_admin_api::settings;
 
 use super::{
     AdminConfig, AuditConfig, BucketConfig, CLIENT, ClientConfig, ClientListener, ClusterConfig,
-    CompactionConfig, ConfigError, Flags, GroupsConfig, HistoryConfig, KafkaKind, ListenersConfig,
-    Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem, ProducersConfig,
-    RaftConfig, RepairConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig, Source,
-    StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
+    CompactionConfig, ConfigError, FailoverConfig, Flags, GroupsConfig, HistoryConfig, KafkaKind,
+    ListenersConfig, Live, LogConfig, Logins, MemoryConfig, NodeConfig, OauthConfig, Problem,
+    ProducersConfig, RaftConfig, RepairConfig, Rules, ScrubConfig, SecurityConfig, SegmentsConfig,
+    Source, StorageConfig, Tls, TopicsConfig, TransactionsConfig, client_listeners, memory_limit,
     setting::{Conflict, Section, Setting},
     yaml,
 };
@@ -53,6 +53,8 @@ pub struct Config {
     pub segments: SegmentsConfig,
     /// The compaction of topics.
     pub compaction: CompactionConfig,
+    /// Leases and elections.
+    pub failover: FailoverConfig,
     /// Copies of sealed segments.
     pub repair: RepairConfig,
     /// The checks of sealed segments.
@@ -236,7 +238,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 22] {
+    fn sections(&mut self) -> [&mut dyn Section; 23] {
         let Self {
             node,
             cluster,
@@ -253,6 +255,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            failover,
             repair,
             scrub,
             history,
@@ -282,6 +285,7 @@ impl Config {
             topics,
             segments,
             compaction,
+            failover,
             repair,
             scrub,
             history,

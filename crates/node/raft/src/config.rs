@@ -18,6 +18,8 @@ pub struct RaftConfig {
     pub propose_timeout: Duration,
     /// The only voter of a quorum must be its leader within this time after the start.
     pub start_timeout: Duration,
+    /// The shortest one. The leader sends three heartbeats in this time.
+    pub election_timeout_ms: u64,
 }
 
 impl Default for RaftConfig {
@@ -28,6 +30,7 @@ impl Default for RaftConfig {
             command_bytes_max: 1 << 20,
             propose_timeout: Duration::from_secs(10),
             start_timeout: Duration::from_secs(30),
+            election_timeout_ms: 300,
         }
     }
 }

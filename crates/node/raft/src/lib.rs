@@ -47,7 +47,7 @@ pub use node::{MetadataNode, OpenError, Opened, Start};
 pub use propose::ProposeError;
 pub use quorum::Quorum;
 pub use recover::recover;
-pub use restart_guard::VOTE_LEASE;
+pub use restart_guard::vote_lease_ms;
 pub use stored::Stored;
 pub use transport::{CallError, Destination, Lane, NoPeers, Transport};
 pub use types::{QuorumReplica, QuorumStatus, RaftId, RaftPeer};

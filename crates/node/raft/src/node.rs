@@ -26,7 +26,7 @@ use crate::{
     pieces::Pieces,
     propose::{ProposeError, Proposer, StopSignal, stopped},
     quorum::Quorum,
-    restart_guard::{RestartGuard, VOTE_LEASE},
+    restart_guard::{RestartGuard, vote_lease_ms},
     snapshots::Snapshots,
     transport::Transport,
     types::{RaftId, RaftPeer, TypeConfig},
@@ -134,7 +134,7 @@ impl MetadataNode {
             let files = opening.map_err(|error| OpenError::Raft(error.to_string()))??;
             let Files { log, snapshots, entries, wal_bytes } = files;
 
-            let restarted = RestartGuard::new(log.clone());
+            let restarted = RestartGuard::new(log.clone(), config.election_timeout_ms);
             let (machine, views) = Machine::new(snapshots.clone());
             let id = RaftId::from(identity.storage);
             let network = Network { transport: Arc::clone(&transport), views: views.clone() };
@@ -375,11 +375,9 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
         max_in_snapshot_log_to_keep: 0,
         // An entry may carry 1,000 rolls, so a request has few entries.
         max_payload_entries: 64,
-        // Ten heartbeats per second, and an election after three missed ones at the earliest: an
-        // election must be shorter than the lease of partition leaders, which is one second.
-        heartbeat_interval: 100,
-        election_timeout_min: 300,
-        election_timeout_max: u64::try_from(VOTE_LEASE.as_millis()).unwrap_or(u64::MAX),
+        heartbeat_interval: config.election_timeout_ms / 3,
+        election_timeout_min: config.election_timeout_ms,
+        election_timeout_max: vote_lease_ms(config.election_timeout_ms),
         // For each request, beside the time for its bytes.
         install_snapshot_timeout: 60_000,
         backoff: "20ms 40ms 80ms ..500ms".into(),
@@ -392,7 +390,7 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
         enable_pre_vote: Some(true),
         ..Config::default()
     };
-    Arc::new(raft.validate().expect("openraft accepts these constants"))
+    Arc::new(raft.validate().expect("openraft accepts these values"))
 }
 
 fn not_started(error: impl std::fmt::Display) -> OpenError {

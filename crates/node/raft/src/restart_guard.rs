@@ -1,8 +1,8 @@
 //! Keeps the promise of a voter to the leader over a restart.
 //!
-//! A voter grants no vote for [`VOTE_LEASE`] after it heard from the leader, and the leases of
+//! A voter grants no vote for [`vote_lease_ms`] after it heard from the leader, and the leases of
 //! partition leaders rely on that. openraft keeps that time in memory only. A restarted voter may
-//! have heard from the leader just before, so for [`VOTE_LEASE`] after its start it grants no vote
+//! have heard from the leader just before, so for [`vote_lease_ms`] after its start it grants no vote
 //! and does not become a candidate. A quorum with one voter has no other leader, so it does not
 //! wait.
 
@@ -15,7 +15,9 @@ use crate::{log::LogStore, types::TypeConfig};
 /// A voter grants no vote for this time after it heard from the leader, except when the leader
 /// hands over. So no other leader can be elected for this time after a majority heard from the
 /// current one.
-pub const VOTE_LEASE: Duration = Duration::from_millis(450);
+pub const fn vote_lease_ms(election_timeout_ms: u64) -> u64 {
+    election_timeout_ms * 3 / 2
+}
 
 /// Nodes that start together become candidates up to this time apart, so that the first election
 /// succeeds.
@@ -30,8 +32,9 @@ pub(crate) struct RestartGuard {
 
 impl RestartGuard {
     /// For a log that was just opened.
-    pub(crate) fn new(log: LogStore) -> Self {
-        let until = log.vote().is_some().then(|| Instant::now() + VOTE_LEASE);
+    pub(crate) fn new(log: LogStore, election_timeout_ms: u64) -> Self {
+        let lease = Duration::from_millis(vote_lease_ms(election_timeout_ms));
+        let until = log.vote().is_some().then(|| Instant::now() + lease);
         Self { log, until }
     }
 

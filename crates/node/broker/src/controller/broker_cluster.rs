@@ -31,8 +31,6 @@ use crate::{
     },
 };
 
-/// Timeout of a heartbeat. The task that sends them gives up earlier.
-const BEAT_MAX: Duration = Duration::from_millis(500);
 /// Timeout for a broker to fence, flush and report.
 const FENCE_MAX: Duration = Duration::from_secs(10);
 /// Timeout for a replica to copy missing records.
@@ -50,7 +48,7 @@ pub async fn run(broker: Arc<Broker>) {
     let state = Arc::clone(&broker.controller);
     let world = Arc::new(BrokerCluster(Arc::clone(&broker)));
     tokio::select! {
-        () = heartbeat::run(Arc::clone(&world)) => {}
+        () = heartbeat::run(Arc::clone(&world), state.times.beat_max()) => {}
         () = term::run(world, state) => {}
         () = broker.draining() => {}
     }
@@ -244,7 +242,10 @@ impl Cluster for BrokerCluster {
         let (at, how) = ((peer.host.as_str(), peer.port), (Lane::Control, Subject::Heartbeat));
         let storage = Some(StorageId::from(leader));
         let body = |to: PeerIdentity| request.encode(to.level);
-        let asked = broker.links.ask_in_form(at, storage, how, body, BEAT_MAX).await;
+        let asked = broker
+            .links
+            .ask_in_form(at, storage, how, body, broker.controller.times.beat_max())
+            .await;
         let (peer, answer) = asked?;
         BeatReply::decode(&answer, peer.level)
     }

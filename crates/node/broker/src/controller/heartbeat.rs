@@ -1,7 +1,7 @@
 //! Sends heartbeats to the controller, ten per second.
 //!
-//! A failed heartbeat is repeated at once, to the current controller: a lease lasts one second, and
-//! an election takes half of that.
+//! A failed heartbeat is repeated at once, to the current controller: an election takes half of a
+//! lease.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,17 +16,15 @@ use crate::{controller::cluster::Cluster, nodes::is_alone};
 
 /// Interval of the heartbeats.
 const BEAT_EACH: Duration = Duration::from_millis(100);
-/// Timeout of a heartbeat, short enough that another one can still extend the lease.
-const BEAT_MAX: Duration = Duration::from_millis(300);
 /// Pause before a failed heartbeat is repeated.
 const BEAT_AGAIN: Duration = Duration::from_millis(20);
 
-/// Sends heartbeats while it is polled. A single broker has no need for them.
-pub(crate) async fn run<C: Cluster>(cluster: Arc<C>) {
+/// Sends heartbeats, each within `limit`, while it is polled. A single broker has no need for them.
+pub(crate) async fn run<C: Cluster>(cluster: Arc<C>, limit: Duration) {
     let (mut views, mut leadership) = (cluster.views(), cluster.leadership());
     // The borrowed view is dropped at once: it would block the next version.
     while views.wait_for(|metadata| !is_alone(metadata)).await.is_ok() {
-        let wait = one(&*cluster, &mut leadership).await;
+        let wait = one(&*cluster, &mut leadership, limit).await;
         tokio::select! {
             () = sleep(wait) => {}
             () = changed(&mut leadership) => {}
@@ -35,12 +33,16 @@ pub(crate) async fn run<C: Cluster>(cluster: Arc<C>) {
 }
 
 /// Sends one heartbeat and returns the pause before the next.
-async fn one<C: Cluster>(cluster: &C, leadership: &mut watch::Receiver<LeaderAndTerm>) -> Duration {
+async fn one<C: Cluster>(
+    cluster: &C,
+    leadership: &mut watch::Receiver<LeaderAndTerm>,
+    limit: Duration,
+) -> Duration {
     let leader = leadership.borrow_and_update().leader;
     let Some(leader) = leader else { return BEAT_AGAIN };
     let sent = cluster.uptime();
     let answer = tokio::select! {
-        answer = timeout(BEAT_MAX, cluster.beat(leader)) => answer,
+        answer = timeout(limit, cluster.beat(leader)) => answer,
         () = changed(leadership) => return Duration::ZERO,
     };
     match answer {
@@ -74,19 +76,21 @@ mod tests {
     use super::*;
     use crate::controller::fake::{self, Fake};
 
+    const LIMIT: Duration = Duration::from_millis(300);
+
     #[tokio::test]
     async fn a_heartbeat_goes_to_whoever_leads_and_its_answer_counts_from_when_it_was_sent() {
         let cluster = Fake::of(fake::cluster(3, 1));
         cluster.leads(2, 7);
         cluster.uptime.store(1000, Relaxed);
         let mut leadership = cluster.leadership();
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_EACH);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
         let answered = cluster.log.lock().answered.clone();
         assert_eq!(answered, [(1000, 7)]);
         cluster.down(2);
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_AGAIN);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
         cluster.leads(3, 8);
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_EACH);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
         assert_eq!(cluster.log.lock().beats, [2, 2, 3]);
     }
 
@@ -96,14 +100,14 @@ mod tests {
         cluster.leads(2, 7);
         cluster.log.lock().hangs.insert(2);
         let mut leadership = cluster.leadership();
-        let (wait, ()) = tokio::join!(one(&*cluster, &mut leadership), async {
+        let (wait, ()) = tokio::join!(one(&*cluster, &mut leadership, LIMIT), async {
             while cluster.log.lock().beats.is_empty() {
                 tokio::task::yield_now().await;
             }
             cluster.leads(3, 8);
         });
         assert_eq!(wait, Duration::ZERO);
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_EACH);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
         assert_eq!(cluster.log.lock().answered, [(0, 8)]);
     }
 
@@ -111,10 +115,10 @@ mod tests {
     async fn who_is_no_controller_is_asked_again_soon() {
         let cluster = Fake::of(fake::cluster(3, 1));
         let mut leadership = cluster.leadership();
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_AGAIN);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
         cluster.leads(2, 7);
         cluster.log.lock().no_controller.insert(2);
-        assert_eq!(one(&*cluster, &mut leadership).await, BEAT_AGAIN);
+        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
         assert_eq!(cluster.log.lock().answered, []);
     }
 }

@@ -28,5 +28,6 @@ pub(crate) mod rolls;
 mod seal;
 pub(crate) mod state;
 pub(crate) mod term;
+pub mod times;
 
 pub use state::ControllerState;

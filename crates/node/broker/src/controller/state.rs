@@ -22,7 +22,7 @@ use tokio::{
     time::timeout,
 };
 use walrus_controller::{
-    liveness::{Answer, DiskRoom, Fence, LeaseTimes, Watch},
+    liveness::{Answer, DiskRoom, Fence, Watch},
     placement::Nodes,
     seal::{Blocked, UnsafePlan, UnsafeRefusal},
 };
@@ -33,7 +33,10 @@ use walrus_replication::{
 };
 use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs, TopicPartition};
 
-use super::messages::{BeatReply, BeatRequest};
+use super::{
+    messages::{BeatReply, BeatRequest},
+    times::Times,
+};
 use crate::{
     clock::Clock,
     nodes::{self, NodeReports},
@@ -48,6 +51,7 @@ const AGREED_MAX: Duration = Duration::from_secs(2);
 pub struct ControllerState {
     me: NodeId,
     clock: Clock,
+    pub times: Times,
     active: Mutex<Option<ActiveTerm>>,
     /// The last report of the controller.
     reports: Mutex<NodeReports>,
@@ -100,10 +104,11 @@ struct ActiveTerm {
 }
 
 impl ControllerState {
-    pub fn new(me: NodeId, clock: Clock) -> Arc<Self> {
+    pub fn new(me: NodeId, clock: Clock, times: Times) -> Arc<Self> {
         Arc::new(Self {
             me,
             clock,
+            times,
             active: Mutex::default(),
             reports: Mutex::default(),
             lag: Mutex::default(),
@@ -270,7 +275,7 @@ impl ControllerState {
     /// This broker becomes the controller. `before` is the previous one, with the milliseconds for
     /// which it has certainly not extended a lease.
     pub fn begin(&self, term: u64, before: Option<(NodeId, u64)>, now: UptimeMs) {
-        let watch = Watch::take_over(LeaseTimes::default(), now);
+        let watch = Watch::take_over(self.times.lease(), now);
         let watch = match before {
             Some((node, silent_ms)) => watch.after(node, silent_ms),
             None => watch,

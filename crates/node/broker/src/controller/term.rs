@@ -10,7 +10,7 @@
 //! in the metadata, so a new controller completes at once what the last one began. It starts after
 //! it has applied everything that was committed before: it must not extend the lease of a fenced
 //! broker. Only for silence it waits a whole lease (M6), of which a part has passed if the previous
-//! controller hung: see [`SILENT_BEFORE`].
+//! controller hung: see `times.rs`.
 
 mod disks;
 mod members;
@@ -30,7 +30,7 @@ use tokio::{
 use tracing::{debug, error, info, warn};
 use walrus_controller::{liveness::Fence, placement::Move, seal::UnsealedSegment};
 use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
-use walrus_raft::{LeaderAndTerm, RaftId, VOTE_LEASE};
+use walrus_raft::{LeaderAndTerm, RaftId};
 use walrus_replication::UptimeMs;
 use walrus_types::{BrokerEpoch, NodeId, SegmentId, StorageId, TopicPartition};
 
@@ -54,19 +54,8 @@ const TICK: Duration = Duration::from_millis(50);
 const PROBES_MS: [u64; 8] = [0, 5, 10, 20, 40, 80, 160, 320];
 /// A connection attempt without a result for this time proves nothing.
 const PROBE_MAX: Duration = Duration::from_millis(300);
-/// Voters reject an election for this long after they heard the leader; the rest allows for clock
-/// differences.
-const SUCCESSOR_FIRST: Duration = VOTE_LEASE.saturating_add(Duration::from_millis(10));
 /// Each further voter waits this much longer before it starts an election.
 const SUCCESSOR_EACH: Duration = Duration::from_millis(40);
-/// A controller that no majority of voters has answered for this long extends no leases, well
-/// before there can be another controller.
-const QUORUM_AGE_MAX: Duration = Duration::from_millis(200);
-/// The previous controller extended its last lease at least this long ago: voters waited
-/// [`VOTE_LEASE`] after they last heard it, and it stopped after [`QUORUM_AGE_MAX`]. After a
-/// transfer they did not wait; a broker that hangs at that moment serves reads for that much
-/// longer.
-const SILENT_BEFORE: Duration = VOTE_LEASE.saturating_sub(QUORUM_AGE_MAX);
 /// Interval of the checks of the metadata quorum.
 const MEMBERSHIP_EACH_MS: u64 = 200;
 /// Pause after a failed change of the metadata quorum.
@@ -109,13 +98,9 @@ async fn serve_term<C: Cluster>(
     let metadata = Arc::clone(&cluster.views().borrow());
     let before = before.and_then(|leader| metadata.node_of(StorageId::from(leader)));
     info!(term, after = ?before, "this node is now the controller");
-    state.begin(term, before.map(|node| (node, ms(SILENT_BEFORE))), cluster.uptime());
+    state.begin(term, before.map(|node| (node, state.times.silent_before_ms())), cluster.uptime());
     let _ends = EndTerm(state);
     ControllerTerm::new(Arc::clone(cluster), Arc::clone(state)).run().await;
-}
-
-fn ms(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Ends the term in [`ControllerState`], however its task ends.
@@ -162,7 +147,7 @@ async fn succeed<C: Cluster>(cluster: &C, state: &ControllerState) {
         return;
     };
     let Some(known) = metadata.node(node) else { return };
-    let wait_until = Instant::now() + SUCCESSOR_FIRST;
+    let wait_until = Instant::now() + state.times.first_election();
     if probe(cluster, known.addresses.peer.clone()).await == Gone::NotKnown {
         state.settled(node, broker_epoch);
         return;
@@ -452,7 +437,9 @@ impl<C: Cluster> ControllerTerm<C> {
 /// Extends the time until which this broker is certainly the only controller.
 fn note_quorum<C: Cluster>(cluster: &C, state: &ControllerState, now: UptimeMs) {
     if let Some(age_ms) = cluster.quorum_age_ms() {
-        state.quorum_until(UptimeMs((now.0 + ms(QUORUM_AGE_MAX)).saturating_sub(age_ms)));
+        state.quorum_until(UptimeMs(
+            (now.0 + state.times.quorum_age_ms_max()).saturating_sub(age_ms),
+        ));
     }
 }
 

@@ -29,9 +29,6 @@ use crate::{
 const PROBE_EVERY: Duration = Duration::from_millis(150);
 /// A controller without an answer for this time counts as silent.
 const SILENT_MS: u64 = 300;
-/// After this time without contact, a controller that others reach has fenced this broker: a lease
-/// with its margin lasts half as long.
-const CUT_OFF_MS: u64 = 2_000;
 /// Voters flush before they answer, so there is no controller while most of their disks hang. If
 /// the disk of this broker hangs too, that is assumed to be the reason: nobody else leads, and
 /// clients wait here. A longer hang is a problem of this broker alone.
@@ -96,7 +93,7 @@ impl OwnLeadership for Partitions {
 /// knows about leaders may be old, and clients must not rely on it.
 pub fn is_cut_off(broker: &Broker) -> bool {
     let since_contact_ms = broker.lease.since_contact_ms(broker.clock.uptime());
-    since_contact_ms >= CUT_OFF_MS && !is_alone(&broker.metadata())
+    since_contact_ms >= broker.controller.times.cut_off_ms() && !is_alone(&broker.metadata())
 }
 
 /// While no controller answers, probes the followers of all led partitions: their answers then

@@ -3,13 +3,15 @@
 use std::time::{Duration, Instant};
 
 use walrus_metadata::{Command, ConfigResource, FeatureLevel, Reply, SetConfigs, features};
-use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, VOTE_LEASE};
+use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, vote_lease_ms};
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
     hub::{Quorum, id},
     world::{create, register, small},
 };
+
+const VOTE_LEASE: Duration = Duration::from_millis(vote_lease_ms(300));
 
 fn quick() -> RaftConfig {
     RaftConfig { propose_timeout: Duration::from_secs(5), ..small() }

@@ -5,6 +5,7 @@ use super::*;
 use crate::{
     clock::Clock,
     controller::fake::{self, Fake, Fate, seal},
+    controller::times::Times,
 };
 
 /// Three brokers, and partitions with one sealed segment each that only broker 1 has.
@@ -23,7 +24,7 @@ struct Desk {
 impl Desk {
     fn of(metadata: Metadata) -> Self {
         let cluster = Fake::of(metadata);
-        let state = ControllerState::new(NodeId(1), Clock::start());
+        let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
         Self { cluster, state, repair: Repair::default() }
     }
 

@@ -11,6 +11,7 @@ use crate::{
     controller::{
         fake::{self, Fake, Fate},
         messages::BeatRequest,
+        times::Times,
     },
 };
 
@@ -30,7 +31,7 @@ fn begin(cluster: &Arc<Fake>) -> Seal<Fake> {
         rolls::unsealed_segment(id, chain, metadata.topic(fake::partition(0).topic).unwrap(), false)
     };
     let unsealed = metadata.led_by(|leader| leader == LIFE).map(unsealed_segment).collect();
-    let state = ControllerState::new(NodeId(2), Clock::start());
+    let state = ControllerState::new(NodeId(2), Clock::start(), Times::default());
     state.begin(1, None, UptimeMs(0));
     state.review(&metadata, UptimeMs(0));
     Seal::begin(Arc::clone(cluster), state, LIFE, &metadata, unsealed)

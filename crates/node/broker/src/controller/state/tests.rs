@@ -6,7 +6,7 @@ use super::*;
 use walrus_testing::metadata as fake;
 
 fn state() -> Arc<ControllerState> {
-    ControllerState::new(NodeId(1), Clock::start())
+    ControllerState::new(NodeId(1), Clock::start(), Times::default())
 }
 
 /// The state of an active controller.

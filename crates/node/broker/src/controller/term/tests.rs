@@ -12,12 +12,13 @@ use crate::{
     controller::{
         fake::{self, Fake, Fate},
         messages::BeatRequest,
+        times::Times,
     },
     peer::PeerIdentity,
 };
 
 fn controller(cluster: &Arc<Fake>) -> ControllerTerm<Fake> {
-    let state = ControllerState::new(NodeId(1), Clock::start());
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
     controller_of(cluster, state)
 }
 
@@ -144,7 +145,7 @@ async fn a_restarted_process_that_ends_is_noticed_too() {
 #[tokio::test]
 async fn a_new_controller_looks_at_once_for_those_whose_connections_ended_before() {
     let cluster = Fake::of(fake::cluster(3, 4));
-    let state = ControllerState::new(NodeId(2), Clock::start());
+    let state = ControllerState::new(NodeId(2), Clock::start(), Times::default());
     state.peer_ended(identity(1, 1));
     cluster.down(1);
     let mut controller = controller_of(&cluster, state);
@@ -247,7 +248,7 @@ async fn the_heirs_of_a_controller_whose_process_is_gone_ask_for_an_election_in_
         let cluster = Fake::of(fake::cluster(4, 0));
         cluster.leads(3, 7);
         cluster.log.lock().members = voters(&of_group);
-        let state = ControllerState::new(NodeId(1), Clock::start());
+        let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
         // The connection of another broker, and one of a running process.
         state.peer_ended(identity(2, 1));
         succeed(&*cluster, &state).await;
@@ -257,7 +258,7 @@ async fn the_heirs_of_a_controller_whose_process_is_gone_ask_for_an_election_in_
         state.peer_ended(identity(3, 1));
         succeed(&*cluster, &state).await;
         let waited = cluster.log.lock().elections[0].duration_since(began.into_std());
-        assert!(waited >= SUCCESSOR_FIRST + SUCCESSOR_EACH * turn, "{waited:?}");
+        assert!(waited >= Times::default().first_election() + SUCCESSOR_EACH * turn, "{waited:?}");
         assert_eq!(state.ended().len(), 2, "whoever leads looks again");
     }
 }
@@ -285,7 +286,7 @@ async fn a_learner_that_is_heard_is_given_a_vote_one_at_a_time() {
 #[tokio::test]
 async fn a_reign_begins_with_the_lead_and_ends_with_it() {
     let cluster = Fake::of(fake::cluster(3, 0));
-    let state = ControllerState::new(NodeId(1), Clock::start());
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
     let running = tokio::spawn(run(Arc::clone(&cluster), Arc::clone(&state)));
     for (leader, here) in [(2, false), (1, true), (3, false), (1, true)] {
         cluster.leads(leader, 4);
@@ -301,7 +302,7 @@ async fn a_reign_begins_with_the_lead_and_ends_with_it() {
 #[tokio::test]
 async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
     let cluster = Fake::of(fake::cluster(3, 1));
-    let state = ControllerState::new(NodeId(1), Clock::start());
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
     let running = tokio::spawn(run(Arc::clone(&cluster), Arc::clone(&state)));
     let beat = || {
         let beat = Heartbeat { broker_epoch: BrokerEpoch(1), applied: 1, ..Heartbeat::default() };
@@ -332,7 +333,7 @@ async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
 #[tokio::test]
 async fn a_controller_knows_whom_it_follows() {
     let cluster = Fake::of(fake::cluster(3, 1));
-    let state = ControllerState::new(NodeId(1), Clock::start());
+    let state = ControllerState::new(NodeId(1), Clock::start(), Times::default());
     let (mut leadership, mut before) = (cluster.leadership(), None);
     for (leader, term) in [(2, 4), (3, 5), (1, 6)] {
         cluster.leads(leader, term);
