@@ -12,8 +12,10 @@
 //! - A replica that is away for less stays and catches up, unless the live ones cannot reach the
 //!   write quorum with it: then the replica set gets smaller (M5).
 //! - Missing replicas are added from the active nodes: first those that reach the others, then
-//!   those in other racks, then those with the fewest open segments (M13).
-//! - The balance exchanges a replica whose rack has more of them than need be.
+//!   those in other racks, then those with room on their disks, then those with the fewest open
+//!   segments (M13).
+//! - The balance exchanges a replica whose rack has more of them than need be, or whose disk is
+//!   tight.
 //! - The metadata rejects fewer than min(replication factor, active nodes) replicas, so unsuitable
 //!   nodes are used if there are no others.
 //! - The leader is chosen among the replicas by the topic's policy ([`LeaderPolicy`]), preferably
@@ -32,6 +34,7 @@
 mod balance;
 mod create;
 mod lead;
+mod load;
 mod nodes;
 mod replicas;
 mod why;
@@ -41,6 +44,7 @@ use walrus_types::{NodeId, PartitionIndex};
 
 pub use balance::{Cause, LedSegment, Move, rebalance};
 pub use create::{NewPartitions, create};
+pub use load::{Fullness, Traffic};
 pub use nodes::{Availability, Node, Nodes};
 pub use why::{Blemish, Join, Lead, Leave, Why};
 

@@ -165,7 +165,8 @@ impl Repairs {
             let is_beside = short.beside.iter().any(|replica| replica.node == node.id);
             // A busy node of the best rack is worth the wait: otherwise the copy is made twice.
             let rack = nodes.same_rack(node.id, &kept);
-            (rack, !has_room(node.id), !is_beside, self.last_copy(node.id), node.held, node.id)
+            let fits = (rack, node.fullness);
+            (fits, !has_room(node.id), !is_beside, self.last_copy(node.id), node.held, node.id)
         };
         let target = holders.targets(short.replicas, short.wish).into_iter().min_by_key(rank);
         let target = target.filter(|node| has_room(node.id))?;

@@ -122,8 +122,9 @@ pub enum Feature {
     /// Snapshots have the first epoch of each partition's leadership, which is the leader epoch
     /// that clients see. Older nodes show them that of the open segment.
     Leaderships,
-    /// Heartbeats name the partitions that have producers without idempotence.
-    BeatUnsequenced,
+    /// Heartbeats and their responses have traffic, the use of disks, and the partitions with
+    /// producers without idempotence.
+    BeatLoads,
     /// The records of `__transaction_state` name the connections of producers.
     ProducerConnections,
     /// Commands name their authors, and snapshots have the journal.
@@ -153,7 +154,7 @@ impl Feature {
             | Self::DirectWrites
             | Self::Bucket => FeatureLevel(2),
             Self::Leaderships
-            | Self::BeatUnsequenced
+            | Self::BeatLoads
             | Self::ProducerConnections
             | Self::Journal
             | Self::LagWithoutMarkers

@@ -1,5 +1,6 @@
 //! Free space of the file system with the data folder.
 
+use walrus_controller::placement::Fullness;
 use walrus_storage::disk::DiskFaults;
 
 use crate::broker::Broker;
@@ -22,4 +23,8 @@ pub fn space(broker: &Broker) -> Option<Space> {
         total_bytes: bytes(stat.f_blocks),
         free_bytes: DISK_FAULTS.free(bytes(stat.f_bavail)),
     })
+}
+
+pub fn fullness(broker: &Broker) -> Fullness {
+    space(broker).map(|it| Fullness::of(it.free_bytes, it.total_bytes)).unwrap_or_default()
 }

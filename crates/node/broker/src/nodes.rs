@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_controller::placement::{Availability, LeaderPolicy, Node, Nodes, Placed};
+use walrus_controller::placement::{Availability, Fullness, LeaderPolicy, Node, Nodes, Placed};
 use walrus_metadata::{Leader, Metadata, NodeState, Open, Partition, Placement};
 use walrus_replication::{OpenSegment, ReplicaId};
 use walrus_types::{NodeId, TimestampMs, TopicId};
@@ -21,6 +21,9 @@ pub struct TopicTerms {
     pub lax: bool,
 }
 
+/// The disk of each broker, and the bytes per second of the partitions that it leads.
+pub type Loads = BTreeMap<NodeId, (Fullness, u64)>;
+
 /// What heartbeats report about brokers.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeReports {
@@ -31,6 +34,7 @@ pub struct NodeReports {
     pub full_disks: BTreeSet<NodeId>,
     /// Brokers with a slower disk than the others. Only the controller knows them.
     pub slow_disks: BTreeSet<NodeId>,
+    pub loads: Loads,
 }
 
 /// All brokers.
@@ -38,6 +42,7 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
     let leases: BTreeMap<Leader, u32> = metadata.leases().collect();
     let node = |(id, node): (&NodeId, &std::sync::Arc<walrus_metadata::Node>)| {
         let leader = Leader { node: *id, broker_epoch: node.broker_epoch };
+        let (fullness, traffic) = heard.loads.get(id).copied().unwrap_or_default();
         Node {
             id: *id,
             storage: node.storage,
@@ -48,6 +53,8 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
             silent_ms: heard.silent.get(id).copied(),
             disk_full: heard.full_disks.contains(id),
             disk_slow: heard.slow_disks.contains(id),
+            fullness,
+            traffic,
             // Partitions of an earlier broker epoch are about to get a new leader and are not
             // counted.
             leases: leases.get(&leader).copied().unwrap_or(0),
@@ -130,6 +137,7 @@ mod tests {
             unreachable: BTreeMap::from([(NodeId(1), vec![NodeId(3)])]),
             full_disks: BTreeSet::from([NodeId(2)]),
             slow_disks: BTreeSet::from([NodeId(1)]),
+            loads: Loads::new(),
         };
         let nodes = nodes(&metadata, &heard, fake::NOW);
         let seen: Vec<_> = nodes

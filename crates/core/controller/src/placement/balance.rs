@@ -6,7 +6,9 @@
 //! (leaders stay if possible), then leaderships, then replicas. Only nodes whose counts differ by
 //! two or more exchange anything, so a balanced cluster stays as it is. The partitions of one topic
 //! are distributed as well: otherwise a node that returns would get the busiest partitions. The
-//! caller limits the number of rolls.
+//! caller limits the number of rolls. Traffic counts before numbers: `balance/traffic.rs`.
+
+mod traffic;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +16,8 @@ use walrus_replication::{ReplicaId, RollReason, write_quorum};
 use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
 
 use super::{
-    Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request, Why, place,
-    placed,
+    Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request,
+    Why, place, placed,
 };
 
 /// An open segment and its leader.
@@ -31,8 +33,10 @@ pub struct LedSegment<'a> {
     /// `min.insync.replicas`.
     pub min_insync: usize,
     pub policy: LeaderPolicy,
-    /// Its traffic, for example in bytes per second.
+    /// Greater ones are moved first.
     pub hotness: u64,
+    /// Bytes per second that are written to it.
+    pub traffic: u64,
     /// The next leader if a roll is in progress. The segment counts there and is not moved again.
     pub moving_to: Option<NodeId>,
     /// The nodes of a reassignment; empty without one.
@@ -61,7 +65,7 @@ pub enum Cause {
         /// The number of replicas of the next segment.
         next: usize,
     },
-    /// Another node leads fewer partitions.
+    /// Another node leads fewer partitions, or has less traffic.
     Lease { from: NodeId, to: NodeId },
     /// Another node has fewer replicas. The leader stays.
     Spread { from: NodeId, to: NodeId },
@@ -94,6 +98,7 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
     };
     plan.count();
     plan.reshape();
+    while plan.moves.len() < limit && plan.level_traffic() {}
     while plan.moves.len() < limit && plan.level_one_lease() {}
     while plan.moves.len() < limit && plan.level_one_topic() {}
     while plan.moves.len() < limit && plan.level_one_replica() {}
@@ -116,13 +121,14 @@ struct Plan<'a> {
 impl Plan<'_> {
     fn count(&mut self) {
         for node in self.nodes.iter_mut() {
-            (node.leases, node.held) = (0, 0);
+            (node.leases, node.held, node.traffic) = (0, 0, 0);
         }
         for segment in &self.segments {
             if !segment.rotates() {
                 let leader = segment.moving_to.unwrap_or(segment.leader);
                 if let Some(node) = self.nodes.get_mut(leader) {
                     node.leases += 1;
+                    node.traffic += segment.traffic;
                 }
                 let topic = self.leads.entry(segment.partition.topic).or_default();
                 *topic.entry(leader).or_default() += 1;
@@ -187,6 +193,7 @@ impl Plan<'_> {
             self.nodes.get(replica.node).is_some_and(|node| {
                 node.takes_segments()
                     && !(node.disk_slow && node.id == segment.leader)
+                    && node.fullness < Fullness::Tight
                     && node.storage == replica.storage
                     && self.nodes.linked(segment.leader, node.id)
             })
@@ -206,6 +213,8 @@ impl Plan<'_> {
             if let Some(node) = self.nodes.get_mut(id) {
                 node.leases = node.leases.saturating_add_signed(leases);
                 node.held = node.held.saturating_add_signed(held);
+                let traffic = i64::from(leases) * segment.traffic.cast_signed();
+                node.traffic = node.traffic.saturating_add_signed(traffic);
             }
         };
         if !segment.rotates() {
@@ -305,27 +314,36 @@ impl Plan<'_> {
     /// come first, then those that change no replica set. Leaderships with the policy `Keep` come
     /// last, and before them those with producers without idempotence.
     fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
-        let mut best: Option<([bool; 4], Step)> = None;
+        let mut best: Option<([bool; 5], Step)> = None;
+        let room = self.traffic_room(from, to);
         for (at, segment) in self.segments.iter().enumerate() {
-            if segment.leader != from || segment.rotates() || !self.may_move(at) {
+            if segment.leader != from
+                || segment.rotates()
+                || segment.traffic > room
+                || !self.may_move(at)
+            {
                 continue;
             }
             let is_member = segment.replicas.iter().any(|replica| replica.node == to);
             let spreads = self.spreads_topic(segment.partition.topic, from, to);
             let is_kept = segment.policy == LeaderPolicy::Keep;
-            let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member];
+            let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member, segment.traffic > 0];
             if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
                 continue;
             }
-            let step = if is_member {
-                let replicas = segment.replicas.iter().map(|replica| replica.node).collect();
-                Some(Step { at, replicas, left: None })
-            } else {
-                self.exchanged(at, to, |_| true)
-            };
-            best = step.map(|step| (rank, step)).or(best);
+            best = self.step_to(at, to).map(|step| (rank, step)).or(best);
         }
         best.map(|([no_spread, ..], step)| (!no_spread, step))
+    }
+
+    /// The replicas with which `to` can lead a segment.
+    fn step_to(&self, at: usize, to: NodeId) -> Option<Step> {
+        let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|it| it.node).collect();
+        if replicas.contains(&to) {
+            Some(Step { at, replicas, left: None })
+        } else {
+            self.exchanged(at, to, |_| true)
+        }
     }
 
     /// Whether a segment needs no other change and may be moved for the balance.
@@ -336,7 +354,7 @@ impl Plan<'_> {
     }
 
     /// The replicas with `to` in place of one that may leave: the one whose node has the most
-    /// segments, if racks do not get worse and `to` reaches the others.
+    /// segments, if racks and disks do not get worse and `to` reaches the others.
     fn exchanged(&self, at: usize, to: NodeId, may_leave: impl Fn(NodeId) -> bool) -> Option<Step> {
         let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|m| m.node).collect();
         let pairs = self.nodes.rack_pairs(&replicas);
@@ -345,7 +363,8 @@ impl Plan<'_> {
             let mut next = replicas.clone();
             let left = std::mem::replace(&mut next[place], to);
             let next_pairs = self.nodes.rack_pairs(&next);
-            let fits = next_pairs <= pairs && self.nodes.cut(to, &next) == 0;
+            let has_room = self.nodes.at(to).fullness <= self.nodes.at(left).fullness;
+            let fits = next_pairs <= pairs && has_room && self.nodes.cut(to, &next) == 0;
             let rank = (next_pairs, std::cmp::Reverse(self.nodes.at(left).held), place);
             fits.then_some((rank, Step { at, replicas: next, left: Some(left) }))
         });
@@ -358,7 +377,8 @@ impl Plan<'_> {
         let able = self.nodes.iter().filter(|node| node.takes_segments());
         let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
         counts.sort();
-        let Some(&(least, to)) = counts.first() else {
+        let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);
+        let Some(&(least, to)) = roomiest else {
             return false;
         };
         let total: u32 = counts.iter().map(|(held, _)| held).sum();

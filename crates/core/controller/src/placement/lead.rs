@@ -113,11 +113,13 @@ impl Choice<'_> {
     fn by_policy(&self, id: NodeId) -> impl Ord + use<> {
         let led = self.request.previous.is_some_and(|previous| previous.leader == id);
         let leases = (self.load.of(id).led, self.leases_beside(id));
+        let (traffic, turn) = (self.nodes.at(id).traffic, self.turn(id));
         match self.request.policy {
-            LeaderPolicy::Keep => (!led, leases, false, self.turn(id)),
             // Among equals the leader stays, so that its clients do not notice the roll.
-            LeaderPolicy::LeastLoaded => (false, leases, !led, self.turn(id)),
-            LeaderPolicy::Rotate => (false, (0, 0), false, self.turn(id)),
+            LeaderPolicy::LeastLoaded if !self.nodes.are_busy() => (false, leases, !led, 0, turn),
+            // Only the balance knows the traffic of each partition, and would move it back.
+            LeaderPolicy::LeastLoaded | LeaderPolicy::Keep => (!led, leases, false, traffic, turn),
+            LeaderPolicy::Rotate => (false, (0, 0), false, 0, turn),
         }
     }
 

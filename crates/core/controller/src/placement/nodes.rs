@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use walrus_replication::{ReplicaId, Writer};
 use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, StorageId};
 
-use super::Placed;
+use super::{Fullness, Placed, load::BUSY_MIN};
 
 /// What a node may do, by the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -36,6 +36,9 @@ pub struct Node {
     pub disk_full: bool,
     /// Its disk is slower than those of other nodes, so it should lead nothing (L15).
     pub disk_slow: bool,
+    pub fullness: Fullness,
+    /// Bytes per second that are written to the partitions which it leads.
+    pub traffic: u64,
     /// Number of partitions that it leads.
     pub leases: u32,
     /// Number of open segments that it stores, including those that it leads.
@@ -165,6 +168,31 @@ impl Nodes {
     pub fn is_crowded(&self, replicas: &[ReplicaId]) -> bool {
         let set: Vec<NodeId> = replicas.iter().map(|replica| replica.node).collect();
         self.better_racks(&set).next().is_some()
+    }
+
+    /// A node of `set` whose disk is tight, and the nodes with room that can replace it without
+    /// harm to racks and links. None while a node of `set` is down.
+    pub(crate) fn relief(&self, set: &[NodeId]) -> Option<(NodeId, Vec<&Node>)> {
+        let all_run = set.iter().all(|id| self.is_alive(*id));
+        let mut tight =
+            set.iter().filter(|id| all_run && self.at(**id).fullness == Fullness::Tight);
+        tight.find_map(|tight| {
+            let others: Vec<NodeId> = set.iter().copied().filter(|id| id != tight).collect();
+            let fits = |node: &&Node| {
+                node.takes_segments()
+                    && node.fullness == Fullness::Roomy
+                    && !set.contains(&node.id)
+                    && self.same_rack(node.id, &others) <= self.same_rack(*tight, &others)
+                    && self.cut(node.id, &others) == 0
+            };
+            let spares: Vec<&Node> = self.iter().filter(fits).collect();
+            (!spares.is_empty()).then_some((*tight, spares))
+        })
+    }
+
+    /// Whether there is enough traffic for the balance to weigh it.
+    pub(super) fn are_busy(&self) -> bool {
+        self.iter().map(|node| node.traffic).fold(0, u64::saturating_add) >= BUSY_MIN
     }
 
     /// Number of pairs in `set` that share a rack.

@@ -18,7 +18,11 @@ pub(super) fn choose(nodes: &Nodes, request: &Request<'_>, load: &Load) -> (Vec<
     draft.fill_and_narrow();
     draft.swap_full();
     draft.swap_cut_off();
-    draft.swap_crowded();
+    // Only for the controller's balance, so that failovers and the rolls of full segments stay quick.
+    if request.occasion == Occasion::Planned(RollReason::Reshape) && request.assigned.is_empty() {
+        draft.swap_crowded();
+        draft.swap_tight();
+    }
     draft.fill_to_least();
     draft.fall_back_on_draining();
     draft.note();
@@ -159,9 +163,10 @@ impl Draft<'_> {
         (
             self.nodes.cut(node.id, others),
             self.nodes.same_rack(node.id, others),
-            (node.disk_slow, !node.may_take_leases),
+            (node.fullness, node.disk_slow, !node.may_take_leases),
             (given.held, node.held.saturating_add(given.held)),
             (given.led, node.leases.saturating_add(given.led)),
+            node.traffic,
             shuffle(self.request.salt, self.request.partition, node.id),
         )
     }
@@ -218,14 +223,9 @@ impl Draft<'_> {
         }
     }
 
-    /// Exchanges a follower for a node in a rack with fewer replicas. Only the controller's balance
-    /// does, so that failovers and the rolls of full segments stay quick.
+    /// Exchanges a follower for a node in a rack with fewer replicas.
     fn swap_crowded(&mut self) {
-        let Request { occasion, assigned, previous, .. } = self.request;
-        if *occasion != Occasion::Planned(RollReason::Reshape) || !assigned.is_empty() {
-            return;
-        }
-        let leader = previous.map(|previous| previous.leader);
+        let leader = self.request.previous.map(|previous| previous.leader);
         let worst = |at: &usize| {
             let id = self.set[*at];
             (self.nodes.same_rack(id, &self.set), Some(id) != leader, self.nodes.at(id).held)
@@ -237,6 +237,16 @@ impl Draft<'_> {
         if let Some(spare) = spares.min_by_key(|node| self.rank(node, &others)).map(|node| node.id)
         {
             self.swap(at, spare, Leave::Crowded);
+        }
+    }
+
+    /// Exchanges a replica on a tight disk for a node with room.
+    fn swap_tight(&mut self) {
+        let Some((tight, spares)) = self.nodes.relief(&self.set) else { return };
+        let at = self.set.iter().position(|id| *id == tight).expect("it is of the set");
+        let others = self.without(at);
+        if let Some(spare) = spares.into_iter().min_by_key(|node| self.rank(node, &others)) {
+            self.swap(at, spare.id, Leave::DiskTight);
         }
     }
 

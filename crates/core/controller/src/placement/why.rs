@@ -63,6 +63,8 @@ pub enum Leave {
     /// It and another replica do not reach each other.
     CutOff,
     DiskFull,
+    /// Another node has more room on its disk.
+    DiskTight,
     /// There are more replicas than the replication factor.
     TooMany,
     /// Its rack has too many of the replicas.
@@ -153,6 +155,7 @@ impl fmt::Display for Leave {
             }
             Self::CutOff => f.write_str("the other replicas cannot reach it"),
             Self::DiskFull => f.write_str("its disk is full"),
+            Self::DiskTight => f.write_str("its disk is nearly full"),
             Self::TooMany => f.write_str("there are more replicas than the replication factor"),
             Self::Crowded => f.write_str("another rack has fewer replicas"),
             Self::Balance => f.write_str("it has more segments than other nodes"),

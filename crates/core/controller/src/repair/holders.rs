@@ -2,7 +2,7 @@
 //!
 //! | a replica on a node that | counts | is dropped |
 //! |---|---|---|
-//! | runs, or is silent for less than the delay | yes | if a copy in a rack with fewer replaces it |
+//! | runs, or is silent for less than the delay | yes | if a copy in a rack with fewer replaces it, or one on a disk with room |
 //! | is silent for longer | no | when enough others count: until then it may return |
 //! | drains | no, but it is a source | when enough others can be read |
 //! | was removed or lost its disk | no | at once |
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_replication::ReplicaId;
 use walrus_types::NodeId;
 
-use crate::placement::{Availability, Node, Nodes};
+use crate::placement::{Availability, Fullness, Node, Nodes};
 
 /// The replicas that a segment should have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,12 +96,26 @@ impl Holders {
     #[must_use]
     pub fn urgency(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Option<usize> {
         let is_possible =
-            self.sources(replicas).next().is_some() && !self.targets(replicas, wish).is_empty();
+            self.sources(replicas).next().is_some() && !self.needed(replicas, wish).is_empty();
         is_possible.then(|| self.left(replicas))
+    }
+
+    /// The node with a tight disk whose replica can move now, and where to. That comes after all
+    /// that is [urgent](Self::urgency).
+    #[must_use]
+    pub fn relief(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Option<(NodeId, Vec<&Node>)> {
+        let set = self.counted(replicas);
+        let is_settled = set.len() == wish.target && wish.assigned.is_empty();
+        self.nodes.relief(&set).filter(|_| is_settled)
     }
 
     /// The nodes of which one should get a copy now.
     pub(super) fn targets(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
+        let needed = self.needed(replicas, wish);
+        self.relief(replicas, wish).filter(|_| needed.is_empty()).map_or(needed, |(_, to)| to)
+    }
+
+    fn needed(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
         let lacks = |node: &&Node| node.takes_segments() && !replicas.contains(&replica_on(node));
         let able = || self.nodes.iter().filter(lacks);
         let is_named = |node: &&Node| wish.assigned.contains(&replica_on(node));
@@ -141,7 +155,7 @@ impl Holders {
         let at_hand: Vec<ReplicaId> =
             all.iter().copied().filter(|one| self.is_at_hand(*one)).collect();
         let is_spare = at_hand.len() > target.max(1) && assigned.is_empty();
-        let replaced = new.filter(|_| is_spare).and_then(|new| self.replaced_by(new, &at_hand));
+        let replaced = is_spare.then(|| self.replaced_by(new, &at_hand)).flatten();
         let stays = |replica: &ReplicaId| match self.worth(*replica) {
             Worth::Counts => Some(*replica) != replaced,
             Worth::Leaving => at_hand.len() < target.max(1),
@@ -161,12 +175,16 @@ impl Holders {
         }
     }
 
-    /// One replica of the fullest rack, if the rack of `new` had fewer.
-    fn replaced_by(&self, new: ReplicaId, all: &[ReplicaId]) -> Option<ReplicaId> {
+    /// One replica of the fullest rack, if its disk lacks room or the rack of `new` had fewer.
+    fn replaced_by(&self, new: Option<ReplicaId>, all: &[ReplicaId]) -> Option<ReplicaId> {
         let set = self.counted(all);
         let beside = |replica: &ReplicaId| self.nodes.same_rack(replica.node, &set);
-        let fullest = all.iter().copied().filter(|one| *one != new).max_by_key(beside)?;
-        (all.contains(&new) && beside(&fullest) > beside(&new)).then_some(fullest)
+        // The first copies may have made it less than tight.
+        let fullness = |one: &ReplicaId| self.nodes.get(one.node).map(|node| node.fullness);
+        let old = all.iter().copied().filter(|one| Some(*one) != new);
+        let worst = old.max_by_key(|one| (beside(one), fullness(one)))?;
+        let is_crowded = new.is_some_and(|new| all.contains(&new) && beside(&worst) > beside(&new));
+        (is_crowded || fullness(&worst) > Some(Fullness::Roomy)).then_some(worst)
     }
 }
 

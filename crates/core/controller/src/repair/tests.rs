@@ -1,7 +1,7 @@
 use walrus_types::{Epoch, Offset, PartitionIndex, StorageId, TopicPartition};
 
 use super::*;
-use crate::placement::Availability;
+use crate::placement::{Availability, Fullness};
 
 /// Nodes by a word each: `3` is active, `3d` drains, `3f200` is fenced and silent for so long,
 /// `3s200` only silent, `3x` was removed, `3n` has another disk than before. `@r` adds a rack.
@@ -30,6 +30,7 @@ fn node(word: &str) -> Node {
         Some('s') => node.silent_ms = ms(what),
         Some('x') => node.availability = Availability::Removed,
         Some('n') => node.storage = member(id + 100).storage,
+        Some('t') => node.fullness = Fullness::Tight,
         Some('h') => node.held = what[1..].parse().unwrap(),
         Some(other) => panic!("{other}?"),
     }
@@ -296,4 +297,22 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
     let to_two = Wish { target: 1, assigned: &[member(2)] };
     let one = nodes("1 2").regroup(&replicas(&[1]), Some(member(2)), to_two);
     assert_eq!(one, replicas(&[1, 2]), "the only copy is let go with the next look");
+}
+
+#[test]
+fn a_replica_leaves_a_tight_disk_after_its_copy_and_never_at_the_cost_of_a_rack() {
+    for (words, before, after) in [
+        ("1t 2 3 4", &[1, 2, 3][..], &[2, 3, 4][..]),
+        ("1t 2", &[1], &[2]),
+        ("1t@a 2@b 3@c 4@b 5@a", &[1, 2, 3], &[2, 3, 5]),
+        ("1t@a 2@b 3@c 4@b", &[1, 2, 3], &[1, 2, 3]),
+        ("1t 2 3 4t", &[1, 2, 3], &[1, 2, 3]),
+        ("1t 2 3s200 4", &[1, 2, 3], &[1, 2, 3]),
+    ] {
+        let (holders, wish, before) = (nodes(words), wish(before.len()), replicas(before));
+        assert_eq!(holders.urgency(&before, wish), None, "{words}");
+        let copy = holders.targets(&before, wish).first().map(|node| member(node.id.0));
+        let copied = holders.regroup(&before, copy, wish);
+        assert_eq!(holders.regroup(&copied, None, wish), replicas(after), "{words}");
+    }
 }

@@ -3,11 +3,7 @@
 //! `walrus-controller` decides. [`Balance`] remembers requests whose effect is not visible yet, so
 //! that none is sent twice. Few rolls per second serve the balance: producers come first.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc};
 
 use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
 use walrus_metadata::{Metadata, Reason, Topic};
@@ -18,6 +14,7 @@ use crate::{
     controller::{
         messages::{Order, Orders},
         rolls::hotness,
+        state::PartitionLoads,
     },
     nodes::{TopicTerms, assigned, placement},
 };
@@ -52,13 +49,12 @@ impl Balance {
         !self.looked.is_some_and(idle)
     }
 
-    /// Returns the work of a check, which reads every partition. `unsequenced` are those with
-    /// producers without idempotence.
+    /// Returns the work of a check, which reads every partition.
     pub(crate) fn look<T: Fn(&Arc<Topic>) -> TopicTerms>(
         &mut self,
         metadata: Arc<Metadata>,
         nodes: Nodes,
-        unsequenced: BTreeSet<TopicPartition>,
+        loads: PartitionLoads,
         terms: T,
         now: UptimeMs,
     ) -> impl FnOnce() -> Vec<Move> + use<T> {
@@ -69,7 +65,7 @@ impl Balance {
             waits && now.since(ordered.at) < ORDER_MAX_MS
         });
         let moving = self.ordered.iter().map(|(id, ordered)| (*id, ordered.to)).collect();
-        move || moves(&metadata, &nodes, &unsequenced, &moving, terms)
+        move || moves(&metadata, &nodes, &loads, &moving, terms)
     }
 
     /// The rolls to request now, by leader.
@@ -112,7 +108,7 @@ impl Balance {
 fn moves(
     metadata: &Metadata,
     nodes: &Nodes,
-    unsequenced: &BTreeSet<TopicPartition>,
+    loads: &PartitionLoads,
     moving: &BTreeMap<TopicPartition, NodeId>,
     terms: impl Fn(&Arc<Topic>) -> TopicTerms,
 ) -> Vec<Move> {
@@ -136,9 +132,10 @@ fn moves(
                 min_insync,
                 policy,
                 hotness: hotness(topic, chain),
+                traffic: loads.traffic.get(&partition).copied().unwrap_or(0),
                 moving_to: moving.get(&partition).copied().or(stays),
                 assigned: wishes.get(&partition).map_or(&[], Vec::as_slice),
-                is_unsequenced: unsequenced.contains(&partition),
+                is_unsequenced: loads.unsequenced.contains(&partition),
             });
         }
     }
@@ -192,9 +189,9 @@ mod tests {
             policy: LeaderPolicy::LeastLoaded,
             lax: false,
         };
-        let (view, unsequenced) =
-            (Arc::new(metadata.clone()), BTreeSet::from([fake::partition(0)]));
-        let moves = balance.look(view, nodes, unsequenced, terms, UptimeMs(now))();
+        let (view, unsequenced) = (Arc::new(metadata.clone()), [fake::partition(0)].into());
+        let loads = PartitionLoads { unsequenced, ..PartitionLoads::default() };
+        let moves = balance.look(view, nodes, loads, terms, UptimeMs(now))();
         balance.order(moves, metadata, UptimeMs(now))
     }
 

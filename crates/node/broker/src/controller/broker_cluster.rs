@@ -22,6 +22,7 @@ use crate::{
         messages::{BeatReply, BeatRequest, Orders},
         term,
     },
+    disk,
     nodes::TopicTerms,
     peer::{PeerError, PeerIdentity, Subject},
     peer_node as node,
@@ -228,8 +229,10 @@ impl Cluster for BrokerCluster {
         let lag = broker.controller.tell_lag(now, || {
             broker.partitions().all().iter().filter_map(|partition| partition.laggards()).collect()
         });
-        let unsequenced = broker.controller.report_unsequenced(now, || broker.partitions().all());
-        let request = BeatRequest { node: broker.identity.node, beat, lag, unsequenced };
+        let load = broker
+            .controller
+            .report_load(now, || (broker.partitions().all(), disk::fullness(broker)));
+        let request = BeatRequest { node: broker.identity.node, beat, lag, load };
         if StorageId::from(leader) == broker.identity.storage {
             let me = self.identity();
             let answer = broker.controller.heartbeat(me, &request.encode(me.level));

@@ -294,6 +294,7 @@ impl Cluster for Fake {
             lag: Published::default(),
             full_disks: vec![],
             clock: None,
+            loads: [].into(),
         })
     }
 

@@ -5,12 +5,15 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use walrus_controller::liveness::{Answer, Heartbeat};
+use walrus_controller::{
+    liveness::{Answer, Heartbeat},
+    placement::Fullness,
+};
 use walrus_metadata::{Feature, FeatureLevel, Placement, Reason};
 use walrus_replication::isr::{LagReport, Published};
 use walrus_types::{Epoch, NodeId, TimestampMs, TopicPartition};
 
-use crate::peer::PeerError;
+use crate::{nodes::Loads, peer::PeerError};
 
 /// A heartbeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,10 +22,19 @@ pub struct BeatRequest {
     pub beat: Heartbeat,
     /// Lagging followers of the partitions that the broker leads.
     pub lag: LagReport,
-    /// From time to time, the partitions that it leads and that have producers without idempotence.
-    /// Follows [`BeatFacts`] with [`Feature::BeatUnsequenced`].
+    /// From time to time. Follows [`BeatFacts`] with [`Feature::BeatLoads`].
     #[serde(skip)]
-    pub unsequenced: Option<Vec<TopicPartition>>,
+    pub load: Option<LoadReport>,
+}
+
+/// What the balance needs to know of a broker and of the partitions that it leads.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct LoadReport {
+    /// Those with producers without idempotence.
+    pub unsequenced: Vec<TopicPartition>,
+    /// Bytes since the last report.
+    pub written: Vec<(TopicPartition, u64)>,
+    pub fullness: Fullness,
 }
 
 /// The reply to a heartbeat.
@@ -46,6 +58,9 @@ pub struct BeatReply {
     /// The controller's time. Sent in [`ReplyFacts`].
     #[serde(skip)]
     pub clock: Option<TimestampMs>,
+    /// Follows [`ReplyFacts`] with [`Feature::BeatLoads`].
+    #[serde(skip)]
+    pub loads: Loads,
 }
 
 /// Follows a heartbeat with [`Feature::BeatDisksAndClocks`].
@@ -67,53 +82,60 @@ impl BeatRequest {
     pub fn encode(&self, to: FeatureLevel) -> Bytes {
         let Heartbeat { disk_full, wall_clock, .. } = self.beat;
         let facts = BeatFacts { disk_full, wall_clock };
-        if to.knows(Feature::BeatUnsequenced) {
-            return encode(&(self, facts, &self.unsequenced));
-        }
-        encode_with(self, &facts, to)
+        encode_with(self, &facts, &self.load, to)
     }
 
     /// Decodes a heartbeat of a broker with that feature level.
     pub fn decode(bytes: &[u8], from: FeatureLevel) -> Result<Self, PeerError> {
-        let (mut request, facts) = if from.knows(Feature::BeatUnsequenced) {
-            let (request, facts, unsequenced) = decode(bytes)?;
-            (Self { unsequenced, ..request }, facts)
-        } else {
-            decode_with::<Self, BeatFacts>(bytes, from)?
-        };
+        let (mut request, facts, load) = decode_with::<Self, BeatFacts, _>(bytes, from)?;
         (request.beat.disk_full, request.beat.wall_clock) = (facts.disk_full, facts.wall_clock);
-        Ok(request)
+        Ok(Self { load, ..request })
     }
 }
 
 impl BeatReply {
     /// Encodes for a broker with that feature level.
     pub fn encode(&self, to: FeatureLevel) -> Bytes {
-        let full_disks = self.full_disks.clone();
-        encode_with(self, &ReplyFacts { full_disks, clock: self.clock }, to)
+        let facts = ReplyFacts { full_disks: self.full_disks.clone(), clock: self.clock };
+        encode_with(self, &facts, &self.loads, to)
     }
 
     /// Decodes a reply of a controller with that feature level.
     pub fn decode(bytes: &[u8], from: FeatureLevel) -> Result<Self, PeerError> {
-        let (reply, ReplyFacts { full_disks, clock }) = decode_with::<Self, _>(bytes, from)?;
-        Ok(Self { full_disks, clock, ..reply })
+        let (reply, ReplyFacts { full_disks, clock }, loads) =
+            decode_with::<Self, _, _>(bytes, from)?;
+        Ok(Self { full_disks, clock, loads, ..reply })
     }
 }
 
-/// Appends `facts` where the receiver knows [`Feature::BeatDisksAndClocks`].
-fn encode_with<T: Serialize, F: Serialize>(message: &T, facts: &F, to: FeatureLevel) -> Bytes {
-    if to.knows(Feature::BeatDisksAndClocks) { encode(&(message, facts)) } else { encode(message) }
+/// Appends what the receiver knows.
+fn encode_with(
+    message: &impl Serialize,
+    facts: &impl Serialize,
+    loads: &impl Serialize,
+    to: FeatureLevel,
+) -> Bytes {
+    if to.knows(Feature::BeatLoads) {
+        encode(&(message, facts, loads))
+    } else if to.knows(Feature::BeatDisksAndClocks) {
+        encode(&(message, facts))
+    } else {
+        encode(message)
+    }
 }
 
-fn decode_with<T, F>(bytes: &[u8], from: FeatureLevel) -> Result<(T, F), PeerError>
+fn decode_with<T, F, L>(bytes: &[u8], from: FeatureLevel) -> Result<(T, F, L), PeerError>
 where
     T: DeserializeOwned,
     F: DeserializeOwned + Default,
+    L: DeserializeOwned + Default,
 {
-    if from.knows(Feature::BeatDisksAndClocks) {
+    if from.knows(Feature::BeatLoads) {
         decode(bytes)
+    } else if from.knows(Feature::BeatDisksAndClocks) {
+        decode(bytes).map(|(message, facts)| (message, facts, L::default()))
     } else {
-        decode(bytes).map(|message| (message, F::default()))
+        decode(bytes).map(|message| (message, F::default(), L::default()))
     }
 }
 
@@ -181,7 +203,10 @@ mod tests {
             node: NodeId(2),
             beat,
             lag,
-            unsequenced: Some(vec![TopicPartition::default()]),
+            load: Some(LoadReport {
+                written: vec![(TopicPartition::default(), 7)],
+                ..LoadReport::default()
+            }),
         }
     }
 
@@ -195,6 +220,7 @@ mod tests {
             lag: Published { version: 4, edition: edition(), list: Some(laggards()) },
             full_disks: vec![NodeId(2)],
             clock: Some(TimestampMs(65)),
+            loads: [(NodeId(2), (Fullness::Tight, 7))].into(),
         }
     }
 
@@ -218,20 +244,20 @@ mod tests {
         let first = FeatureLevel::FIRST;
         assert_eq!(request().encode(first), released::REQUEST);
         let mut plain = request();
-        plain.unsequenced = None;
+        plain.load = None;
         let second = [released::REQUEST, &[1, 1, 128, 1]].concat();
         assert_eq!(request().encode(FeatureLevel(2)), second);
         assert_eq!(BeatRequest::decode(&second, FeatureLevel(2)), Ok(plain.clone()));
         (plain.beat.disk_full, plain.beat.wall_clock) = (false, None);
         assert_eq!(BeatRequest::decode(released::REQUEST, first), Ok(plain));
         assert_eq!(reply().encode(first), released::REPLY);
-        let plain = BeatReply { full_disks: vec![], clock: None, ..reply() };
+        let plain = BeatReply { full_disks: vec![], clock: None, loads: Loads::new(), ..reply() };
         assert_eq!(BeatReply::decode(released::REPLY, first), Ok(plain));
     }
 
     #[test]
     fn a_message_comes_back_as_it_went_and_no_part_of_it_does() {
-        let newest = Feature::BeatUnsequenced.since();
+        let newest = Feature::BeatLoads.since();
         assert_eq!(BeatRequest::decode(&request().encode(newest), newest), Ok(request()));
         assert_eq!(BeatReply::decode(&reply().encode(newest), newest), Ok(reply()));
         for level in [FeatureLevel::FIRST, FeatureLevel(2), newest] {

@@ -4,7 +4,7 @@
 //! Owns the [`Watch`] while this broker is the controller; `walrus-background` acts on its results.
 
 mod disks;
-mod unsequenced;
+mod loads;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,8 +31,10 @@ use walrus_replication::{
     UptimeMs,
     isr::{Board, LagReport, OutOfSync, OwnOutOfSync, Published, Shown},
 };
-use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs, TopicPartition};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, TimestampMs};
 
+pub(crate) use self::loads::PartitionLoads;
+use self::loads::Reported;
 use super::{
     messages::{BeatReply, BeatRequest},
     times::Times,
@@ -70,9 +72,8 @@ pub struct ControllerState {
     agreed: Mutex<BTreeMap<SegmentId, Agreed>>,
     /// Whether this broker is about to stop.
     leaves: AtomicBool,
-    /// The controller's term, and when it next gets the partitions with producers without
-    /// idempotence.
-    unsequenced_due: Mutex<(u64, UptimeMs)>,
+    /// The controller's term, and when it next gets a report of the load.
+    report_due: Mutex<(u64, UptimeMs)>,
 }
 
 /// A confirmed plan; `answer` reports whether it is carried out.
@@ -95,8 +96,7 @@ struct ActiveTerm {
     term: u64,
     watch: Watch,
     board: Board,
-    /// The partitions with producers without idempotence, as each leader last reported them.
-    unsequenced: BTreeMap<NodeId, Vec<TopicPartition>>,
+    reported: Reported,
     /// Leases may be extended until then: a majority of voters has answered, so no other controller
     /// exists before. An absolute time, so that a process that was suspended does not rely on an
     /// old answer.
@@ -118,7 +118,7 @@ impl ControllerState {
             blocked: Mutex::default(),
             agreed: Mutex::default(),
             leaves: AtomicBool::new(false),
-            unsequenced_due: Mutex::default(),
+            report_due: Mutex::default(),
         })
     }
 
@@ -143,9 +143,9 @@ impl ControllerState {
 
     /// Like [`ControllerState::heartbeat`], for a decoded message at a given time.
     pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
-        let BeatRequest { node, beat, lag, unsequenced: reported } = request;
+        let BeatRequest { node, beat, lag, load } = request;
         let mut active = self.active.lock();
-        let Some(ActiveTerm { term, watch, board, unsequenced, quorum_until }) = active.as_mut()
+        let Some(ActiveTerm { term, watch, board, reported, quorum_until }) = active.as_mut()
         else {
             return self.no_controller();
         };
@@ -158,8 +158,11 @@ impl ControllerState {
         if answer == Answer::Extended {
             board.receive(node, broker_epoch, &lag);
         }
-        unsequenced.extend(reported.map(|partitions| (node, partitions)));
-        let NodeReports { silent, unreachable, full_disks, slow_disks } = heard(watch, now);
+        if let Some(load) = load {
+            reported.add(node, load, now);
+        }
+        let NodeReports { silent, unreachable, full_disks, slow_disks, loads } =
+            heard(watch, reported, now);
         BeatReply {
             answer,
             term: *term,
@@ -170,6 +173,7 @@ impl ControllerState {
             // For placement both mean the same: other brokers should lead.
             full_disks: full_disks.iter().chain(&slow_disks).copied().collect(),
             clock: Some(self.clock.known()),
+            loads,
         }
     }
 
@@ -183,6 +187,7 @@ impl ControllerState {
             lag: Published::default(),
             full_disks: Vec::new(),
             clock: None,
+            loads: BTreeMap::new(),
         }
     }
 
@@ -248,8 +253,8 @@ impl ControllerState {
         let silent = reply.silent.iter().copied().collect();
         let unreachable = reply.unreachable.iter().cloned().collect();
         let full_disks = reply.full_disks.iter().copied().collect();
-        let slow_disks = BTreeSet::new();
-        *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks };
+        let (slow_disks, loads) = (BTreeSet::new(), reply.loads.clone());
+        *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks, loads };
         self.report_to(reply.term);
         let Lag { own, shown } = &mut *self.lag.lock();
         own.acknowledged(reply.lag.version);
@@ -281,8 +286,8 @@ impl ControllerState {
             None => watch,
         };
         let board = Board::begin(term, now);
-        let (unsequenced, quorum_until) = (BTreeMap::new(), UptimeMs(0));
-        *self.active.lock() = Some(ActiveTerm { term, watch, board, unsequenced, quorum_until });
+        let (reported, quorum_until) = (Reported::default(), UptimeMs(0));
+        *self.active.lock() = Some(ActiveTerm { term, watch, board, reported, quorum_until });
     }
 
     /// A majority of voters has answered: until then there is no other controller.
@@ -320,8 +325,8 @@ impl ControllerState {
     /// Updates the watch with the brokers of the metadata.
     pub fn review(&self, metadata: &Metadata, now: UptimeMs) {
         let mut active = self.active.lock();
-        let Some(ActiveTerm { watch, board, unsequenced, .. }) = active.as_mut() else { return };
-        unsequenced.retain(|id, _| metadata.node(*id).is_some_and(|node| node.state.serves()));
+        let Some(ActiveTerm { watch, board, reported, .. }) = active.as_mut() else { return };
+        reported.keep_running(metadata);
         board.retain(|id, broker_epoch| {
             let node = metadata.node(id);
             node.is_some_and(|node| node.broker_epoch == broker_epoch && node.state.serves())
@@ -371,7 +376,8 @@ impl ControllerState {
     /// The brokers as input for placement.
     pub fn nodes(&self, metadata: &Metadata, uptime: UptimeMs, now: TimestampMs) -> Nodes {
         let active = self.active.lock();
-        let heard = active.as_ref().map(|active| heard(&active.watch, uptime)).unwrap_or_default();
+        let heard =
+            active.as_ref().map(|it| heard(&it.watch, &it.reported, uptime)).unwrap_or_default();
         drop(active);
         nodes::nodes(metadata, &heard, now)
     }
@@ -396,7 +402,7 @@ impl ControllerState {
 
 /// Collects what heartbeats report. A broker that is about to stop counts as silent, so that it
 /// gets no new partitions to lead.
-fn heard(watch: &Watch, now: UptimeMs) -> NodeReports {
+fn heard(watch: &Watch, reported: &Reported, now: UptimeMs) -> NodeReports {
     let silent = |node| {
         let leaves = watch.last_beat(node).is_some_and(|beat| beat.is_leaving);
         watch.silent_ms(node, now).or(leaves.then_some(0)).map(|ms| (node, ms))
@@ -411,6 +417,7 @@ fn heard(watch: &Watch, now: UptimeMs) -> NodeReports {
         unreachable: watch.nodes().filter_map(unreachable).collect(),
         full_disks: watch.nodes().filter(is_full).collect(),
         slow_disks: watch.slow_disks(now),
+        loads: reported.loads(watch.nodes()),
     }
 }
 

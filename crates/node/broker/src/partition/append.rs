@@ -89,6 +89,8 @@ pub(super) struct Core {
     pub(super) wanted: Option<Placement>,
     /// When a producer without idempotence last sent a batch.
     unsequenced_at: Option<UptimeMs>,
+    /// See [`Partition::take_written`].
+    written: u64,
     /// Set once; every later append fails with it.
     pub(super) closed: Option<AppendFailure>,
 }
@@ -170,6 +172,7 @@ impl Partition {
             probed_at: None,
             wanted: None,
             unsequenced_at: None,
+            written: 0,
             closed: None,
         };
         let partition = Arc::new(Self {
@@ -213,6 +216,11 @@ impl Partition {
         self.core.lock().unsequenced_at
     }
 
+    /// The bytes that producers have sent since the last call.
+    pub(crate) fn take_written(&self) -> u64 {
+        std::mem::take(&mut self.core.lock().written)
+    }
+
     pub(super) fn append_locked(
         self: &Arc<Self>,
         core: &mut Core,
@@ -222,6 +230,7 @@ impl Partition {
         now: UptimeMs,
     ) -> Receipt {
         let (answer, receiver) = oneshot::channel();
+        core.written += batch.bytes.len() as u64;
         if origin.is_some() {
             core.unsequenced_at = Some(now);
         }

@@ -93,13 +93,14 @@ struct Cluster {
     all: Nodes,
     placed: Vec<Placed>,
     target: usize,
+    traffic: Vec<u64>,
 }
 
 impl Cluster {
     fn of(text: &str, partitions: u16, target: usize, salt: u64) -> Self {
         let all = nodes(text);
         let placed = create(&all, new(partitions, target, salt)).unwrap();
-        Self { all, placed, target }
+        Self { all, placed, target, traffic: Vec::new() }
     }
 
     fn moves(&self, limit: usize) -> Vec<Move> {
@@ -117,6 +118,7 @@ impl Cluster {
             min_insync: 2,
             policy: LeaderPolicy::LeastLoaded,
             hotness: u64::try_from(at % 10).unwrap(),
+            traffic: self.traffic.get(at).copied().unwrap_or(0),
             moving_to: None,
             assigned: &[],
         };
@@ -275,6 +277,7 @@ fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
         min_insync: 1,
         policy,
         hotness: 100 - u64::try_from(at).unwrap(),
+        traffic: 0,
         moving_to,
         assigned: &[],
     };
@@ -375,6 +378,7 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
         min_insync: 1,
         policy: LeaderPolicy::LeastLoaded,
         hotness: 0,
+        traffic: 0,
         moving_to: None,
         assigned,
     };
@@ -429,6 +433,7 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
                 min_insync: 2,
                 policy: *policy,
                 hotness: u64::from(*policy != LeaderPolicy::Keep),
+                traffic: 0,
                 moving_to: None,
                 assigned: &[],
             };
@@ -449,5 +454,48 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
         assert!(leads(&|_| true) <= 1, "{led:?}");
         assert!(leads(&|one| one.2 == LeaderPolicy::LeastLoaded) <= 1, "{led:?}");
         assert!(leads(&|one| one.2 == LeaderPolicy::Keep) <= 1, "{led:?}");
+    }
+}
+
+#[test]
+fn busy_partitions_are_spread_and_then_stay_while_their_rates_vary() {
+    // The rates of the partitions that node 1 leads and of all others, in 100 kB/s.
+    for (hot, others, busiest) in
+        [([20; 4], 0, 20), ([20; 4], 2, 24), ([90, 9, 9, 9], 9, 90), ([2; 4], 0, 8)]
+    {
+        for salt in 0..20 {
+            let (mut cluster, mut hot) = (Cluster::of("1 2 3 4 5 6", 24, 3, salt), hot.into_iter());
+            let rate =
+                |one: &Placed| if one.leader.node.0 == 1 { hot.next().unwrap() } else { others };
+            let rates: Vec<u64> = cluster.placed.iter().map(rate).collect();
+            let mut moved = Vec::new();
+            for round in 0..40_u64 {
+                let varied =
+                    (0..).zip(&rates).map(|(at, rate)| rate * (95 + (at + 3) * round % 11));
+                cluster.traffic = varied.map(|rate| rate * 1_000).collect();
+                moved.push(cluster.settle(100));
+            }
+            let of = |node| {
+                let all = cluster.placed.iter().zip(&rates);
+                all.filter(|(one, _)| one.leader.node.0 == node).map(|(_, rate)| rate).sum::<u64>()
+            };
+            assert!((1..=6).all(|node| of(node) <= busiest), "{rates:?}, salt {salt}");
+            assert_eq!(moved[11..].iter().sum::<usize>(), 0, "{rates:?}, salt {salt}: {moved:?}");
+        }
+    }
+}
+
+#[test]
+fn open_segments_leave_a_tight_disk_for_one_with_room() {
+    use Fullness::{Filling, Roomy, Tight};
+    for (first, others, left) in
+        [(Tight, Roomy, 0), (Tight, Filling, 6), (Filling, Roomy, 6), (Tight, Tight, 6)]
+    {
+        let mut cluster = Cluster::of("1 2 3 4", 8, 3, 0);
+        for node in cluster.all.iter_mut() {
+            node.fullness = if node.id.0 == 1 { first } else { others };
+        }
+        cluster.settle(100);
+        assert_eq!(cluster.shares()[0].1, left, "{first:?} beside {others:?}");
     }
 }

@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_controller::repair::{Holders, Wish};
 use walrus_metadata::{Assign, Assignment, Metadata, SetReplicas};
 use walrus_replication::ReplicaId;
-use walrus_types::{SegmentId, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{NodeId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 
 use super::set_members;
 
 /// Segments found by one survey; the others follow when these are copied.
 const BACKLOG_MAX: usize = 4_096;
+/// Segments that one survey takes from a tight disk, the oldest first.
+const RELIEF_MAX: usize = 2;
 
 /// What has to be done.
 #[derive(Debug)]
@@ -32,6 +34,7 @@ impl Survey {
     ) -> Self {
         let mut by_urgency: BTreeMap<(usize, bool), Vec<SegmentId>> = BTreeMap::new();
         let mut sets = Vec::new();
+        let mut oldest: BTreeMap<NodeId, BTreeSet<_>> = BTreeMap::new();
         // A cluster has far fewer sets of replicas than segments.
         let mut judged: BTreeMap<(u8, &[ReplicaId]), _> = BTreeMap::new();
         for (partition, chain) in metadata.partitions() {
@@ -42,21 +45,32 @@ impl Survey {
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
             for (key, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
                 let (id, replicas) = (key.of(partition), &*sealed.replicas);
-                let (urgency, kept) =
+                let (urgency, kept, tight) =
                     judged.entry((topic.replicas_target, replicas)).or_insert_with(|| {
-                        (holders.urgency(replicas, wish), holders.regroup(replicas, None, wish))
+                        let tight = holders.relief(replicas, wish).map(|(node, _)| node);
+                        (
+                            holders.urgency(replicas, wish),
+                            holders.regroup(replicas, None, wish),
+                            tight,
+                        )
                     });
                 if let Some(urgency) = urgency.filter(|_| !paused.contains(&id)) {
                     let equal =
                         by_urgency.entry((urgency, !topic.name.starts_with("__"))).or_default();
                     equal.extend((equal.len() < BACKLOG_MAX).then_some(id));
+                } else if let Some(node) = tight.filter(|_| !paused.contains(&id)) {
+                    let few = oldest.entry(node).or_default();
+                    if few.insert((sealed.max_timestamp, id)) && few.len() > RELIEF_MAX {
+                        few.pop_last();
+                    }
                 }
                 if kept != replicas && sets.len() < CHANGES_PER_COMMAND_MAX {
                     sets.extend(set_members(id, sealed, kept.clone(), None));
                 }
             }
         }
-        let backlog = by_urgency.into_values().flatten().take(BACKLOG_MAX).collect();
+        let relief = oldest.into_values().flatten().map(|(_, id)| id);
+        let backlog = by_urgency.into_values().flatten().chain(relief).take(BACKLOG_MAX).collect();
         Self { backlog, sets, arrived: arrived(metadata) }
     }
 }

@@ -54,10 +54,8 @@ fn hear(seal: &Seal<Fake>) {
     for (id, node) in metadata.nodes() {
         if !cluster.log.lock().down.contains(&id.0) {
             let beat = Heartbeat { broker_epoch: node.broker_epoch, ..Heartbeat::default() };
-            seal.state.heard(
-                BeatRequest { node: *id, beat, lag: LagReport::default(), unsequenced: None },
-                now,
-            );
+            seal.state
+                .heard(BeatRequest { node: *id, beat, lag: LagReport::default(), load: None }, now);
         }
     }
 }

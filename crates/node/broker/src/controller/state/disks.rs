@@ -20,8 +20,10 @@ impl ControllerState {
     /// Brokers that should not lead partitions, because their disks are full or slow.
     pub fn troubled_disks(&self, now: UptimeMs) -> BTreeSet<NodeId> {
         let active = self.active.lock();
-        let Some(ActiveTerm { watch, .. }) = active.as_ref() else { return BTreeSet::new() };
-        let NodeReports { full_disks, slow_disks, .. } = heard(watch, now);
+        let Some(ActiveTerm { watch, reported, .. }) = active.as_ref() else {
+            return BTreeSet::new();
+        };
+        let NodeReports { full_disks, slow_disks, .. } = heard(watch, reported, now);
         full_disks.iter().chain(&slow_disks).copied().collect()
     }
 
@@ -58,9 +60,9 @@ mod tests {
         state.quorum_until(UptimeMs(u64::MAX));
         for now in (0..=until).step_by(100) {
             for node in 1..=3 {
-                let BeatRequest { beat, lag, node: id, unsequenced } = beat(node, 1);
+                let BeatRequest { beat, lag, node: id, load } = beat(node, 1);
                 let beat = Heartbeat { flush_age_ms: age(node, now), ..beat };
-                state.heard(BeatRequest { node: id, beat, lag, unsequenced }, UptimeMs(now));
+                state.heard(BeatRequest { node: id, beat, lag, load }, UptimeMs(now));
             }
         }
         state.stuck_disk(metadata, UptimeMs(until))
@@ -83,9 +85,9 @@ mod tests {
         let state = active_controller(&fake::cluster(3, 1));
         state.quorum_until(UptimeMs(u64::MAX));
         let says = |node, disk_full, flush_age_ms| {
-            let BeatRequest { beat, lag, node, unsequenced } = beat(node, 1);
+            let BeatRequest { beat, lag, node, load } = beat(node, 1);
             let beat = Heartbeat { disk_full, flush_age_ms, ..beat };
-            state.heard(BeatRequest { node, beat, lag, unsequenced }, UptimeMs(10)).full_disks
+            state.heard(BeatRequest { node, beat, lag, load }, UptimeMs(10)).full_disks
         };
         says(1, false, 0);
         says(2, true, 0);

@@ -21,7 +21,7 @@ pub(super) fn active_controller(metadata: &Metadata) -> Arc<ControllerState> {
 pub(super) fn beat(node: i32, broker_epoch: u64) -> BeatRequest {
     let beat =
         Heartbeat { broker_epoch: BrokerEpoch(broker_epoch), applied: 9, ..Heartbeat::default() };
-    BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), unsequenced: None }
+    BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), load: None }
 }
 
 fn identity(node: i32) -> PeerIdentity {

@@ -41,8 +41,7 @@ async fn settle(controller: &mut ControllerTerm<Fake>) {
 fn beat(controller: &ControllerTerm<Fake>, node: i32, broker_epoch: u64) -> Answer {
     let beat =
         Heartbeat { broker_epoch: BrokerEpoch(broker_epoch), applied: 1, ..Heartbeat::default() };
-    let request =
-        BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), unsequenced: None };
+    let request = BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), load: None };
     controller.state.heard(request, controller.cluster.uptime()).answer
 }
 
@@ -307,7 +306,7 @@ async fn nobody_is_answered_before_all_that_was_committed_is_applied() {
     let beat = || {
         let beat = Heartbeat { broker_epoch: BrokerEpoch(1), applied: 1, ..Heartbeat::default() };
         state.heard(
-            BeatRequest { node: NodeId(2), beat, lag: LagReport::default(), unsequenced: None },
+            BeatRequest { node: NodeId(2), beat, lag: LagReport::default(), load: None },
             cluster.uptime(),
         )
     };

@@ -29,7 +29,7 @@ impl<C: Cluster> ControllerTerm<C> {
         let nodes = self.state.nodes(&metadata, now, self.cluster.now());
         let cluster = Arc::clone(&self.cluster);
         let terms = move |topic: &_| cluster.terms_of(topic);
-        let plan = self.balance.look(metadata, nodes, self.state.unsequenced(), terms, now);
+        let plan = self.balance.look(metadata, nodes, self.state.partition_loads(), terms, now);
         self.under_way.spawn_blocking(move || Event::Planned(plan()));
     }
 
