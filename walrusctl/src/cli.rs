@@ -40,7 +40,7 @@ pub use self::{
     history::History,
     kafka::Bootstrap,
     node::{Change, Node},
-    order::{Consent, Follow, Order},
+    order::{Consent, Follow, Order, Planned},
     playbook::{Chosen, Playbook},
     playbook_run::PlaybookRun,
     produce::Produce,
@@ -450,6 +450,22 @@ Examples:
   walrusctl raft status
   walrusctl raft status -o json | jq .leader")]
     Status,
+    /// Choose the voters, in place of the controller, which spreads them over racks
+    #[command(after_help = "\
+Examples:
+  walrusctl raft voters 1 4 7 --yes --wait
+  walrusctl raft voters --automatic --yes")]
+    Voters {
+        /// Three to five node IDs
+        #[arg(value_name = "NODE", value_delimiter = ',', required_unless_present = "automatic")]
+        nodes: Vec<NodeId>,
+        /// Let the controller choose again
+        #[arg(long, conflicts_with = "nodes")]
+        automatic: bool,
+        /// Confirmation, plan and wait.
+        #[command(flatten)]
+        how: Planned,
+    },
     /// Make another voter the leader; the leader is the controller
     #[command(after_help = "\
 Example:

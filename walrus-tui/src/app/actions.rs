@@ -177,7 +177,7 @@ fn of_node(node: &Node) -> Vec<MenuItem> {
     if node.raft.as_ref().is_some_and(|raft| raft.votes && !raft.leads) {
         wishes.push(MenuItem::Plan(Wanted::TransferRaft { to: id }));
     }
-    wishes.push(MenuItem::Plan(if node.drains {
+    wishes.push(MenuItem::Plan(if node.drains || node.leaders_drained {
         Wanted::Undrain { node: id }
     } else {
         Wanted::Drain { node: id }

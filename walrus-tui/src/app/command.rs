@@ -88,6 +88,9 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
     let of = of.trim();
     let node = || of.parse::<NodeId>().ok();
     Some(match verb {
+        "drain" if let Some(of) = of.strip_suffix("--leaders-only") => {
+            MenuItem::Plan(Wanted::DrainLeaders { node: of.trim().parse().ok()? })
+        }
         "drain" => MenuItem::Plan(Wanted::Drain { node: node()? }),
         "undrain" => MenuItem::Plan(Wanted::Undrain { node: node()? }),
         "remove" => MenuItem::Plan(Wanted::Remove { node: node()? }),

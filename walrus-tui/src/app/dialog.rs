@@ -74,6 +74,7 @@ impl MenuItem {
             Self::Plan(wanted @ Wanted::UnsafeSeal { .. }) => {
                 format!("unsafe-seal {} without its lost replicas", wanted.subject())
             }
+            Self::Plan(other) => format!("{} {}", other.verb().replace('_', " "), other.subject()),
             Self::Cancel { what, .. } => format!("cancel {what}"),
             Self::Stop { run, name } => format!("stop run {run} of playbook {name}"),
         }

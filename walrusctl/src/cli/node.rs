@@ -1,9 +1,9 @@
 //! The command line of `walrusctl node`.
 
 use clap::Subcommand;
-use walrus_types::NodeId;
+use walrus_types::{NodeId, units};
 
-use super::order::{Follow, Order};
+use super::order::{Follow, Order, Planned};
 
 /// `walrusctl node`.
 #[derive(Debug, Subcommand)]
@@ -32,8 +32,31 @@ Example:
     #[command(after_help = "\
 Examples:
   walrusctl node drain 2 --dry-run
-  walrusctl node drain 2 --yes --wait --reason 'replace a disk'")]
-    Drain(Change),
+  walrusctl node drain 2 --yes --wait --reason 'replace a disk'
+  walrusctl node drain 2 --leaders-only --yes --wait --reason 'reboot'")]
+    Drain {
+        /// The node, and how to go about it.
+        #[command(flatten)]
+        change: Change,
+        /// For maintenance: move only the partition leaders, and copy nothing
+        #[arg(long)]
+        leaders_only: bool,
+    },
+    /// Move the oldest segments of a node to nodes with more room
+    #[command(after_help = "\
+Example:
+  walrusctl node relieve 2 500GiB --yes --wait")]
+    Relieve {
+        /// Node ID, like 1 or n1
+        #[arg(value_name = "NODE")]
+        node: NodeId,
+        /// How much less it should store, like 500GiB
+        #[arg(value_name = "SIZE", value_parser = size)]
+        bytes: u64,
+        /// Confirmation, plan and wait.
+        #[command(flatten)]
+        how: Planned,
+    },
     /// Make a drained node active again
     #[command(after_help = "\
 Example:
@@ -62,6 +85,10 @@ Examples:
         #[command(flatten)]
         follow: Follow,
     },
+}
+
+fn size(given: &str) -> Result<u64, &'static str> {
+    units::bytes(given).filter(|bytes| *bytes > 0).ok_or("give a size like 500GiB")
 }
 
 /// Arguments of drain and undrain.

@@ -20,6 +20,20 @@ pub struct Order {
     pub reason: Option<String>,
 }
 
+/// Flags of changes that have a plan and are confirmed with yes.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Planned {
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Dry run, plan and reason.
+    #[command(flatten)]
+    pub order: Order,
+    /// Whether to wait for the end.
+    #[command(flatten)]
+    pub follow: Follow,
+}
+
 /// Flags of changes that have no plan.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Consent {

@@ -5,7 +5,7 @@ use std::str::FromStr;
 use clap::Subcommand;
 use walrus_types::NodeId;
 
-use super::order::{Follow, Order};
+use super::order::{Follow, Order, Planned};
 use crate::pace::Rate;
 
 /// Which partitions to roll over, and how fast.
@@ -51,6 +51,21 @@ Examples:
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
         limit: u16,
     },
+    /// Make another replica the leader of a partition, with a new segment
+    #[command(after_help = "\
+Example:
+  walrusctl segment move-leader orders/0 3 --yes --wait")]
+    MoveLeader {
+        /// Partition, like orders/0
+        #[arg(value_name = "TOPIC/PARTITION")]
+        partition: Place,
+        /// Node ID of the new leader, like 1 or n1
+        #[arg(value_name = "NODE")]
+        to: NodeId,
+        /// Confirmation, plan and wait.
+        #[command(flatten)]
+        how: Planned,
+    },
     /// Seal a segment whose replicas are permanently lost (may lose acknowledged records)
     ///
     /// A partition without a leader gets a new one when enough replicas of its open segment are up.
@@ -61,12 +76,16 @@ Examples:
     #[command(after_help = "\
 Examples:
   walrusctl segment unsafe-seal orders/0 --dry-run
-  walrusctl segment unsafe-seal orders/0 --confirm=orders/0 --wait")]
+  walrusctl segment unsafe-seal orders/0 --confirm=orders/0 --wait
+  walrusctl segment unsafe-seal --node 4 --confirm=4 --wait")]
     UnsafeSeal {
         /// Partition, like orders/0
-        #[arg(value_name = "TOPIC/PARTITION")]
-        partition: Place,
-        /// Repeat the partition to skip the confirmation prompt
+        #[arg(value_name = "TOPIC/PARTITION", required_unless_present = "node")]
+        partition: Option<Place>,
+        /// All partitions that wait for this lost node
+        #[arg(long, value_name = "NODE", conflicts_with = "partition")]
+        node: Option<NodeId>,
+        /// Repeat the partition, or the number of the node, to skip the confirmation prompt
         #[arg(long, value_name = "TOPIC/PARTITION")]
         confirm: Option<String>,
         /// Dry run, plan and reason.

@@ -34,7 +34,7 @@ mod topic;
 mod txn;
 mod why;
 
-use walrus_admin_api::{operation::OperationState, plan::Wanted};
+use walrus_admin_api::plan::Wanted;
 use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
@@ -63,18 +63,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Node { verb: Node::Ready } => node::ready(client, console).await,
         Command::Node { verb } => node::change(verb, client, console).await,
         Command::Rollover(what) => rollover::run(what, client, console).await,
-        Command::Segment { verb: Segment::Chain { partition, limit } } => {
-            segment::chain(client, console, &partition, limit).await
-        }
-        Command::Segment { verb: Segment::UnsafeSeal { partition, confirm, order, follow } } => {
-            let (topic, partition) = segment::one(&partition, "unsafe-seal")?;
-            let wanted = Wanted::UnsafeSeal {
-                topic: topic.to_owned(),
-                partition: PartitionIndex(partition),
-            };
-            let asked = Asked { wanted, agreed: Agreed::Name(confirm), order, follow };
-            unsafe_seal(client, console, asked).await
-        }
+        Command::Segment { verb } => of_segment(verb, client, console).await,
         Command::Op { verb } => operation::op(verb, client, console).await,
         Command::Group { verb: Group::List } => group::list(client, console).await,
         Command::Group { verb: Group::Get { group } } => group::get(client, console, &group).await,
@@ -98,6 +87,9 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
             event::watch(client, console, which, client.answer_max()).await
         }
         Command::Raft { verb: Raft::Status } => raft::status(client, console).await,
+        Command::Raft { verb: Raft::Voters { nodes, how, .. } } => {
+            Asked::new(Wanted::SetVoters { nodes }, how).run(client, console).await
+        }
         Command::Raft { verb: Raft::Transfer { node, yes, order, follow } } => {
             raft::transfer(client, console, node, yes, order, follow).await
         }
@@ -120,12 +112,27 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
     }
 }
 
-async fn unsafe_seal(client: &Client, console: &Console, asked: Asked) -> Result<(), Failure> {
-    let Some(told) = operation::carry_out(client, console, asked).await? else {
-        return Ok(());
+async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result<(), Failure> {
+    let one = |place, command| {
+        segment::one(place, command).map(|(topic, index)| (topic.to_owned(), PartitionIndex(index)))
     };
-    console.show(&told, |told| match told.state {
-        OperationState::Done => operation::ended(told),
-        _ => operation::begun(told),
-    })
+    let asked = match verb {
+        Segment::Chain { partition, limit } => {
+            return segment::chain(client, console, &partition, limit).await;
+        }
+        Segment::MoveLeader { ref partition, to, how } => {
+            let (topic, partition) = one(partition, "move-leader")?;
+            Asked::new(Wanted::MoveLeader { topic, partition, to }, how)
+        }
+        Segment::UnsafeSeal { ref partition, node, confirm, order, follow } => {
+            let wanted = match partition.as_ref().map(|it| one(it, "unsafe-seal")).transpose()? {
+                Some((topic, partition)) => Wanted::UnsafeSeal { topic, partition },
+                None => {
+                    Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
+                }
+            };
+            Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
+        }
+    };
+    asked.run(client, console).await
 }

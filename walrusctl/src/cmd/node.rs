@@ -79,6 +79,7 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
                 node.node.to_string(),
                 match node.stale_ms {
                     Some(ms) => format!("unknown, no quorum ({state} {} ago)", crate::out::age(ms)),
+                    None if node.leaders_drained => format!("{state}, leaders drained"),
                     None => state.to_owned(),
                 },
                 part.to_owned(),
@@ -113,7 +114,17 @@ pub(super) async fn change(
     match verb {
         cli::Node::List { all } => list(client, console, all).await,
         cli::Node::Ready => ready(client, console).await,
-        cli::Node::Drain(change) => drain(client, console, change).await,
+        cli::Node::Drain { change, leaders_only: false } => drain(client, console, change).await,
+        cli::Node::Drain {
+            change: cli::Change { node, yes, order, follow },
+            leaders_only: true,
+        } => {
+            let wanted = Wanted::DrainLeaders { node };
+            Asked { wanted, agreed: Agreed::Yes(yes), order, follow }.run(client, console).await
+        }
+        cli::Node::Relieve { node, bytes, how } => {
+            Asked::new(Wanted::Relieve { node, bytes }, how).run(client, console).await
+        }
         cli::Node::Undrain(cli::Change { node, yes, order, follow }) => {
             let wanted = Wanted::Undrain { node };
             let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };

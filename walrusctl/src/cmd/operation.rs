@@ -14,7 +14,7 @@ use walrus_types::OperationId;
 
 use super::plan::{print_plan, refused};
 use crate::{
-    cli::{self, Follow, Order},
+    cli::{self, Follow, Order, Planned},
     consent::{confirm, confirm_name},
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
@@ -38,6 +38,21 @@ pub(super) struct Asked {
     pub(super) agreed: Agreed,
     pub(super) order: Order,
     pub(super) follow: Follow,
+}
+
+impl Asked {
+    pub(super) fn new(wanted: Wanted, Planned { yes, order, follow }: Planned) -> Self {
+        Self { wanted, agreed: Agreed::Yes(yes), order, follow }
+    }
+
+    /// As [`carry_out`], and shows the operation.
+    pub(super) async fn run(self, client: &Client, console: &Console) -> Result<(), Failure> {
+        let Some(operation) = carry_out(client, console, self).await? else { return Ok(()) };
+        console.show(
+            &operation,
+            if operation.state == OperationState::Running { begun } else { ended },
+        )
+    }
 }
 
 /// Plans a change, asks for confirmation, starts the operation, and waits for it if requested.
@@ -96,6 +111,11 @@ fn words(wanted: &Wanted) -> &'static str {
         Wanted::Rollover { .. } => "rollover",
         Wanted::TransferRaft { .. } => "transfer the metadata leader to",
         Wanted::UnsafeSeal { .. } => "unsafe-seal",
+        Wanted::UnsafeSealWithout { .. } => "unsafe-seal without",
+        Wanted::DrainLeaders { .. } => "drain the leaders of",
+        Wanted::Relieve { .. } => "relieve",
+        Wanted::MoveLeader { .. } => "move the leader of",
+        Wanted::SetVoters { .. } => "set the voters to",
     }
 }
 
@@ -131,7 +151,8 @@ fn confirm_plan(console: &Console, plan: &Plan, how: &Agreed) -> Result<(), Fail
             };
             // `--confirm` takes a node ID with or without the n.
             let name = plan.subject.strip_prefix('n').filter(|rest| {
-                matches!(plan.wanted, Wanted::Remove { .. }) && rest.parse::<i32>().is_ok()
+                matches!(plan.wanted, Wanted::Remove { .. } | Wanted::UnsafeSealWithout { .. })
+                    && rest.parse::<i32>().is_ok()
             });
             confirm_name(console, given.as_deref(), name.unwrap_or(&plan.subject), question)
         }

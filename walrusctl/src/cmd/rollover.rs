@@ -1,13 +1,10 @@
 //! `walrusctl rollover`: seals open segments and opens their successors, at a rate.
 
-use walrus_admin_api::{
-    operation::{Operation, OperationState},
-    plan::{self, Wanted, Which},
-};
+use walrus_admin_api::plan::{self, Wanted, Which};
 use walrus_admin_client::Client;
 use walrus_types::PartitionIndex;
 
-use super::operation::{Agreed, Asked, begun, carry_out, ended};
+use super::operation::{Agreed, Asked};
 use crate::{
     cli::{Place, Rollover},
     failure::Failure,
@@ -34,14 +31,5 @@ pub(super) async fn run(
         None => Which::These(partitions.into_iter().map(place).collect()),
     };
     let wanted = Wanted::Rollover { which, per_minute: rate.per_minute() };
-    let asked = Asked { wanted, agreed: Agreed::Yes(yes), order, follow };
-    let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
-    console.show(&told, text)
-}
-
-fn text(told: &Operation) -> String {
-    if told.state == OperationState::Running {
-        return begun(told);
-    }
-    ended(told)
+    Asked { wanted, agreed: Agreed::Yes(yes), order, follow }.run(client, console).await
 }

@@ -21,7 +21,7 @@ use crate::{
     features::{Feature, FeatureLevel},
     journal::{Author, Value},
     node::{Addresses, Leader, ReplicaId},
-    operation::{BeginOperation, EndOperation},
+    operation::{BeginOperation, EndOperation, Work},
     partition::Assignment,
     segment::{Coverage, Digest, Reason, SealedAt, SegmentKey},
 };
@@ -228,6 +228,9 @@ impl Command {
     /// the command is not proposed.
     pub const fn needs(&self) -> FeatureLevel {
         match self {
+            Self::BeginOperation(BeginOperation { work: Work::Steer(_), .. }) => {
+                Feature::Steering.since()
+            }
             Self::Register(_)
             | Self::CreateTopics(_)
             | Self::DeleteTopics(_)

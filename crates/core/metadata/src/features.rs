@@ -135,6 +135,8 @@ pub enum Feature {
     FewerVoters,
     /// Snapshots travel in pieces, and a restore may be as large as a snapshot.
     SnapshotPieces,
+    /// The operations of [`Steer`](crate::Steer).
+    Steering,
 }
 
 impl Feature {
@@ -159,7 +161,8 @@ impl Feature {
             | Self::Journal
             | Self::LagWithoutMarkers
             | Self::FewerVoters
-            | Self::SnapshotPieces => FeatureLevel(3),
+            | Self::SnapshotPieces
+            | Self::Steering => FeatureLevel(3),
         }
     }
 }

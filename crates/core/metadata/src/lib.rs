@@ -53,7 +53,7 @@ pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use metadata::Metadata;
 pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId};
 pub use operation::{
-    BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Target, Work,
+    BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Steer, Target, Work,
 };
 pub use partition::{Assignment, Partition};
 pub use queries::{Holding, Outstanding};
@@ -68,3 +68,7 @@ pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segmen
 pub use snapshot::SnapshotError;
 pub use topic::Topic;
 pub use walrus_security as security;
+
+/// Configs of the cluster and its nodes that only Walrus changes.
+pub const OWN_CONFIGS: [&str; 4] =
+    [features::CONFIG, LISTENERS_CONFIG, node::LEADERS_DRAINED, node::CHOSEN_VOTER];

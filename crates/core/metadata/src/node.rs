@@ -69,6 +69,22 @@ pub struct Node {
     pub fences: Fences,
 }
 
+/// Configs of a node that operations set. Only their presence counts.
+pub(crate) const LEADERS_DRAINED: &str = "walrus.leaders.drained";
+pub(crate) const CHOSEN_VOTER: &str = "walrus.voter";
+
+impl Node {
+    /// Whether an operator wants it to lead nothing. This outlasts restarts.
+    pub fn has_leaders_drained(&self) -> bool {
+        self.configs.contains_key(LEADERS_DRAINED)
+    }
+
+    /// Whether an operator wants it to vote.
+    pub fn is_chosen_voter(&self) -> bool {
+        self.state != NodeState::Removed && self.configs.contains_key(CHOSEN_VOTER)
+    }
+}
+
 /// How often a node was fenced in a row, and how long it may lead nothing because of that (L1).
 ///
 /// After the first fence there is no wait, so that a node can lead again right after a restart. The

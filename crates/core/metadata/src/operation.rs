@@ -38,6 +38,31 @@ pub enum Work {
         /// The end of the segment, as shown in the plan.
         end: Offset,
     },
+    Steer(Steer),
+}
+
+/// The operations since [`Feature::Steering`](crate::Feature::Steering).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Steer {
+    /// Moves the leaderships away from a node, until it is undrained. Its replicas stay.
+    DrainLeaders(NodeId),
+    /// Moves the oldest sealed segments of a node to others, until it has `bytes_left`.
+    Relieve {
+        node: NodeId,
+        bytes_left: u64,
+    },
+    MoveLeader {
+        partition: TopicPartition,
+        to: NodeId,
+    },
+    /// Chooses the voters. Without any, the controller chooses.
+    SetVoters(Vec<NodeId>),
+    /// [`Work::UnsafeSeal`] for the segments that wait for a node, each with its end. Emptied when
+    /// the operation ends.
+    UnsafeSealWithout {
+        node: NodeId,
+        seals: Vec<(Target, Offset)>,
+    },
 }
 
 /// Open segments that are sealed at a limited rate.
@@ -117,8 +142,14 @@ impl Work {
     /// undrain ends both.
     pub fn keeps_out(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::TransferRaft { .. }, Self::TransferRaft { .. }) => true,
-            (Self::Drain(one) | Self::Remove { node: one, .. }, Self::Drain(other))
+            (Self::TransferRaft { .. }, Self::TransferRaft { .. })
+            | (Self::Steer(Steer::SetVoters(_)), Self::Steer(Steer::SetVoters(_))) => true,
+            (
+                Self::Drain(one)
+                | Self::Remove { node: one, .. }
+                | Self::Steer(Steer::DrainLeaders(one)),
+                Self::Drain(other) | Self::Steer(Steer::DrainLeaders(other)),
+            )
             | (Self::Remove { node: one, .. }, Self::Remove { node: other, .. }) => one == other,
             (
                 Self::UnsafeSeal { partition: one, epoch, .. },
@@ -130,7 +161,8 @@ impl Work {
                 | Self::Remove { .. }
                 | Self::Rollover(_)
                 | Self::TransferRaft { .. }
-                | Self::UnsafeSeal { .. },
+                | Self::UnsafeSeal { .. }
+                | Self::Steer(_),
                 _,
             ) => false,
         }
@@ -139,8 +171,14 @@ impl Work {
     /// The node that the operation changes, if any.
     pub fn node(&self) -> Option<NodeId> {
         match self {
-            Self::Drain(node) | Self::Undrain(node) | Self::Remove { node, .. } => Some(*node),
-            Self::Rollover(_) | Self::TransferRaft { .. } | Self::UnsafeSeal { .. } => None,
+            Self::Drain(node)
+            | Self::Undrain(node)
+            | Self::Remove { node, .. }
+            | Self::Steer(Steer::DrainLeaders(node)) => Some(*node),
+            Self::Rollover(_)
+            | Self::TransferRaft { .. }
+            | Self::UnsafeSeal { .. }
+            | Self::Steer(_) => None,
         }
     }
 }

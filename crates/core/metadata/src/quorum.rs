@@ -1,7 +1,7 @@
 //! Decides which brokers belong to the metadata quorum, and which of them vote.
 //!
 //! Voters are spread over racks, so that a majority of them outlives any one rack. One that is dead
-//! for minutes gives its vote to a learner.
+//! for minutes gives its vote to a learner. Nodes that an operator has chosen come before all others.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ pub enum MembershipChange {
     Swap { voter: StorageId, learner: StorageId },
     /// A removed broker leaves the quorum.
     Expel(StorageId),
-    /// Another voter becomes leader, because this broker was removed.
+    /// Another voter becomes leader, because this broker was removed or is not to vote.
     HandOver(StorageId),
 }
 
@@ -52,6 +52,10 @@ pub fn voters_wanted(metadata: &Metadata) -> usize {
         *racks.entry(node.rack.as_deref().ok_or(*id)).or_default() += 1;
     }
     let most = racks.values().sum::<usize>().min(VOTERS_MAX);
+    let chosen = metadata.nodes().iter().filter(|(_, node)| node.is_chosen_voter()).count();
+    if chosen > 0 {
+        return chosen.max(3).min(most);
+    }
     let outlive_a_rack = |voters: &usize| {
         let may_fail = (voters - 1) / 2;
         racks.values().map(|nodes| may_fail.min(*nodes)).sum::<usize>() >= *voters
@@ -83,10 +87,14 @@ pub fn next_change(
     if let Some(member) = members.iter().find(|member| member.is_changing && member.id != me) {
         return Some(MembershipChange::Demote(member.id));
     }
+    let successor = seats.voters().find(|voter| seats.is_chosen(voter.id) && seats.is_fit(voter));
+    if let Some(successor) = successor.filter(|_| !seats.is_chosen(me)) {
+        return Some(MembershipChange::HandOver(successor.id));
+    }
     let worst = seats.worst_voter()?;
-    let is_better = |beside: usize| is_dead(worst) || beside < seats.beside(worst, None);
+    let is_better = |rank: Rank| is_dead(worst) || rank < seats.rank(worst, None);
     match seats.best_learner(Some(worst.id)) {
-        Some((beside, learner)) if is_better(beside) => {
+        Some((rank, learner)) if is_better(rank) => {
             Some(MembershipChange::Swap { voter: worst.id, learner })
         }
         Some(_) | None => (voters > wanted).then_some(MembershipChange::Demote(worst.id)),
@@ -96,6 +104,9 @@ pub fn next_change(
 fn is_dead(member: &Member) -> bool {
     member.silent_ms.is_some_and(|ms| ms >= DEAD_MS)
 }
+
+/// Whether no operator has chosen a member, and the other voters in its rack. The least is the best.
+type Rank = (bool, usize);
 
 struct Seats<'a> {
     members: &'a [Member],
@@ -115,26 +126,30 @@ impl Seats<'_> {
             && member.lag_entries.is_some_and(|lag| lag <= LAG_MAX)
     }
 
-    /// The number of other voters in the rack of `member`, without the one that `leaves`.
-    fn beside(&self, member: &Member, leaves: Option<StorageId>) -> usize {
+    fn is_chosen(&self, id: StorageId) -> bool {
+        self.metadata.nodes().iter().any(|(_, node)| node.storage == id && node.is_chosen_voter())
+    }
+
+    /// The voter that `leaves` does not count.
+    fn rank(&self, member: &Member, leaves: Option<StorageId>) -> Rank {
         let rack = |member: &Member| self.metadata.node(member.node)?.rack.as_deref();
         let others = self.voters().filter(|one| one.id != member.id && Some(one.id) != leaves);
-        others.filter(|one| rack(member).is_some() && rack(one) == rack(member)).count()
+        let beside = others.filter(|one| rack(member).is_some() && rack(one) == rack(member));
+        (!self.is_chosen(member.id), beside.count())
     }
 
-    /// The learner with the fewest voters in its rack, and their number.
-    fn best_learner(&self, leaves: Option<StorageId>) -> Option<(usize, StorageId)> {
+    fn best_learner(&self, leaves: Option<StorageId>) -> Option<(Rank, StorageId)> {
         let fit = self.members.iter().filter(|member| !member.votes && self.is_fit(member));
-        fit.map(|learner| (self.beside(learner, leaves), learner.id)).min()
+        fit.map(|learner| (self.rank(learner, leaves), learner.id)).min()
     }
 
-    /// The first voter to give up: a dead one, else one of the fullest rack. While a voter may be
+    /// The first voter to give up: a dead one, else the worst by its rank. While a voter may be
     /// restarting, all keep their votes.
     fn worst_voter(&self) -> Option<&Member> {
         let others = || self.voters().filter(|voter| voter.id != self.me);
         others().find(|voter| is_dead(voter)).or_else(|| {
             let all_run = self.voters().all(|voter| voter.silent_ms.is_none());
-            others().max_by_key(|voter| self.beside(voter, None)).filter(|_| all_run)
+            others().max_by_key(|voter| self.rank(voter, None)).filter(|_| all_run)
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::{
     journal::{Author, Change, Entry, Subject, Value},
     map::Map,
     metadata::Metadata,
-    node::{Fences, Leader, NodeState, ReplicaId},
+    node::{CHOSEN_VOTER, Fences, LEADERS_DRAINED, Leader, NodeState, ReplicaId},
     operation::{End, Outcome},
     segment::SealedAt,
 };
@@ -112,6 +112,8 @@ impl Metadata {
 
     fn keep_nodes(&mut self, survivors: &Survivors) {
         for (id, _) in &self.nodes.clone() {
+            self.mark(*id, CHOSEN_VOTER, false);
+            self.mark(*id, LEADERS_DRAINED, false);
             let node = Arc::make_mut(self.nodes.get_mut(id).expect("the clone has it"));
             if survivors.contains_key(&ReplicaId { node: *id, storage: node.storage }) {
                 (node.state, node.drains) = (NodeState::Fenced, false);

@@ -106,6 +106,9 @@ pub struct Node {
     pub state: NodeState,
     /// An operator drains the node. This stays set when the node restarts.
     pub drains: bool,
+    /// The same for its partition leaders only.
+    #[serde(default)]
+    pub leaders_drained: bool,
     /// The id of its data directory.
     pub storage: StorageId,
     /// The broker epoch. Each start has a greater one.

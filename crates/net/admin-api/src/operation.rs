@@ -43,7 +43,7 @@ pub struct Operation {
     pub id: OperationId,
     /// The plan that the operation carries out.
     pub plan: PlanId,
-    /// `drain`, `undrain`, `remove`, `rollover`, `transfer_raft` or `unsafe_seal`.
+    /// That of the plan, like `drain` or `transfer_raft`.
     pub verb: String,
     /// The node, topic or partition that is changed.
     pub subject: String,
@@ -58,7 +58,7 @@ pub struct Operation {
     pub ended_at_ms: Option<TimestampMs>,
     /// Steps that are done, out of `total`.
     pub done: u64,
-    /// Segments to move, roll or copy; 1 for an operation of one step.
+    /// Segments to move, roll or copy; bytes for `relieve`; 1 for an operation of one step.
     pub total: u64,
     /// The estimated remaining time, from the progress so far.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -41,6 +41,16 @@ pub enum Wanted {
     /// Seal a segment by force, without the replicas that a normal seal needs. Acknowledged records
     /// may be lost.
     UnsafeSeal { topic: String, partition: PartitionIndex },
+    /// The same for all segments that wait for a lost node.
+    UnsafeSealWithout { node: NodeId },
+    /// Move the partition leaders away from a node, until it is undrained. Nothing is copied.
+    DrainLeaders { node: NodeId },
+    /// Move this many bytes of a node's oldest segments to other nodes.
+    Relieve { node: NodeId, bytes: u64 },
+    /// Make another replica the leader of a partition.
+    MoveLeader { topic: String, partition: PartitionIndex, to: NodeId },
+    /// Choose the voters of the metadata quorum. Without any, the controller chooses.
+    SetVoters { nodes: Vec<NodeId> },
 }
 
 fn per_minute() -> u32 {
@@ -90,15 +100,27 @@ impl Wanted {
             Self::Rollover { .. } => "rollover",
             Self::TransferRaft { .. } => "transfer_raft",
             Self::UnsafeSeal { .. } => "unsafe_seal",
+            Self::UnsafeSealWithout { .. } => "unsafe_seal_without",
+            Self::DrainLeaders { .. } => "drain_leaders",
+            Self::Relieve { .. } => "relieve",
+            Self::MoveLeader { .. } => "move_leader",
+            Self::SetVoters { .. } => "set_voters",
         }
     }
 
     /// How dangerous the change is.
     pub const fn danger(&self) -> Danger {
         match self {
-            Self::Undrain { .. } | Self::Rollover { .. } => Danger::Low,
-            Self::TransferRaft { .. } => Danger::Moderate,
-            Self::Drain { .. } | Self::Remove { .. } | Self::UnsafeSeal { .. } => Danger::Severe,
+            Self::Undrain { .. }
+            | Self::Rollover { .. }
+            | Self::DrainLeaders { .. }
+            | Self::Relieve { .. }
+            | Self::MoveLeader { .. } => Danger::Low,
+            Self::TransferRaft { .. } | Self::SetVoters { .. } => Danger::Moderate,
+            Self::Drain { .. }
+            | Self::Remove { .. }
+            | Self::UnsafeSeal { .. }
+            | Self::UnsafeSealWithout { .. } => Danger::Severe,
         }
     }
 
@@ -106,11 +128,20 @@ impl Wanted {
     /// text.
     pub fn subject(&self) -> String {
         match self {
-            Self::Drain { node } | Self::Undrain { node } | Self::Remove { node } => {
-                node.to_string()
-            }
+            Self::Drain { node }
+            | Self::Undrain { node }
+            | Self::Remove { node }
+            | Self::UnsafeSealWithout { node }
+            | Self::DrainLeaders { node }
+            | Self::Relieve { node, .. } => node.to_string(),
             Self::TransferRaft { to } => to.to_string(),
-            Self::UnsafeSeal { topic, partition } => format!("{topic}/{partition}"),
+            Self::UnsafeSeal { topic, partition } | Self::MoveLeader { topic, partition, .. } => {
+                format!("{topic}/{partition}")
+            }
+            Self::SetVoters { nodes } if nodes.is_empty() => "automatic".to_owned(),
+            Self::SetVoters { nodes } => {
+                nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" ")
+            }
             Self::Rollover { which: Which::All, .. } => "all".to_owned(),
             Self::Rollover { which: Which::LedBy(node), .. } => format!("led by {node}"),
             Self::Rollover { which: Which::These(places), .. } => match places.as_slice() {
@@ -131,6 +162,20 @@ impl Wanted {
             Self::UnsafeSeal { topic, partition } => {
                 format!("walrusctl segment unsafe-seal {topic}/{partition}")
             }
+            Self::UnsafeSealWithout { node } => {
+                format!("walrusctl segment unsafe-seal --node {}", node.0)
+            }
+            Self::DrainLeaders { node } => {
+                format!("walrusctl node drain {} --leaders-only", node.0)
+            }
+            Self::Relieve { node, bytes } => format!("walrusctl node relieve {} {bytes}", node.0),
+            Self::MoveLeader { to, .. } => {
+                format!("walrusctl segment move-leader {} {}", self.subject(), to.0)
+            }
+            Self::SetVoters { nodes } if nodes.is_empty() => {
+                "walrusctl raft voters --automatic".to_owned()
+            }
+            Self::SetVoters { .. } => format!("walrusctl raft voters {}", self.subject()),
             Self::Rollover { which, per_minute } => {
                 let which = match which {
                     Which::All => "--all".to_owned(),

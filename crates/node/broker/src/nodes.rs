@@ -53,6 +53,7 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
             silent_ms: heard.silent.get(id).copied(),
             disk_full: heard.full_disks.contains(id),
             disk_slow: heard.slow_disks.contains(id),
+            leaders_drained: node.has_leaders_drained(),
             fullness,
             traffic,
             // Partitions of an earlier broker epoch are about to get a new leader and are not

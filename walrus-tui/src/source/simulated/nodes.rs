@@ -82,6 +82,7 @@ impl Simulated {
                 node: node_id(at),
                 state: life.state,
                 drains: life.drains,
+                leaders_drained: false,
                 storage: StorageId(uuid(at)),
                 incarnation: BrokerEpoch(life.incarnation),
                 rack: None,

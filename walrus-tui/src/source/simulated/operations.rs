@@ -124,6 +124,10 @@ impl Simulated {
                 let error = ApiError::new(Code::NotBlocked, "the partition is not blocked");
                 judged.refusals.push(error.hint("no unsafe seal is needed"));
             }
+            _ => {
+                let error = ApiError::new(Code::Refused, "the demo cannot do this");
+                judged.refusals.push(error.hint("connect to a cluster"));
+            }
         }
         judged
     }
@@ -269,10 +273,7 @@ impl Simulated {
                     self.term += 1;
                 }
             }
-            Wanted::Drain { .. }
-            | Wanted::Undrain { .. }
-            | Wanted::Rollover { .. }
-            | Wanted::UnsafeSeal { .. } => {}
+            _ => {}
         }
         self.version += 1;
     }
@@ -290,7 +291,12 @@ impl Simulated {
             Wanted::Undrain { node } | Wanted::TransferRaft { to: node } => {
                 self.known(*node).map(|()| Vec::new())
             }
-            Wanted::UnsafeSeal { .. } => Ok(Vec::new()),
+            Wanted::UnsafeSeal { .. }
+            | Wanted::UnsafeSealWithout { .. }
+            | Wanted::DrainLeaders { .. }
+            | Wanted::Relieve { .. }
+            | Wanted::MoveLeader { .. }
+            | Wanted::SetVoters { .. } => Ok(Vec::new()),
             Wanted::Rollover { which, .. } => Ok(match which {
                 Which::All => (0..self.logs.len()).collect(),
                 Which::LedBy(node) => led_by(*node).collect(),

@@ -79,14 +79,21 @@ pub(super) async fn run(
     }
 }
 
-/// The role that may run a plan. What removes a node or gives up records takes an administrator.
+/// The role that may run a plan. What removes a node, chooses voters or gives up records takes an
+/// administrator.
 const fn role_for(wanted: &Wanted) -> Role {
     match wanted {
-        Wanted::Remove { .. } | Wanted::UnsafeSeal { .. } => Role::Admin,
+        Wanted::Remove { .. }
+        | Wanted::UnsafeSeal { .. }
+        | Wanted::UnsafeSealWithout { .. }
+        | Wanted::SetVoters { .. } => Role::Admin,
         Wanted::Drain { .. }
         | Wanted::Undrain { .. }
         | Wanted::Rollover { .. }
-        | Wanted::TransferRaft { .. } => Role::Operator,
+        | Wanted::TransferRaft { .. }
+        | Wanted::DrainLeaders { .. }
+        | Wanted::Relieve { .. }
+        | Wanted::MoveLeader { .. } => Role::Operator,
     }
 }
 

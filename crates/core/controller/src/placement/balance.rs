@@ -43,6 +43,8 @@ pub struct LedSegment<'a> {
     pub assigned: &'a [NodeId],
     /// Whether it has producers without idempotence, which may reorder batches when it moves.
     pub is_unsequenced: bool,
+    /// Whether an operator had it opened, perhaps to choose its leader.
+    pub is_by_operator: bool,
 }
 
 impl LedSegment<'_> {
@@ -181,7 +183,7 @@ impl Plan<'_> {
     /// has.
     fn may_keep(&self, segment: &LedSegment<'_>) -> bool {
         let replicas: Vec<NodeId> = segment.replicas.iter().map(|replica| replica.node).collect();
-        let leads_on = |node: &Node| node.takes_segments() && !node.disk_slow;
+        let leads_on = |node: &Node| node.takes_segments() && !node.gives_up_leases();
         self.nodes.get(segment.leader).is_some_and(leads_on)
             && self.nodes.cut(segment.leader, &replicas) == 0
     }
@@ -192,7 +194,7 @@ impl Plan<'_> {
         let well = |replica: &ReplicaId| {
             self.nodes.get(replica.node).is_some_and(|node| {
                 node.takes_segments()
-                    && !(node.disk_slow && node.id == segment.leader)
+                    && !(node.gives_up_leases() && node.id == segment.leader)
                     && node.fullness < Fullness::Tight
                     && node.storage == replica.storage
                     && self.nodes.linked(segment.leader, node.id)
@@ -312,9 +314,10 @@ impl Plan<'_> {
 
     /// The best leadership to move, and whether that distributes its topic more evenly. Such moves
     /// come first, then those that change no replica set. Leaderships with the policy `Keep` come
-    /// last, and before them those with producers without idempotence.
+    /// last, and before them those with producers without idempotence. What an operator has placed
+    /// moves only if nothing else can.
     fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
-        let mut best: Option<([bool; 5], Step)> = None;
+        let mut best: Option<([bool; 6], Step)> = None;
         let room = self.traffic_room(from, to);
         for (at, segment) in self.segments.iter().enumerate() {
             if segment.leader != from
@@ -327,13 +330,20 @@ impl Plan<'_> {
             let is_member = segment.replicas.iter().any(|replica| replica.node == to);
             let spreads = self.spreads_topic(segment.partition.topic, from, to);
             let is_kept = segment.policy == LeaderPolicy::Keep;
-            let rank = [!spreads, is_kept, segment.is_unsequenced, !is_member, segment.traffic > 0];
+            let rank = [
+                segment.is_by_operator,
+                !spreads,
+                is_kept,
+                segment.is_unsequenced,
+                !is_member,
+                segment.traffic > 0,
+            ];
             if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
                 continue;
             }
             best = self.step_to(at, to).map(|step| (rank, step)).or(best);
         }
-        best.map(|([no_spread, ..], step)| (!no_spread, step))
+        best.map(|([_, no_spread, ..], step)| (!no_spread, step))
     }
 
     /// The replicas with which `to` can lead a segment.

@@ -57,7 +57,7 @@ pub(super) fn obstacle(
     let reach = Choice { nodes, request, replicas, load: &Load::default(), w }.reach(leader);
     let obstacles = [
         (!node.is_alive(), Obstacle::Down),
-        (node.availability == Availability::Draining, Obstacle::Draining),
+        (node.availability == Availability::Draining || node.leaders_drained, Obstacle::Draining),
         (node.disk_full, Obstacle::DiskFull),
         (node.disk_slow, Obstacle::DiskSlow),
         (!replicas.contains(&leader), Obstacle::NoReplica),
@@ -90,7 +90,7 @@ impl Choice<'_> {
         let short = previous.is_some_and(|previous| previous.short.contains(&id));
         (
             self.reach(id) < self.w,
-            (draining, node.disk_full, node.disk_slow, !node.may_take_leases),
+            (draining, node.disk_full, node.leaders_drained, node.disk_slow, !node.may_take_leases),
             self.nodes.cut(id, self.replicas),
             (!self.was_replica(id), !self.has_restarted(id), short),
             self.by_policy(id),

@@ -36,6 +36,8 @@ pub struct Node {
     pub disk_full: bool,
     /// Its disk is slower than those of other nodes, so it should lead nothing (L15).
     pub disk_slow: bool,
+    /// An operator wants it to lead nothing.
+    pub leaders_drained: bool,
     pub fullness: Fullness,
     /// Bytes per second that are written to the partitions which it leads.
     pub traffic: u64,
@@ -61,7 +63,12 @@ impl Node {
 
     /// Whether it may become a leader.
     pub(super) fn takes_leases(&self) -> bool {
-        self.takes_segments() && self.may_take_leases && !self.disk_slow
+        self.takes_segments() && self.may_take_leases && !self.gives_up_leases()
+    }
+
+    /// Whether its leaderships move away, although its replicas stay.
+    pub(super) const fn gives_up_leases(&self) -> bool {
+        self.disk_slow || self.leaders_drained
     }
 }
 

@@ -163,7 +163,7 @@ impl Draft<'_> {
         (
             self.nodes.cut(node.id, others),
             self.nodes.same_rack(node.id, others),
-            (node.fullness, node.disk_slow, !node.may_take_leases),
+            (node.fullness, node.gives_up_leases(), !node.may_take_leases),
             (given.held, node.held.saturating_add(given.held)),
             (given.led, node.leases.saturating_add(given.led)),
             node.traffic,

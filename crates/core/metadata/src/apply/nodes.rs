@@ -15,7 +15,7 @@ use crate::{
     command::{Fence, NodeChange, Register, SetNodeState},
     limits::{HOST_BYTES_MAX, NODES_MAX, STORAGES_SPENT_MAX},
     metadata::Metadata,
-    node::{Addresses, Fences, Leader, Node, NodeState},
+    node::{Addresses, Fences, LEADERS_DRAINED, Leader, Node, NodeState},
     queries::Holding,
     reply::{FenceRefusal, Fenced, NodeStateRefusal, RegisterRefusal, Registered},
 };
@@ -149,7 +149,22 @@ impl Metadata {
         if (state, drains) != (node.state, node.drains) {
             self.put_node(id, Node { state, drains, ..Node::clone(node) });
         }
+        if change == NodeChange::Undrain {
+            self.mark(id, LEADERS_DRAINED, false);
+        }
         Ok(state)
+    }
+
+    /// Adds or removes a config of which only the presence counts.
+    pub(crate) fn mark(&mut self, id: NodeId, key: &str, is_set: bool) {
+        let differs = self.nodes.get(&id).filter(|node| node.configs.contains_key(key) != is_set);
+        let Some(mut node) = differs.map(|node| Node::clone(node)) else { return };
+        if is_set {
+            node.configs.insert(key.to_owned(), "true".to_owned());
+        } else {
+            node.configs.remove(key);
+        }
+        self.put_node(id, node);
     }
 
     fn put_node(&mut self, id: NodeId, node: Node) {

@@ -11,8 +11,8 @@ use crate::{
         OPERATIONS_RUNNING_MAX,
     },
     metadata::Metadata,
-    node::NodeState,
-    operation::{BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Work},
+    node::{CHOSEN_VOTER, LEADERS_DRAINED, NodeState},
+    operation::{BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Steer, Work},
     reply::OperationRefusal,
 };
 
@@ -41,7 +41,16 @@ impl Metadata {
                 self.supersede(node, &actor, at);
                 end = Some(End { outcome: Outcome::Done, at });
             }
-            Work::Rollover(_) | Work::TransferRaft { .. } | Work::UnsafeSeal { .. } => {}
+            Work::Steer(Steer::DrainLeaders(node)) => self.mark(node, LEADERS_DRAINED, true),
+            Work::Steer(Steer::SetVoters(ref chosen)) => {
+                for (id, _) in &self.nodes.clone() {
+                    self.mark(*id, CHOSEN_VOTER, chosen.contains(id));
+                }
+            }
+            Work::Rollover(_)
+            | Work::TransferRaft { .. }
+            | Work::UnsafeSeal { .. }
+            | Work::Steer(_) => {}
         }
         let operation =
             Operation { work, plan, actor, reason, segments, drained_before, began_at: at, end };
@@ -107,7 +116,8 @@ impl Metadata {
             Work::Drain(_)
             | Work::Undrain(_)
             | Work::TransferRaft { .. }
-            | Work::UnsafeSeal { .. } => {}
+            | Work::UnsafeSeal { .. }
+            | Work::Steer(_) => {}
         }
         Ok(())
     }
@@ -151,6 +161,9 @@ impl Metadata {
         }
         if let Work::Rollover(rollover) = &mut operation.work {
             rollover.targets = Vec::new();
+        }
+        if let Work::Steer(Steer::UnsafeSealWithout { seals, .. }) = &mut operation.work {
+            *seals = Vec::new();
         }
         operation.end = Some(End { outcome, at });
         self.operations.insert(id, Arc::new(operation));

@@ -103,6 +103,12 @@ fn of_state(node: &Node, lacks_voters: bool) -> Vec<Finding> {
             let next = format!("to cancel this: walrusctl node undrain {}", id.0);
             found.push(note("node_draining", id, what).next(next));
         }
+        NodeState::Active if node.leaders_drained => {
+            let next = format!("after its maintenance: walrusctl node undrain {}", id.0);
+            found.push(
+                note("leaders_drained", id, format!("{id} gets no partition leaders")).next(next),
+            );
+        }
         NodeState::Active | NodeState::Removed => {}
     }
     let learns = node.raft.as_ref().is_some_and(|raft| !raft.votes);
@@ -360,7 +366,7 @@ fn of_quorum(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
         return Some(
             critical("quorum_lost", "cluster", what)
                 .about(gone.first().copied().map(Object::node))
-                .next(format!("{}; if the data is lost: walrusd recover --help", start(gone))),
+                .next(start_or(gone, "walrusd recover --help")),
         );
     }
     if let Some(ms) = group.silent_ms {
@@ -554,10 +560,14 @@ impl fmt::Display for Topics<'_> {
 
 /// The next step for nodes that are down.
 fn start(nodes: impl IntoIterator<Item = NodeId>) -> String {
+    start_or(nodes, "docs/health.md")
+}
+
+fn start_or(nodes: impl IntoIterator<Item = NodeId>, if_lost: &str) -> String {
     let names: Vec<String> = nodes.into_iter().map(|node| node.to_string()).collect();
     let (them, disk) = match &names[..] {
         [one] => (one.clone(), "its disk is"),
         _ => (names.join(", "), "their disks are"),
     };
-    format!("start walrusd on {them} again (if {disk} lost for good: docs/health.md)")
+    format!("start walrusd on {them} again (if {disk} lost for good: {if_lost})")
 }

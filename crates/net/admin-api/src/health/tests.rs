@@ -15,6 +15,7 @@ fn cluster(nodes: i32) -> ClusterStatus {
         node: NodeId(id),
         state: NodeState::Active,
         drains: false,
+        leaders_drained: false,
         storage: StorageId::default(),
         incarnation: BrokerEpoch(1),
         rack: None,

@@ -136,6 +136,7 @@ fn moves(
                 moving_to: moving.get(&partition).copied().or(stays),
                 assigned: wishes.get(&partition).map_or(&[], Vec::as_slice),
                 is_unsequenced: loads.unsequenced.contains(&partition),
+                is_by_operator: open.reason == Reason::Operator,
             });
         }
     }

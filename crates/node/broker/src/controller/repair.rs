@@ -16,11 +16,12 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info, warn};
 use walrus_controller::{
-    placement::Availability,
+    placement::{Availability, Fullness, Node, Nodes},
     repair::{CopyWanted, Holders, Rates, Repairs, UnderReplicated, Wish},
 };
 use walrus_metadata::{
-    Assign, Command, Digest, Metadata, NodeState, Reply, Sealed, SegmentKey, SetReplicas,
+    Assign, Command, Digest, Metadata, NodeState, Reply, Sealed, SegmentKey, SetReplicas, Steer,
+    Work,
 };
 use walrus_replication::{ReplicaId, UptimeMs};
 use walrus_types::{NodeId, SegmentId};
@@ -157,7 +158,8 @@ fn key(segment: SegmentId) -> SegmentKey {
     SegmentKey::from(segment)
 }
 
-/// The brokers as input for copies: a fenced broker that was draining still drains.
+/// The brokers as input for copies: a fenced broker that was draining still drains, and the disk
+/// of one that an operator relieves is tight.
 fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -> Holders {
     let seen = state.nodes(metadata, cluster.uptime(), cluster.now());
     let drains: BTreeSet<_> = metadata
@@ -166,14 +168,45 @@ fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -
         .filter(|(_, node)| node.drains && node.state == NodeState::Fenced)
         .map(|(id, _)| *id)
         .collect();
-    let of_copies = |node: &walrus_controller::placement::Node| {
+    let running = metadata.operations().iter().filter(|(_, operation)| operation.is_running());
+    let relieved = running.filter_map(|(_, operation)| match operation.work {
+        Work::Steer(Steer::Relieve { node, .. }) => Some(node),
+        _ => None,
+    });
+    let relieved: BTreeSet<NodeId> = relieved.collect();
+    let of_copies = |node: &Node| {
         let mut node = node.clone();
+        if relieved.contains(&node.id) {
+            node.fullness = Fullness::Tight;
+        }
         if drains.contains(&node.id) {
             node.availability = Availability::Draining;
         }
         node
     };
     Holders::new(seen.iter().map(of_copies).collect(), cluster.repair_config().delay_ms)
+}
+
+/// The bytes of a broker's sealed segments that others could take now, counted until there are
+/// `enough`. May read every segment.
+pub fn movable_bytes(metadata: &Metadata, nodes: &Nodes, from: NodeId, enough: u64) -> u64 {
+    let only_it = |node: &Node| {
+        let other = node.fullness.min(Fullness::Filling);
+        Node { fullness: if node.id == from { Fullness::Tight } else { other }, ..node.clone() }
+    };
+    let (holders, mut sum) = (Holders::new(nodes.iter().map(only_it).collect(), u64::MAX), 0);
+    for (id, link) in metadata.held_by(from) {
+        let Some(lists) = Lists::of(metadata, link.key().of(id)) else { continue };
+        let UnderReplicated { replicas, wish, bytes, .. } = lists.short();
+        let is_spare = holders.regroup(replicas, None, wish).iter().all(|one| one.node != from);
+        if is_spare || holders.relief(replicas, wish).is_some() {
+            sum += bytes;
+        }
+        if sum >= enough {
+            break;
+        }
+    }
+    sum
 }
 
 /// The change of a segment's replicas, if there is one.

@@ -228,6 +228,11 @@ impl ControllerState {
         self.blocked.lock().get(&segment).cloned()
     }
 
+    /// The same for all blocked segments.
+    pub fn unsafe_plans(&self) -> Vec<UnsafePlan> {
+        self.blocked.lock().values().cloned().collect()
+    }
+
     /// Seals a segment without its missing replicas, after an operator has confirmed `plan`. Only
     /// the controller can do it.
     ///

@@ -24,6 +24,8 @@ pub struct Census {
     pub affected: Affected,
     /// By node. A missing node has no replicas.
     pub holdings: BTreeMap<NodeId, Holding>,
+    /// The size of the sealed segments of each node.
+    pub sealed_bytes: BTreeMap<NodeId, u64>,
 }
 
 impl Census {
@@ -139,6 +141,11 @@ pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usiz
             // Segments that only the bucket has need no replica.
             for segment in chain.chain().filter(|segment| segment.is_local()) {
                 let needs = count(&mut census, &states, segment, target, least);
+                if let Segment::Sealed(_, sealed) = segment {
+                    for replica in &*sealed.replicas {
+                        *census.sealed_bytes.entry(replica.node).or_default() += sealed.bytes;
+                    }
+                }
                 let is_crowded =
                     chain.assignment().is_none() && racks.is_crowded(segment.replicas());
                 census.segments.crowded += u64::from(is_crowded);

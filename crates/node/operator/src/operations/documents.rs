@@ -3,8 +3,9 @@
 use walrus_admin_api::{
     health::count,
     operation::{Operation, OperationState},
+    plan::Wanted,
 };
-use walrus_metadata::{Metadata, Operation as Known, Outcome, Work};
+use walrus_metadata::{Metadata, Operation as Known, Outcome, Steer, Work};
 use walrus_types::{OperationId, TimestampMs, TopicPartition};
 
 use super::{
@@ -62,6 +63,17 @@ pub fn named(metadata: &Metadata, work: &Work) -> (&'static str, String) {
         Work::Remove { node, .. } => ("remove", node.to_string()),
         Work::TransferRaft { to } => ("transfer_raft", to.to_string()),
         Work::UnsafeSeal { partition, .. } => ("unsafe_seal", place(metadata, *partition)),
+        Work::Steer(Steer::UnsafeSealWithout { node, .. }) => {
+            ("unsafe_seal_without", node.to_string())
+        }
+        Work::Steer(Steer::DrainLeaders(node)) => ("drain_leaders", node.to_string()),
+        Work::Steer(Steer::Relieve { node, .. }) => ("relieve", node.to_string()),
+        Work::Steer(Steer::MoveLeader { partition, .. }) => {
+            ("move_leader", place(metadata, *partition))
+        }
+        Work::Steer(Steer::SetVoters(nodes)) => {
+            ("set_voters", Wanted::SetVoters { nodes: nodes.clone() }.subject())
+        }
         Work::Rollover(rollover) => {
             let subject = match rollover.targets.as_slice() {
                 [only] => place(metadata, only.partition),
@@ -72,7 +84,7 @@ pub fn named(metadata: &Metadata, work: &Work) -> (&'static str, String) {
     }
 }
 
-fn place(metadata: &Metadata, of: TopicPartition) -> String {
+pub(super) fn place(metadata: &Metadata, of: TopicPartition) -> String {
     match metadata.topic(of.topic) {
         Some(topic) => format!("{}/{}", topic.name, of.partition),
         None => of.to_string(),

@@ -70,6 +70,17 @@ pub(crate) fn topics_short_without(metadata: &Metadata, id: NodeId) -> u64 {
     u64::try_from(topics_wanting_more(metadata, others)).unwrap_or(u64::MAX)
 }
 
+/// Of the partitions that a node leads, how many another replica may lead, and how many none.
+pub(super) fn leaders_of(metadata: &Metadata, id: NodeId) -> (usize, usize) {
+    let may_lead = |other: NodeId| {
+        let node = metadata.node(other).filter(|_| other != id);
+        node.is_some_and(|node| node.state == NodeState::Active && !node.has_leaders_drained())
+    };
+    let led = || metadata.led_by(|leader| leader.node == id).map(|(_, chain)| chain.open());
+    let free = led().filter(|open| open.replicas.iter().any(|one| may_lead(one.node))).count();
+    (free, led().count() - free)
+}
+
 fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
     if removed(id, node, plan) {
         return;
@@ -105,7 +116,7 @@ fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
     if removed(id, node, plan) {
         return;
     }
-    if !node.drains {
+    if !node.drains && !node.has_leaders_drained() {
         plan.effects.push(format!("{id} is not draining"));
         return;
     }

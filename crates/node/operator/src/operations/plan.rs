@@ -1,6 +1,8 @@
 //! Plans a change: its effects, warnings, reasons against it, and the work that carries it out.
 //! Pure.
 
+mod steer;
+
 use std::collections::BTreeMap;
 
 use walrus_admin_api::{
@@ -11,7 +13,7 @@ use walrus_admin_api::{
 };
 use walrus_controller::seal::UnsafePlan;
 use walrus_metadata::{
-    Metadata, NodeState, OperationRefusal, Rollover, Target, Topic, Work,
+    Feature, Metadata, NodeState, OperationRefusal, Rollover, Steer, Target, Topic, Work,
     limits::OPERATION_TARGETS_MAX,
 };
 use walrus_raft::{QuorumMember, RaftId};
@@ -32,8 +34,12 @@ pub(crate) struct Known<'a> {
     pub facts: Facts<'a>,
     /// Client connections to the node that is changed, if known.
     pub clients: Option<u64>,
-    /// The effects of a forced seal, if the segment can be sealed by force.
-    pub unsafe_plan: Option<&'a UnsafePlan>,
+    /// The effects of a forced seal, for each segment that can be sealed by force.
+    pub blocked: &'a [UnsafePlan],
+    /// What other nodes can take of a node that is to be relieved.
+    pub movable_bytes: u64,
+    /// Why a node that is to lead a partition cannot.
+    pub obstacle: Option<&'a str>,
 }
 
 /// A plan without its id and times.
@@ -57,8 +63,10 @@ impl Judged {
     /// Whether an operator who agreed to `work` and its `warnings` has agreed to this too. A
     /// warning that has gone, as when a new node becomes a voter, needs no new agreement.
     pub(crate) fn is_covered_by(&self, work: &Work, warnings: &[String]) -> bool {
-        // Partitions that were rolled meanwhile have a new epoch and are skipped.
-        let is_same = matches!(work, Work::Rollover(_)) || self.work.as_ref() == Some(work);
+        // Partitions that were rolled meanwhile have a new epoch and are skipped, and the size
+        // of a node changes all the time.
+        let is_same = matches!(work, Work::Rollover(_) | Work::Steer(Steer::Relieve { .. }))
+            || self.work.as_ref() == Some(work);
         is_same && self.warnings.iter().all(|warning| warnings.contains(warning))
     }
 }
@@ -79,6 +87,26 @@ pub(crate) fn judge(known: Known<'_>, wanted: &Wanted) -> Result<Judged, ApiErro
         Wanted::Rollover { which, per_minute } => rollover(known.facts, which, *per_minute)?,
         Wanted::TransferRaft { to } => transfer(known.facts, *to)?,
         Wanted::UnsafeSeal { topic, partition } => unsafe_seal(known, topic, *partition)?,
+        Wanted::UnsafeSealWithout { node } => steer::unsafe_seal_without(known, *node),
+        Wanted::DrainLeaders { node } => steer::drain_leaders(known, *node)?,
+        Wanted::Relieve { node, bytes } => steer::relieve(known, *node, *bytes)?,
+        Wanted::MoveLeader { topic, partition, to } => {
+            steer::move_leader(known, partition_of(known.facts.metadata, topic, *partition)?, *to)
+        }
+        Wanted::SetVoters { nodes } => steer::set_voters(known.facts, nodes)?,
+    };
+    if matches!(judged.work, Some(Work::Steer(_)))
+        && !known.facts.metadata.features().allows(Feature::Steering)
+    {
+        let error = ApiError::new(
+            Code::OlderNodes,
+            format!("this needs feature level {}", Feature::Steering.since()),
+        );
+        judged.refusals.push(error.hint("finish the upgrade first: walrusctl cluster features"));
+    }
+    let voters = match wanted {
+        Wanted::SetVoters { nodes } if !nodes.is_empty() => nodes.len(),
+        _ => voters,
     };
     (judged.impact.voters, judged.impact.quorum) = quorum(voters);
     Ok(beside(known.facts.metadata, judged))
@@ -265,6 +293,15 @@ fn these(
     Ok(found.into_iter().collect())
 }
 
+pub(super) fn partition_of(
+    metadata: &Metadata,
+    topic: &str,
+    index: PartitionIndex,
+) -> Result<TopicPartition, ApiError> {
+    let place = TopicOrPartition { topic: topic.to_owned(), partition: Some(index) };
+    Ok(these(metadata, &[place])?[0])
+}
+
 fn no_such_partition(place: &TopicOrPartition) -> ApiError {
     ApiError::new(Code::NotFound, format!("{place}: the topic has no such partition"))
 }
@@ -328,8 +365,7 @@ pub(crate) fn may_lead<'a>(facts: Facts<'a>, to: NodeId) -> Result<&'a QuorumMem
 fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<Judged, ApiError> {
     let metadata = known.facts.metadata;
     let place = TopicOrPartition { topic: topic.to_owned(), partition: Some(index) };
-    let id = topic_of(metadata, topic)?.id;
-    let partition = TopicPartition { topic: id, partition: index };
+    let partition = partition_of(metadata, topic, index)?;
     let chain = metadata.partition(partition).ok_or_else(|| no_such_partition(&place))?;
     let mut judged = Judged::default();
     let open = chain.open();
@@ -340,7 +376,8 @@ fn unsafe_seal(known: Known<'_>, topic: &str, index: PartitionIndex) -> Result<J
         judged.refusals.push(error.hint(hint));
         return Ok(judged);
     }
-    let Some(UnsafePlan { blocked, end, seen }) = known.unsafe_plan else {
+    let plan = known.blocked.iter().find(|plan| plan.blocked.segment == open.key.of(partition));
+    let Some(UnsafePlan { blocked, end, seen }) = plan else {
         let what = format!("{place} is being sealed normally: no replicas are missing so far");
         let error = ApiError::new(Code::NotBlocked, what);
         judged.refusals.push(error.hint("try again in a few seconds"));

@@ -1,11 +1,13 @@
 //! The progress of an operation and its next step. Pure, so every controller finds the same step.
 
+mod steer;
+
 use walrus_admin_api::{
     ApiError, Code,
     health::count,
     node::{Change, Holding},
 };
-use walrus_metadata::{NodeState, Operation, Outcome, Rollover, Work};
+use walrus_metadata::{NodeState, Operation, Outcome, Rollover, Target, Work};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::{Epoch, NodeId, Offset, StorageId, TimestampMs, TopicPartition};
 
@@ -47,6 +49,12 @@ pub(crate) enum Next {
         /// The end offset that the plan showed.
         end: Offset,
     },
+    /// The same for several.
+    SealAllUnsafe(Vec<(Target, Offset)>),
+    /// Ask the leader of the partition to hand it to this node.
+    MoveLeader(TopicPartition, NodeId),
+    /// Check that other nodes can still take segments of this one.
+    Relieve(NodeId),
 }
 
 /// The progress of a running operation at `now`.
@@ -59,6 +67,7 @@ pub(crate) fn progress(operation: &Operation, facts: Facts<'_>, now: TimestampMs
         Work::Rollover(rollover) => rolled(rollover, facts),
         Work::TransferRaft { to } => transfer(operation, facts, *to, now),
         Work::UnsafeSeal { partition, epoch, end } => sealed(facts, *partition, *epoch, *end),
+        Work::Steer(work) => steer::progress(operation, work, facts, now),
     }
 }
 

@@ -14,14 +14,14 @@ use walrus_admin_api::{
     plan::{Danger, PLAN_LIVES_MS, Plan, RunRequest, Wanted},
 };
 use walrus_broker::rpc::{self, NodeRequest, RequestError};
-use walrus_metadata::{BeginOperation, Command, EndOperation, Metadata, Outcome, Reply, Work};
-use walrus_types::{NodeId, OperationId, PlanId, SegmentId, TimestampMs, TopicPartition};
+use walrus_metadata::{BeginOperation, Command, EndOperation, Outcome, Reply, Work};
+use walrus_types::{NodeId, OperationId, PlanId, TimestampMs};
 
 use crate::{
     Operator,
     node_stats::others,
     operations::{
-        Look, plan,
+        Look, drive, plan,
         plan::{Judged, Known},
         plans::Kept,
         refusal::{not_begun, not_proposed, unexpected},
@@ -112,15 +112,23 @@ fn expired(id: PlanId) -> ApiError {
 /// Plans a change from the current state.
 async fn judge(operator: &Arc<Operator>, wanted: &Wanted) -> Result<(Look, Judged), ApiError> {
     let clients = match wanted {
-        Wanted::Drain { node } | Wanted::Undrain { node } | Wanted::Remove { node } => {
-            clients_of(operator, *node).await
-        }
-        Wanted::Rollover { .. } | Wanted::TransferRaft { .. } | Wanted::UnsafeSeal { .. } => None,
+        Wanted::Drain { node }
+        | Wanted::Undrain { node }
+        | Wanted::Remove { node }
+        | Wanted::DrainLeaders { node } => clients_of(operator, *node).await,
+        _ => None,
     };
     let look = Look::take(operator).await?;
-    let segment = open_segment(&look.metadata, wanted);
-    let unsafe_plan = segment.and_then(|segment| operator.broker.controller.unsafe_plan(segment));
-    let known = Known { facts: look.facts(), clients, unsafe_plan: unsafe_plan.as_ref() };
+    let (mut movable_bytes, mut obstacle) = (0, None);
+    if let Wanted::Relieve { node, bytes } = wanted {
+        movable_bytes = drive::movable_bytes(operator, &look, *node, *bytes).await?;
+    }
+    if let Wanted::MoveLeader { topic, partition, to } = wanted {
+        let id = plan::partition_of(&look.metadata, topic, *partition)?;
+        obstacle = operator.broker.place_led_by(id, *to).err().map(|why| why.to_string());
+    }
+    let (blocked, obstacle) = (&operator.broker.controller.unsafe_plans(), obstacle.as_deref());
+    let known = Known { facts: look.facts(), clients, blocked, movable_bytes, obstacle };
     let judged = plan::judge(known, wanted)?;
     Ok((look, judged))
 }
@@ -133,15 +141,6 @@ async fn clients_of(operator: &Arc<Operator>, node: NodeId) -> Option<u64> {
     let cached = operator.node_stats.of(node);
     let stats = cached.stats.filter(|_| cached.error.is_none());
     stats.map(|(stats, _)| stats.traffic.connections)
-}
-
-/// The segment that would be sealed by force.
-fn open_segment(metadata: &Metadata, wanted: &Wanted) -> Option<SegmentId> {
-    let Wanted::UnsafeSeal { topic, partition } = wanted else { return None };
-    let topic = metadata.topic_named(topic)?;
-    let key = topic.partition(*partition)?.open().key;
-    let partition = TopicPartition { topic: topic.id, partition: *partition };
-    Some(key.of(partition))
 }
 
 async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<Plan, ApiError> {

@@ -54,7 +54,8 @@ fn running(operation: &Operation) -> Option<&walrus_metadata::Rollover> {
         | Work::Undrain(_)
         | Work::Remove { .. }
         | Work::TransferRaft { .. }
-        | Work::UnsafeSeal { .. } => None,
+        | Work::UnsafeSeal { .. }
+        | Work::Steer(_) => None,
     }
 }
 

@@ -20,6 +20,7 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
             node: *id,
             state: state(node.state),
             drains: node.drains,
+            leaders_drained: node.has_leaders_drained(),
             storage: node.storage,
             incarnation: node.broker_epoch,
             rack: node.rack.clone(),

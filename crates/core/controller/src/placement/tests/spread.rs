@@ -106,6 +106,7 @@ impl Cluster {
     fn moves(&self, limit: usize) -> Vec<Move> {
         let segment = |(at, placed): (usize, &'_ Placed)| LedSegment {
             is_unsequenced: false,
+            is_by_operator: false,
             partition: TopicPartition {
                 topic: TopicId::default(),
                 partition: PartitionIndex(i32::try_from(at).unwrap()),
@@ -268,6 +269,7 @@ fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
     let (all, (replicas, leader)) = (nodes("1 2"), set("1* 2"));
     let segment = |at: i32, policy, moving_to| LedSegment {
         is_unsequenced: false,
+        is_by_operator: false,
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -369,6 +371,7 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
     let (all, (replicas, leader)) = (nodes("1 2 3"), set("1* 2"));
     let one = |at: i32, assigned| LedSegment {
         is_unsequenced: false,
+        is_by_operator: false,
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -421,6 +424,7 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
         for round in 0.. {
             let segment = |(at, (topic, leader, policy)): (usize, &(TopicId, _, _))| LedSegment {
                 is_unsequenced: false,
+                is_by_operator: false,
                 partition: TopicPartition {
                     topic: *topic,
                     partition: PartitionIndex(i32::try_from(at).unwrap()),

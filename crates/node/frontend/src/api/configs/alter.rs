@@ -4,8 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_metadata::{
-    Command, ConfigResource, Metadata, Reply as Answer, SetConfigs,
-    features::CONFIG as FEATURE_LEVEL,
+    Command, ConfigResource, Metadata, OWN_CONFIGS, Reply as Answer, SetConfigs,
 };
 use walrus_wire::kafka_protocol::{
     messages::{
@@ -124,14 +123,14 @@ fn target(
 
 /// The configs that the resource has now.
 fn set_now(metadata: &Metadata, resource: ConfigResource) -> change::Set {
+    // The feature level, listeners and the marks of operations are stored there too.
+    let without_own = |set: &change::Set| {
+        set.clone().into_iter().filter(|(name, _)| !OWN_CONFIGS.contains(&&**name)).collect()
+    };
     match resource {
         ConfigResource::Topic(id) => metadata.topic(id).map(|topic| topic.configs().clone()),
-        ConfigResource::Node(id) => metadata.node(id).map(|node| node.configs.clone()),
-        // The feature level is stored there too. Only UpdateFeatures changes it.
-        ConfigResource::Cluster => {
-            let set = metadata.cluster_configs().iter().filter(|(name, _)| *name != FEATURE_LEVEL);
-            Some(set.map(|(name, value)| (name.clone(), value.clone())).collect())
-        }
+        ConfigResource::Node(id) => metadata.node(id).map(|node| without_own(&node.configs)),
+        ConfigResource::Cluster => Some(without_own(metadata.cluster_configs())),
     }
     .unwrap_or_default()
 }

@@ -12,7 +12,7 @@ fn judged(world: &World, wanted: &Wanted) -> Result<Judged, ApiError> {
         members: &world.members,
         leader: world.leader,
     };
-    judge(Known { facts, clients: Some(7), unsafe_plan: None }, wanted)
+    judge(Known { facts, clients: Some(7), blocked: &[], movable_bytes: 0, obstacle: None }, wanted)
 }
 
 fn place(topic: &str, partition: Option<i32>) -> TopicOrPartition {
@@ -146,7 +146,13 @@ fn what_is_given_up_is_told_before_a_segment_is_sealed_without_votes() {
     let census = census::take(&lost.metadata, |_| 1);
     let (metadata, members) = (&lost.metadata, &lost.members[..]);
     let facts = Facts { metadata, census: &census, members, leader: lost.leader };
-    let known = Known { facts, clients: None, unsafe_plan: Some(&plan) };
+    let known = Known {
+        facts,
+        clients: None,
+        blocked: std::slice::from_ref(&plan),
+        movable_bytes: 0,
+        obstacle: None,
+    };
     let plan = judge(known, &wanted).unwrap();
     assert!(plan.warnings[0].contains("7 records from offset 5 on are lost"), "{plan:?}");
     let work = Work::UnsafeSeal { partition: id, epoch: key.epoch, end: Offset(5) };
