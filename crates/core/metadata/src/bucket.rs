@@ -15,6 +15,8 @@ use walrus_types::{
 
 use crate::{
     command::NewTopic,
+    features::Feature,
+    manifest::Refold,
     segment::{Digest, Reason, SegmentKey},
 };
 
@@ -150,9 +152,28 @@ pub enum BucketChange {
     },
     /// Only for a read-only cluster.
     Follow(Vec<Followed>),
+    /// Steps that a chain has overtaken are left out.
+    Refold(Vec<Refold>),
 }
 
 impl BucketChange {
+    /// What a node must know to decode it. Ask before it is cut into parts.
+    pub fn needs(&self) -> Feature {
+        let is_folded = |chain: &AdoptedChain| chain.sealed.iter().any(|it| it.reason.depth() > 0);
+        let has_manifests = match self {
+            Self::Refold(_) => true,
+            Self::Adopt(topic) => topic.chains.iter().any(is_folded),
+            Self::Restore(all) => all.topics.iter().flat_map(|topic| &topic.chains).any(is_folded),
+            Self::Follow(all) => all.iter().map(|one| &one.chain).any(is_folded),
+            Self::Add { .. }
+            | Self::Uploaded { .. }
+            | Self::Lost(_)
+            | Self::DropReplicas(_)
+            | Self::Part { .. } => false,
+        };
+        if has_manifests { Feature::Manifests } else { Feature::Bucket }
+    }
+
     /// This change as commands of at most `part_bytes`. `id` is a random number.
     pub fn in_parts(self, id: u64, part_bytes: usize) -> Vec<Self> {
         let all = postcard::to_stdvec(&self).expect("plain data can always be encoded");

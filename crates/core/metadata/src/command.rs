@@ -226,7 +226,7 @@ pub struct Prune {
 impl Command {
     /// The feature level that a node needs to decode the command. Before that level is finalised
     /// the command is not proposed.
-    pub const fn needs(&self) -> FeatureLevel {
+    pub fn needs(&self) -> FeatureLevel {
         match self {
             Self::BeginOperation(BeginOperation { work: Work::Steer(_), .. }) => {
                 Feature::Steering.since()
@@ -248,7 +248,7 @@ impl Command {
             Self::ChangeSecurity(_) => Feature::Security.since(),
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
-            Self::Bucket(_) => Feature::Bucket.since(),
+            Self::Bucket(change) => change.needs().since(),
             Self::Signed(..) | Self::Note(_) => Feature::Journal.since(),
         }
     }

@@ -152,7 +152,7 @@ impl Reason {
             | Self::Balance
             | Self::Widen
             | Self::Narrow => true,
-            Self::Created | Self::Failover | Self::Unsafe => false,
+            Self::Created | Self::Failover | Self::Unsafe | Self::Folded { .. } => false,
         }
     }
 }

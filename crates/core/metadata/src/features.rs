@@ -137,6 +137,8 @@ pub enum Feature {
     SnapshotPieces,
     /// The operations of [`Steer`](crate::Steer).
     Steering,
+    /// Chains have entries that stand for manifests in the bucket.
+    Manifests,
 }
 
 impl Feature {
@@ -162,7 +164,8 @@ impl Feature {
             | Self::LagWithoutMarkers
             | Self::FewerVoters
             | Self::SnapshotPieces
-            | Self::Steering => FeatureLevel(3),
+            | Self::Steering
+            | Self::Manifests => FeatureLevel(3),
         }
     }
 }

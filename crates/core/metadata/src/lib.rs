@@ -23,6 +23,7 @@ pub mod features;
 pub mod journal;
 pub mod limits;
 mod listeners;
+mod manifest;
 pub mod map;
 mod metadata;
 mod node;
@@ -50,6 +51,7 @@ pub use encoding::DecodeError;
 pub use epochs::ClientEpoch;
 pub use features::{Feature, FeatureLevel, Features};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
+pub use manifest::{FOLDED, Refold};
 pub use metadata::Metadata;
 pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId};
 pub use operation::{

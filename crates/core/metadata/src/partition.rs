@@ -77,7 +77,7 @@ impl Partition {
         &self.open
     }
 
-    /// The sealed segments, oldest first.
+    /// The sealed segments, oldest first. An entry may [stand for many](Sealed::is_folded).
     pub fn sealed(&self) -> &Map<SegmentKey, Sealed> {
         &self.sealed
     }
@@ -88,9 +88,10 @@ impl Partition {
         sealed.chain([Segment::Open(&self.open)])
     }
 
-    /// The number of segments, including the open one.
+    /// The number of segments, including the open one and those in manifests.
     pub fn segments(&self) -> usize {
-        self.sealed.len() + 1
+        let folded = self.remote().map(|(_, sealed)| sealed.segments() - 1);
+        folded.fold(self.sealed.len() + 1, usize::saturating_add)
     }
 
     /// The first offset that can be read.

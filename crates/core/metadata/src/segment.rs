@@ -46,6 +46,8 @@ pub enum Reason {
     Narrow,
     /// An operator sealed the previous segment without the replicas that a forced seal needs (L19).
     Unsafe,
+    /// No segment, but an entry that stands for many: `manifest.rs`.
+    Folded { depth: u8 },
 }
 
 impl fmt::Display for Reason {
@@ -66,6 +68,7 @@ impl fmt::Display for Reason {
             Self::Widen => "widen",
             Self::Narrow => "narrow",
             Self::Unsafe => "unsafe seal",
+            Self::Folded { .. } => "manifest",
         })
     }
 }

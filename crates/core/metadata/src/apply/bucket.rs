@@ -7,12 +7,11 @@ use walrus_types::{Epoch, PartitionIndex, SegmentId, planted};
 
 use super::configs::change;
 use crate::{
-    bucket::{
-        AdoptedChain, AdoptedTopic, Archived, Bucket, BucketChange, Followed, Restore, Staged,
-    },
+    bucket::{AdoptedChain, AdoptedTopic, Bucket, BucketChange, Followed, Restore, Staged},
     compaction::Compaction,
     features,
     limits::{CONFIG_VALUE_BYTES_MAX, INHERITED_MAX, snapshot_bytes_max},
+    manifest::Refold,
     metadata::Metadata,
     partition::Partition,
     reply::{BucketRefusal, CreateRefusal},
@@ -40,6 +39,11 @@ impl Metadata {
             BucketChange::Adopt(topic) => changed.adopt(topic)?,
             BucketChange::Restore(restore) => changed.restore(restore)?,
             BucketChange::Follow(all) => all.iter().try_for_each(|one| changed.follow(one))?,
+            BucketChange::Refold(steps) => {
+                for step in steps {
+                    changed.refold(step);
+                }
+            }
             BucketChange::Part { change, position, bytes, is_last } => {
                 return self.stage(*change, *position, bytes, *is_last);
             }
@@ -86,6 +90,16 @@ impl Metadata {
             {
                 sealed.replicas = Arc::default();
             }
+        }
+    }
+
+    fn refold(&mut self, step: &Refold) -> Option<()> {
+        let own = self.bucket.as_ref()?.own_number();
+        match step {
+            Refold::Fold(id, entry) => {
+                self.partition_mut(*id).filter(|_| entry.folder == own)?.fold(entry)
+            }
+            Refold::Unfold(id, listed) => self.partition_mut(*id)?.unfold(listed),
         }
     }
 
@@ -202,13 +216,7 @@ impl Partition {
 
     /// Puts `chain` before the open segment of a new partition, whose epoch is at least `least`.
     fn adopt(&mut self, chain: &AdoptedChain, least: Epoch) {
-        let replicas = Arc::default();
-        let sealed = |one: &Archived| {
-            let Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder } = *one;
-            let (replicas, digest) = (Arc::clone(&replicas), Some(digest));
-            (key, Sealed { end, bytes, max_timestamp, replicas, leader, reason, digest, folder })
-        };
-        self.sealed = chain.sealed.iter().map(sealed).collect();
+        self.sealed = chain.sealed.iter().map(|one| (one.key, one.sealed())).collect();
         self.open.key = SegmentKey::original(chain.open.0, chain.open.1.max(least));
         self.led_since = None;
         self.log_start = chain.log_start;

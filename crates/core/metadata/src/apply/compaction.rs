@@ -53,6 +53,9 @@ fn joined(
     let first = inputs.first().filter(|_| *bytes > 0).ok_or(CompactRefusal::Invalid)?;
     let mut end = first.base;
     for key in inputs {
+        if chain.sealed.get(key).is_some_and(Sealed::is_folded) {
+            return Err(CompactRefusal::Invalid);
+        }
         let follows = chain.sealed.get(key).filter(|_| key.base == end && key.revision < run);
         end = follows.ok_or(CompactRefusal::OtherSegments)?.end;
     }

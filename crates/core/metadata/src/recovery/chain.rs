@@ -74,7 +74,8 @@ impl Cut<'_> {
             copies().filter(|(_, copy)| copy.end >= end).map(|(replica, _)| replica).collect()
         };
         if let Segment::Sealed(_, sealed) = link {
-            let replicas = reach(sealed.end);
+            // A file of a segment that only the bucket should have is about to be deleted.
+            let replicas = if link.is_local() { reach(sealed.end) } else { Arc::default() };
             if !replicas.is_empty() || sealed.folder > 0 {
                 return Some(Sealed { replicas, ..sealed.clone() });
             }

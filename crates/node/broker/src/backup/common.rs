@@ -70,6 +70,11 @@ impl<'a> Backup<'a> {
 /// # Errors
 /// It was refused, or its outcome is unknown.
 pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), BucketFailure> {
+    if !broker.metadata().features().allows(change.needs()) {
+        return Err(
+            walrus_raft::ProposeError::NotFinalised { needs: change.needs().since() }.into()
+        );
+    }
     for part in change.in_parts(rand::random(), PART_BYTES) {
         match broker.raft.propose(&Command::Bucket(Box::new(part))).await? {
             Reply::BucketChanged(result) => result?,

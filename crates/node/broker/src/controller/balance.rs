@@ -167,6 +167,7 @@ pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
         | Reason::Failover
         | Reason::QuorumLost
         | Reason::Balance
+        | Reason::Folded { .. }
         | Reason::Unsafe => RollReason::Balance,
     }
 }
