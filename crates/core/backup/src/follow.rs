@@ -68,7 +68,11 @@ fn followed(partition: TopicPartition, known: &Chain, mut new: AdoptedChain) -> 
         return None;
     }
     new.sealed.retain(|one| one.end > new.log_start);
-    let same = new.sealed.iter().take_while(|one| known.sealed().get(&one.key).is_some()).count();
+    let same = new
+        .sealed
+        .iter()
+        .take_while(|one| known.sealed().get(&one.key).is_some_and(|it| it.end == one.end))
+        .count();
     let kept_end = new.sealed.drain(..same).next_back().map_or(Offset::ZERO, |last| last.end);
     let is_same = new.sealed.is_empty()
         && (new.log_start, new.open.0) == (known.log_start(), known.open().key.base);

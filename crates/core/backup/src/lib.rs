@@ -9,6 +9,7 @@
 pub mod exposure;
 pub mod follow;
 pub mod footer;
+pub mod manifest;
 pub mod names;
 pub mod object;
 pub mod restore;

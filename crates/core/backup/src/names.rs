@@ -5,6 +5,7 @@
 //!  <cluster id>/alive                      written again every minute
 //!  <cluster id>/meta/<metadata index>      a snapshot of the metadata
 //!  <cluster id>/seg/<topic id>/<partition>/<base>.<epoch>.<revision>.<digest>
+//!                                          with revision 4294967295: a manifest
 //!  <cluster id>/tails/<time>.<node>.<random>
 //!  <cluster id>/purged/<topic id>          the objects of this deleted topic must go now
 //! ```
@@ -13,10 +14,13 @@
 
 use std::fmt;
 
-use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, SegmentKey};
+use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, Segment as Link, SegmentKey};
 use walrus_types::{
     ClusterId, Epoch, Offset, PartitionIndex, SegmentId, TopicId, TopicPartition, planted,
 };
+
+/// In the name of a manifest, which is otherwise that of its first segment.
+const MANIFEST_REVISION: u32 = u32::MAX;
 
 /// The parts of a cluster's folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +70,32 @@ pub struct ObjectName {
 }
 
 impl ObjectName {
+    pub const fn is_manifest(&self) -> bool {
+        self.segment.revision == MANIFEST_REVISION
+    }
+
+    /// The least name for a segment from `base` on.
+    pub(crate) fn first(folder: ClusterId, id: TopicPartition, base: Offset) -> Self {
+        Self { folder, segment: SegmentId::original(id, base, Epoch(i32::MIN)), digest: 0.into() }
+    }
+
+    /// Whether the chain of its own partition has it, or may have it in a manifest.
+    pub fn is_recorded_in(&self, metadata: &Metadata) -> bool {
+        let SegmentId { partition: id, base, .. } = self.segment;
+        let Some(chain) = metadata.partition(id) else { return false };
+        match chain.segment_at(base) {
+            Some(Link::Sealed(_, sealed)) if sealed.is_folded() => self.may_be_listed(id, chain),
+            _ => Object::of(metadata, self.segment).is_some_and(|it| it.name == *self),
+        }
+    }
+
+    /// Whether a manifest of this chain, with these offsets, can list the name.
+    pub(crate) fn may_be_listed(&self, id: TopicPartition, chain: &Chain) -> bool {
+        let SegmentId { partition, base, epoch, revision } = self.segment;
+        let owner = chain.earlier_owner(SegmentKey::original(base, epoch)).unwrap_or(id.topic);
+        owner == partition.topic && (revision == 0 || self.is_manifest())
+    }
+
     /// `None` for every name that Walrus would not write.
     pub fn parse(name: &str) -> Option<Self> {
         let parts: Vec<&str> = name.splitn(9, ['/', '.']).collect();
@@ -94,12 +124,12 @@ impl fmt::Display for ObjectName {
     }
 }
 
-/// A segment in the bucket, as the metadata records it.
+/// A segment or a manifest in the bucket, as the metadata records it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Object {
     pub name: ObjectName,
     pub end: Offset,
-    /// The length of its batches.
+    /// The length of its batches, or of those that it lists.
     pub bytes: u64,
 }
 
@@ -108,6 +138,17 @@ impl Object {
     pub fn of(metadata: &Metadata, id: SegmentId) -> Option<Self> {
         let (chain, key) = (metadata.partition(id.partition)?, id.into());
         Self::in_chain(metadata, id.partition, chain, key, chain.sealed().get(&key)?)
+    }
+
+    /// That of the entry which has `offset`.
+    pub fn at(
+        metadata: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+        offset: Offset,
+    ) -> Option<Self> {
+        let Link::Sealed(key, sealed) = chain.segment_at(offset)? else { return None };
+        Self::in_chain(metadata, id, chain, key, sealed)
     }
 
     pub fn in_chain(
@@ -119,7 +160,8 @@ impl Object {
     ) -> Option<Self> {
         let folder = metadata.bucket()?.folder(sealed.folder)?;
         let topic = chain.earlier_owner(key).unwrap_or(id.topic);
-        let segment = key.of(TopicPartition { topic, ..id });
+        let revision = if sealed.is_folded() { MANIFEST_REVISION } else { key.revision };
+        let segment = SegmentKey { revision, ..key }.of(TopicPartition { topic, ..id });
         let name = ObjectName { folder, segment, digest: sealed.digest? };
         Some(Self { name, end: sealed.end, bytes: sealed.bytes })
     }

@@ -9,9 +9,10 @@ use walrus_metadata::{
     AdoptedChain, Archived, Inherited, Metadata, Partition as Chain, SegmentKey,
     recovery::EPOCH_JUMP,
 };
-use walrus_types::{ClusterId, Epoch, Offset, SegmentId, TopicPartition, planted};
+use walrus_types::{ClusterId, Epoch, Offset, TopicPartition, planted};
 
 use crate::{
+    manifest::Manifests,
     names::{Object, ObjectName},
     tail::Piece,
 };
@@ -19,8 +20,9 @@ use crate::{
 /// What the bucket has that can be used.
 #[derive(Debug, Default)]
 pub struct Holdings {
-    /// All objects of segments, with their sizes.
+    /// All objects of segments and manifests, with their sizes.
     pub objects: BTreeMap<ObjectName, u64>,
+    pub manifests: Manifests,
     /// The footers of those that [`Holdings::unknown`] lists.
     pub described: BTreeMap<ObjectName, Archived>,
     /// The pieces of each partition, with the number of their tail.
@@ -50,16 +52,20 @@ impl Holdings {
         id: TopicPartition,
         chain: &Chain,
     ) -> Vec<ObjectName> {
-        let lacks = |(key, _): &(&SegmentKey, _)| self.recorded(snapshot, id, **key).is_none();
+        let chain = &self.around_gaps(snapshot, id, chain);
+        let lacks =
+            |(key, _): &(&SegmentKey, _)| self.recorded(snapshot, id, chain, **key).is_none();
         let from = chain.sealed().iter().find(lacks).map_or(chain.open().key, |(key, _)| *key).base;
         let is_unknown = |name: &ObjectName| {
-            Object::of(snapshot, name.segment).is_none_or(|it| it.name != *name)
+            !name.is_manifest()
+                && Object::of(snapshot, name.segment).is_none_or(|it| it.name != *name)
         };
         let later = self.objects.range(first_name(snapshot, id, from)..).map(|(name, _)| *name);
         later.take_while(|name| is_of(name, snapshot, id)).filter(is_unknown).collect()
     }
 
     pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Plan {
+        let chain = &self.around_gaps(snapshot, id, chain);
         let next = |at: Offset, after: Option<Epoch>| self.next(snapshot, id, chain, at, after);
         // Without its oldest segments the log begins later.
         let mut bases = chain.chain().map(|link| link.key().base);
@@ -90,19 +96,38 @@ impl Holdings {
         Plan { id, log_start, sealed, tail, end, seen, inherited: chain.inherited().to_vec() }
     }
 
-    /// A segment of the snapshot, if it records an object that is there.
+    /// The chain, with each entry unfolded of which an object is missing.
+    fn around_gaps(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Chain {
+        let with_gap = |chain: &Chain| {
+            let mut folded = chain.remote().filter(|(key, it)| {
+                it.is_folded() && self.recorded(snapshot, id, chain, **key).is_none()
+            });
+            folded.find_map(|(key, it)| {
+                self.manifests.listed(&Object::in_chain(snapshot, id, chain, *key, it)?.name)
+            })
+        };
+        let mut chain = chain.clone();
+        while with_gap(&chain).and_then(|listed| chain.unfold(&listed)).is_some() {}
+        chain
+    }
+
+    /// An entry of the snapshot, if all its objects are there.
     fn recorded(
         &self,
         snapshot: &Metadata,
         id: TopicPartition,
+        chain: &Chain,
         key: SegmentKey,
     ) -> Option<(ObjectName, Archived)> {
-        let Object { name, end, bytes } = Object::of(snapshot, key.of(id))?;
-        let sealed = snapshot.partition(id)?.sealed().get(&key)?;
-        let walrus_metadata::Sealed { max_timestamp, leader, reason, folder, .. } = *sealed;
-        let digest = name.digest;
-        let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
-        self.objects.get(&name).filter(|size| **size > bytes).map(|_| (name, archived))
+        let sealed = chain.sealed().get(&key)?;
+        let object = Object::in_chain(snapshot, id, chain, key, sealed)?;
+        let is_there = |Object { name, bytes, .. }| {
+            self.objects.get(&name).is_some_and(|size| *size > bytes || name.is_manifest())
+        };
+        self.manifests
+            .with_listed(object)
+            .all(is_there)
+            .then_some((object.name, sealed.archived(key)?))
     }
 
     /// The segment that begins at `at`: that of the snapshot, or else the newest revision.
@@ -116,16 +141,18 @@ impl Holdings {
     ) -> Option<(ObjectName, Archived)> {
         let known = chain.segment_at(at).map(|link| link.key()).filter(|key| key.base == at);
         let follows = |(_, one): &(ObjectName, Archived)| Some(one.key.epoch) > after;
-        known.and_then(|key| self.recorded(snapshot, id, key)).filter(follows).or_else(|| {
-            let folder = snapshot.bucket()?.own_number();
-            let later = self.described.range(first_name(snapshot, id, at)..);
-            later
-                .take_while(|(name, _)| is_of(name, snapshot, id) && name.segment.base == at)
-                .map(|(name, one)| (*name, Archived { folder, ..*one }))
-                .filter(follows)
-                .filter(|(_, one)| !is_given_up(chain, one.key.epoch, one.end))
-                .max_by_key(|(_, one)| (Some(one.key) == known, one.key.revision))
-        })
+        known.and_then(|key| self.recorded(snapshot, id, chain, key)).filter(follows).or_else(
+            || {
+                let folder = snapshot.bucket()?.own_number();
+                let later = self.described.range(first_name(snapshot, id, at)..);
+                later
+                    .take_while(|(name, _)| is_of(name, snapshot, id) && name.segment.base == at)
+                    .map(|(name, one)| (*name, Archived { folder, ..*one }))
+                    .filter(follows)
+                    .filter(|(_, one)| !is_given_up(chain, one.key.epoch, one.end))
+                    .max_by_key(|(_, one)| (Some(one.key) == known, one.key.revision))
+            },
+        )
     }
 }
 
@@ -136,8 +163,7 @@ fn is_given_up(chain: &Chain, epoch: Epoch, end: Offset) -> bool {
 
 /// The least name in the snapshot's own folder for a segment from `base` on.
 fn first_name(snapshot: &Metadata, id: TopicPartition, base: Offset) -> ObjectName {
-    let segment = SegmentId::original(id, base, Epoch(i32::MIN));
-    ObjectName { folder: snapshot.cluster().unwrap_or_default(), segment, digest: 0.into() }
+    ObjectName::first(snapshot.cluster().unwrap_or_default(), id, base)
 }
 
 fn is_of(name: &ObjectName, snapshot: &Metadata, id: TopicPartition) -> bool {
@@ -208,7 +234,7 @@ pub fn newest_folders(folders: &[(ClusterId, Option<ClusterId>)]) -> Vec<Cluster
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::NodeId;
+    use walrus_types::{NodeId, SegmentId};
 
     use super::*;
 

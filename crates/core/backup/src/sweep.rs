@@ -3,11 +3,15 @@
 //!
 //! A restore to any time of the window must find its objects. So an object stays while a snapshot or
 //! the current metadata has its segment, and while it is younger than the window or than a snapshot.
+//! No manifest is read: a folded entry keeps all that can be listed in its offsets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use walrus_metadata::Metadata;
-use walrus_types::{TimestampMs, TopicId, planted};
+use walrus_metadata::{Metadata, Partition as Chain, Segment as Link};
+use walrus_types::{Offset, TimestampMs, TopicId, TopicPartition, planted};
 
 use crate::names::{Object, ObjectName};
 
@@ -40,9 +44,13 @@ impl Window {
     }
 }
 
-/// The objects that may go, each with whether its topic was purged.
 #[derive(Debug, Default)]
-pub struct Sweep(BTreeMap<ObjectName, bool>);
+pub struct Sweep {
+    /// The objects that may go, each with whether its topic was purged.
+    objects: BTreeMap<ObjectName, bool>,
+    /// The metadata of the last [`Sweep::take`].
+    seen: Metadata,
+}
 
 impl Sweep {
     /// `oldest_snapshot` is the time of the oldest one in the bucket.
@@ -58,39 +66,61 @@ impl Sweep {
             (is_purged || !is_young || planted::is("young-objects-swept"))
                 .then_some((name, is_purged))
         };
-        Self(objects.filter_map(may_go).collect())
+        Self { objects: objects.filter_map(may_go).collect(), seen: Metadata::default() }
     }
 
     /// Whether a snapshot could still keep an object.
     pub fn needs_snapshots(&self) -> bool {
-        self.0.values().any(|is_purged| !is_purged) && !planted::is("snapshots-not-read")
+        self.objects.values().any(|is_purged| !is_purged) && !planted::is("snapshots-not-read")
     }
 
     /// Keeps what a snapshot in the bucket has, unless it is purged.
     pub fn keep_of_snapshot(&mut self, snapshot: &Metadata) {
-        self.keep(snapshot, false);
+        for (id, chain) in snapshot.partitions() {
+            self.keep(snapshot, id, chain, false);
+        }
     }
 
     /// Takes up to `count` objects to delete now. `current` is the newest metadata.
     pub fn take(&mut self, current: &Metadata, count: usize) -> Vec<ObjectName> {
-        self.keep(current, true);
-        std::iter::from_fn(|| self.0.pop_first()).take(count).map(|(name, _)| name).collect()
-    }
-
-    fn keep(&mut self, metadata: &Metadata, also_purged: bool) {
-        for (_, Object { name, .. }) in Object::all(metadata) {
-            if self.0.get(&name).is_some_and(|is_purged| also_purged || !is_purged) {
-                self.0.remove(&name);
+        let seen = std::mem::replace(&mut self.seen, current.clone());
+        for (id, chain) in current.partitions() {
+            if !seen.partition(id).is_some_and(|old| Arc::ptr_eq(old, chain)) {
+                self.keep(current, id, chain, true);
             }
         }
-        // An upload that is not recorded yet may be repeated and recorded at any moment.
-        self.0.retain(|name, is_purged| {
-            let chain = metadata.partition(name.segment.partition);
-            let is_in_chain = chain.is_some_and(|chain| chain.contains(name.segment.into()))
-                && Some(name.folder) == metadata.cluster();
-            !is_in_chain || (*is_purged && !also_purged) || planted::is("unrecorded-upload-swept")
-        });
+        std::iter::from_fn(|| self.objects.pop_first()).take(count).map(|(name, _)| name).collect()
     }
+
+    fn keep(&mut self, metadata: &Metadata, id: TopicPartition, chain: &Chain, also_purged: bool) {
+        let start = chain.chain().next().map_or(Offset::ZERO, |first| first.key().base);
+        for folder in metadata.bucket().iter().flat_map(|bucket| &bucket.folders) {
+            for topic in chain.inherited().iter().map(|one| one.topic).chain([id.topic]) {
+                let from = |base| ObjectName::first(*folder, TopicPartition { topic, ..id }, base);
+                let stays = |name: &ObjectName, is_purged: &mut bool| {
+                    (also_purged || !*is_purged) && is_needed(metadata, id, chain, name)
+                };
+                self.objects.extract_if(from(start)..from(Offset(i64::MAX)), stays).for_each(drop);
+            }
+        }
+    }
+}
+
+fn is_needed(metadata: &Metadata, id: TopicPartition, chain: &Chain, name: &ObjectName) -> bool {
+    let Some(link) = chain.segment_at(name.segment.base) else { return false };
+    if let Link::Sealed(key, sealed) = link {
+        // A manifest may be written again and recorded while its first segment is in the chain.
+        if sealed.is_folded() || name.is_manifest() {
+            return name.may_be_listed(id, chain);
+        }
+        if Object::in_chain(metadata, id, chain, key, sealed).is_some_and(|it| it.name == *name) {
+            return true;
+        }
+    }
+    // An upload that is not recorded yet may be repeated and recorded at any moment.
+    link.key().of(id) == name.segment
+        && Some(name.folder) == metadata.cluster()
+        && !planted::is("unrecorded-upload-swept")
 }
 
 #[cfg(test)]

@@ -46,8 +46,8 @@ pub struct Amount {
 
 impl Amount {
     /// Counts one more segment.
-    pub const fn add(&mut self, bytes: u64) {
-        self.segments += 1;
+    pub const fn add(&mut self, segments: usize, bytes: u64) {
+        self.segments += segments as u64;
         self.bytes = self.bytes.saturating_add(bytes);
     }
 }
@@ -87,6 +87,9 @@ pub struct BucketView {
     pub cache_hits: u64,
     /// Reads of segments that had to wait for the store.
     pub cache_misses: u64,
+    /// Manifests that it has written.
+    #[serde(default)]
+    pub manifests: u64,
     /// Only the controller: for how long the metadata has had changes that the bucket lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot_lag_ms: Option<u64>,

@@ -164,9 +164,20 @@ impl Bucket {
 
     /// All objects below a folder, by name.
     pub fn list(&self, folder: &str) -> Begun<Vec<Listed>> {
+        self.list_where(folder, |_| true)
+    }
+
+    /// The same, with memory only for those that are wanted.
+    pub fn list_where(
+        &self,
+        folder: &str,
+        is_wanted: impl Fn(&Listed) -> bool + Send + 'static,
+    ) -> Begun<Vec<Listed>> {
         let (store, path) = self.at(folder);
         self.begin(Box::pin(async move {
-            let all = store.list(Some(&path)).map_ok(Listed::from).take(LISTED_MAX + 1);
+            let all = store.list(Some(&path)).map_ok(Listed::from);
+            let all =
+                all.try_filter(move |one| std::future::ready(is_wanted(one))).take(LISTED_MAX + 1);
             let mut all: Vec<_> = all.try_collect().await?;
             if all.len() > LISTED_MAX {
                 return Err(unfit(format!("{path} has more than {LISTED_MAX} objects")));

@@ -120,8 +120,11 @@ pub(super) fn index_of(given: &str) -> Result<PartitionIndex, ApiError> {
     })
 }
 
-pub(super) fn partition_of(topic: &Topic, index: PartitionIndex) -> Result<&Partition, ApiError> {
-    topic.partition(index).map(|chain| &**chain).ok_or_else(|| {
+pub(super) fn partition_of(
+    topic: &Topic,
+    index: PartitionIndex,
+) -> Result<&Arc<Partition>, ApiError> {
+    topic.partition(index).ok_or_else(|| {
         let (name, count) = (&topic.name, topic.partitions().len());
         ApiError::new(
             Code::NotFound,
@@ -149,12 +152,19 @@ pub(super) async fn chain(
         None => node_stats::others::open_at(&operator, chain.open().leader.node, id).await,
         Some(_) => None,
     };
-    // The newest segments come first, because a partition may have very many.
-    let wanted: Vec<Segment<'_>> = chain
-        .chain()
-        .filter(|segment| before.is_none_or(|before| segment.key().epoch < Epoch(before)))
-        .collect();
-    let newest = wanted.len().saturating_sub(limit);
+    let newest_folded = |chain: &Partition| {
+        newest(chain, before, limit)
+            .into_iter()
+            .rfind(|link| link.reason().depth() > 0)
+            .map(Segment::key)
+    };
+    let chain = operator.broker.bucket.unfolded(id, chain, newest_folded).await.map_err(|why| {
+        ApiError::new(
+            Code::Unavailable,
+            format!("the older segments are listed in the bucket: {why}"),
+        )
+        .hint("ask for fewer with --limit, or see walrusctl bucket status")
+    })?;
     Ok(Reply(Chain {
         metadata_version: metadata.applied(),
         topic: topic.name.to_string(),
@@ -163,13 +173,23 @@ pub(super) async fn chain(
         log_start: chain.log_start(),
         segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),
         replicas_target: topic.replicas_target,
-        items: wanted[newest..].iter().map(|segment| link(*segment, end)).collect(),
+        items: newest(&chain, before, limit)
+            .into_iter()
+            .map(|segment| link(segment, end))
+            .collect(),
         losses: chain
             .losses()
             .iter()
             .map(|(key, loss)| Loss { epoch: key.epoch, from: loss.from, seen: loss.seen })
             .collect(),
     }))
+}
+
+/// The newest entries before an epoch, oldest first.
+fn newest(chain: &Partition, before: Option<i32>, limit: usize) -> Vec<Segment<'_>> {
+    let is_wanted = |link: &Segment<'_>| before.is_none_or(|it| link.key().epoch < Epoch(it));
+    let mut wanted: Vec<_> = chain.chain().filter(is_wanted).collect();
+    wanted.split_off(wanted.len().saturating_sub(limit))
 }
 
 /// A segment for the response. `open` is what the leader reports; it is ignored if the partition

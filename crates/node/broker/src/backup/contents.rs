@@ -1,6 +1,6 @@
 //! Lists and reads what a folder of the bucket has.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use tokio::task::spawn_blocking;
 use walrus_backup::{
@@ -37,15 +37,19 @@ pub async fn snapshot(bucket: &Bucket, name: &str) -> Result<Metadata, BucketFai
     })
 }
 
-/// The objects of segments in a folder.
+/// The objects of segments and manifests in a folder, but for those that `known` records.
 ///
 /// # Errors
 /// The store has failed.
 pub async fn objects(
     bucket: &Bucket,
     folder: ClusterId,
+    known: Arc<Metadata>,
 ) -> Result<impl Iterator<Item = (ObjectName, Listed)> + use<>, BucketFailure> {
-    let all = bucket.list(&Area::Segments.of(folder)).await?;
+    let is_other = move |one: &Listed| {
+        ObjectName::parse(&one.name).is_some_and(|name| !name.is_recorded_in(&known))
+    };
+    let all = bucket.list_where(&Area::Segments.of(folder), is_other).await?;
     Ok(all.into_iter().filter_map(|one| Some((ObjectName::parse(&one.name)?, one))))
 }
 

@@ -4,6 +4,7 @@
 //!  every broker   uploads.rs    sealed segments of which it has a replica
 //!                 tails.rs      the newest records of the partitions that it leads
 //!                 led.rs        for these partitions: rolls by age, local retention, what is at risk
+//!                 manifests.rs  and the part of their chains that only the bucket has
 //!  the controller snapshots.rs  the metadata
 //!                 sweeper.rs    deletes what no restore needs
 //!                 follow.rs     in a read-only cluster, instead of all the others
@@ -13,6 +14,7 @@ pub mod common;
 pub mod contents;
 mod follow;
 mod led;
+mod manifests;
 pub mod placed;
 mod snapshots;
 mod sweeper;
@@ -43,6 +45,7 @@ pub async fn run(broker: Arc<Broker>) {
             uploads::run(backup),
             tails::run(backup),
             led::run(backup),
+            manifests::run(backup),
             snapshots::run(backup),
             sweeper::run(backup),
         );

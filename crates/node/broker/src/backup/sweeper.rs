@@ -112,11 +112,11 @@ impl Sweeper<'_> {
         let Some(oldest) = self.snapshots.first() else { return Ok(0) };
         // A restore that chose the wrong time can be repeated for one window.
         let is_kept = folder != me && self.window.has(claims::check(bucket, folder, me).await?.at);
-        let objects = contents::objects(bucket, folder).await?;
+        let objects = contents::objects(bucket, folder, self.broker.metadata()).await?;
         let objects =
             objects.map(|(name, one)| (name, if is_kept { self.window.now } else { one.at }));
         let mut sweep = Sweep::new(objects, self.window, oldest.at, &self.purged);
-        // Most objects are those of the current metadata.
+        // Forks may have the rest.
         sweep.keep_of_snapshot(&self.broker.metadata());
         for one in &self.snapshots {
             if sweep.needs_snapshots() {

@@ -17,7 +17,7 @@ use tokio::{task::AbortHandle, time::Instant};
 use super::BucketFailure;
 
 /// The least size of a value, which limits their number.
-const BYTES_MIN: u64 = 64 << 10;
+pub(super) const BYTES_MIN: u64 = 64 << 10;
 
 type Load<V> = BoxFuture<'static, Result<V, BucketFailure>>;
 

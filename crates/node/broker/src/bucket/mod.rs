@@ -6,6 +6,7 @@
 mod cache;
 pub mod claims;
 mod error;
+mod manifests;
 mod read;
 
 use std::{
@@ -17,13 +18,16 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use walrus_admin_api::bucket::BucketView;
+use walrus_backup::names::ObjectName;
 use walrus_bucket::{Access, Bucket, Counts, Url};
 use walrus_config::Config;
-use walrus_metadata::Metadata;
+use walrus_metadata::{Archived, Metadata};
 use walrus_types::{Offset, TopicPartition};
 
+use self::cache::Cache;
 pub use self::{
     error::BucketFailure,
+    manifests::{entry_at, read_manifest},
     read::{Reader, footer, read_end},
 };
 
@@ -35,6 +39,7 @@ pub struct ClusterBucket {
     counts: Arc<Counts>,
     opened: Mutex<Option<Bucket>>,
     pub reader: Reader,
+    manifests: Cache<ObjectName, Arc<[Archived]>>,
     view: Mutex<BucketView>,
     /// Why each kind of write has failed, until it succeeds again.
     problems: Mutex<BTreeMap<&'static str, String>>,
@@ -56,6 +61,7 @@ impl ClusterBucket {
             counts: Arc::default(),
             opened: Mutex::default(),
             reader: Reader::new(cache, config.bucket.cache_bytes),
+            manifests: Cache::new(manifests::CACHED_MAX * cache::BYTES_MIN),
             view: Mutex::default(),
             problems: Mutex::default(),
             rewritten: Mutex::default(),

@@ -143,7 +143,8 @@ async fn compact(
     let (Some(topic), Some(chain), Some(now)) = (topic, metadata.partition(id), now) else {
         return Ok(None);
     };
-    if is_run_elsewhere(broker, &metadata, chain) {
+    // The leader first unfolds the manifests from before the topic was compacted.
+    if is_run_elsewhere(broker, &metadata, chain) || chain.remote().any(|(_, it)| it.is_folded()) {
         return Ok(None);
     }
     let limit = limit(broker, &topic, chain);

@@ -17,7 +17,7 @@ use walrus_types::{Offset, SegmentId, TopicPartition, batch};
 use super::{
     read::{FetchFailure, ReadSource},
     registry::Unavailable,
-    remote_read::read_anywhere,
+    remote_read::{read_anywhere, unfolded_at},
     served::Served,
 };
 use crate::broker::Broker;
@@ -58,6 +58,7 @@ async fn sealed_at(
 ) -> Result<(Offset, Arc<Transactions>), FetchFailure> {
     let metadata = broker.metadata();
     let chain = metadata.partition(id).ok_or(Unavailable::Unknown)?;
+    let chain = unfolded_at(broker, id, chain, offset).await?;
     let Some(Link::Sealed(key, sealed)) = chain.segment_at(offset) else { return Err(changed()) };
     if key.revision > 0 {
         return Err(changed());
@@ -79,8 +80,7 @@ pub async fn sealed_state(
     broker: &Arc<Broker>,
     id: SegmentId,
 ) -> Result<ProducerTable, FetchFailure> {
-    let find = || broker.metadata().partition(id.partition)?.sealed().get(&id.into()).cloned();
-    let sealed = find().ok_or_else(changed)?;
+    let sealed = find(broker, id).await?;
     // A compacted segment has no transactions.
     let aborted_from = if id.revision > 0 { sealed.end } else { id.base };
     let found = broker.replicas.fetch_with_aborted(id.partition, aborted_from..sealed.end).await;
@@ -94,7 +94,13 @@ pub async fn sealed_state(
         }
     };
     // Otherwise the table may be that of a log which begins after the segment.
-    find().map(|_| table).ok_or_else(changed)
+    find(broker, id).await.map(|_| table)
+}
+
+async fn find(broker: &Broker, id: SegmentId) -> Result<Sealed, FetchFailure> {
+    let chain = broker.metadata().partition(id.partition).cloned().ok_or_else(changed)?;
+    let chain = unfolded_at(broker, id.partition, &chain, id.base).await?;
+    chain.sealed().get(&id.into()).cloned().ok_or_else(changed)
 }
 
 /// Adds the batches of a segment to the state before it. Version 0.2.0 may have stored a state

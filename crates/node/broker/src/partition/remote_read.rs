@@ -7,8 +7,9 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::debug;
 use walrus_backup::names::Object;
+use walrus_metadata::Partition as Chain;
 use walrus_storage::segment::{Chunk, HeldFor};
-use walrus_types::{Offset, TimestampMs, batch::BatchHeader};
+use walrus_types::{Offset, TimestampMs, TopicPartition, batch::BatchHeader};
 
 use super::{
     Attempt, Partition,
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::{
     broker::Broker,
-    bucket::BucketFailure,
+    bucket::{BucketFailure, entry_at},
     peer::PeerError,
     replica::{
         Linked, Sources as _,
@@ -101,11 +102,29 @@ pub async fn read_until(
         },
         Err(failure) => failure,
     };
-    let object = Object::of(&broker.metadata(), place.segment.id()).ok_or(failure)?;
-    let (bucket, offsets) = (&broker.bucket, from..place.end);
+    let (metadata, id, bucket) = (broker.metadata(), place.segment.id(), &broker.bucket);
+    let Some(chain) = metadata.partition(id.partition) else { return Err(failure) };
+    let chain = bucket.unfolded_until(id.partition, chain, entry_at(from), until);
+    let Some(chain) = Box::pin(chain).await.map_err(from_bucket)? else { return Ok(None) };
+    let object = Object::at(&metadata, id.partition, &chain, from);
+    let object = object.filter(|it| it.name.segment.revision == id.revision).ok_or(failure)?;
+    let offsets = from..place.end.min(object.end);
     let store = bucket.store().map_err(from_bucket)?;
     let read = bucket.reader.read(&store, object, offsets, bytes_max, until);
     read.await.map_err(from_bucket)
+}
+
+/// The chain in which the entry at `offset` is a segment, and no manifest.
+///
+/// # Errors
+/// The bucket has failed.
+pub async fn unfolded_at(
+    broker: &Broker,
+    id: TopicPartition,
+    chain: &Arc<Chain>,
+    offset: Offset,
+) -> Result<Arc<Chain>, FetchFailure> {
+    broker.bucket.unfolded(id, chain, entry_at(offset)).await.map_err(from_bucket)
 }
 
 /// Where a search for the timestamp `at` can begin in a segment that this broker does not have.
@@ -118,7 +137,18 @@ pub async fn search_start(
     at: TimestampMs,
 ) -> Result<Offset, FetchFailure> {
     let (id, bucket) = (place.segment.id(), &broker.bucket);
-    let object = Object::of(&broker.metadata(), id).filter(|_| place.holders.is_empty());
+    let metadata = broker.metadata();
+    let Some(chain) = metadata.partition(id.partition).filter(|_| place.holders.is_empty()) else {
+        return Ok(id.base);
+    };
+    let first_with_it = |chain: &Chain| {
+        let mut within =
+            chain.sealed().iter().filter(|(key, it)| it.end > id.base && key.base < place.end);
+        within.find(|(_, sealed)| sealed.max_timestamp >= at).map(|(key, _)| *key)
+    };
+    let chain = bucket.unfolded(id.partition, chain, first_with_it).await.map_err(from_bucket)?;
+    let key = first_with_it(&chain).filter(|key| key.revision == id.revision);
+    let object = key.and_then(|key| Object::at(&metadata, id.partition, &chain, key.base));
     let Some(object) = object else { return Ok(id.base) };
     let store = bucket.store().map_err(from_bucket)?;
     bucket.reader.before_time(&store, object, at).await.map_err(from_bucket)

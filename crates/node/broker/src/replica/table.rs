@@ -88,8 +88,17 @@ impl Replicas {
         let (Some(bucket), Some(chain)) = (self.bucket.get(), metadata.partition(id)) else {
             return Ok(None);
         };
-        let stored = chain.sealed().iter().filter(|(_, one)| one.folder > 0 && one.end <= base);
-        let Some(object) = stored.last().and_then(|(key, _)| Object::of(&metadata, key.of(id)))
+        let newest = |chain: &Chain| {
+            let stored = chain.sealed().iter().filter(|(key, one)| {
+                one.folder > 0 && (one.end <= base || one.is_folded() && key.base < base)
+            });
+            stored.last().map(|(key, _)| *key)
+        };
+        let chain = &bucket
+            .unfolded(id, chain, newest)
+            .await
+            .map_err(|why| PeerError::NotReady(why.to_string()))?;
+        let Some(object) = newest(chain).and_then(|key| Object::at(&metadata, id, chain, key.base))
         else {
             return Ok(None);
         };

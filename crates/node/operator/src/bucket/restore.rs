@@ -162,10 +162,10 @@ async fn discard_damaged(task: &Task, survey: &mut Survey) -> Result<(), BucketF
     loop {
         let planned = survey.plan();
         let sealed = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.sealed);
-        let unread = sealed.filter(|(name, _)| read.insert(*name));
-        let unread: Vec<_> = unread
-            .map(|(name, one)| Object { name: *name, end: one.end, bytes: one.bytes })
-            .collect();
+        let objects =
+            sealed.map(|(name, one)| Object { name: *name, end: one.end, bytes: one.bytes });
+        let objects = objects.flat_map(|object| survey.holdings.manifests.with_listed(object));
+        let unread: Vec<_> = objects.filter(|object| read.insert(object.name)).collect();
         if unread.is_empty() {
             return Ok(());
         }

@@ -23,12 +23,12 @@ pub fn of(operator: &Operator) -> BucketStatus {
         let is_uploaded = operator.broker.is_uploaded(&operator.broker.view(topic));
         for (_, sealed) in topic.partitions().iter().flat_map(|(_, chain)| chain.sealed()) {
             if sealed.replicas.is_empty() {
-                status.only_stored.add(sealed.bytes);
+                status.only_stored.add(sealed.segments(), sealed.bytes);
             }
             if sealed.folder > 0 {
-                status.stored.add(sealed.bytes);
+                status.stored.add(sealed.segments(), sealed.bytes);
             } else if is_uploaded {
-                status.waiting.add(sealed.bytes);
+                status.waiting.add(sealed.segments(), sealed.bytes);
             }
         }
     }

@@ -1,6 +1,9 @@
 //! Finds out what the bucket has beyond a snapshot, and plans what each partition gets back.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
 use walrus_admin_api::{
@@ -8,17 +11,18 @@ use walrus_admin_api::{
     bucket::{RestorePlan, RestoredPartition, RestoredTopic},
 };
 use walrus_backup::{
+    manifest::Manifests,
     names::{Area, Object, ObjectName},
     object::Footer,
     restore::{Holdings, Plan},
 };
 use walrus_broker::{
     backup::contents,
-    bucket::{BucketFailure, read_end},
+    bucket::{BucketFailure, read_end, read_manifest},
 };
 use walrus_bucket::{Bucket, BucketError, Listed};
 use walrus_metadata::{Metadata, Topic};
-use walrus_types::{ClusterId, TimestampMs, TopicPartition, time::Utc};
+use walrus_types::{ClusterId, SegmentId, TimestampMs, TopicPartition, time::Utc};
 
 use crate::bucket::tasks::{Failed, Task};
 
@@ -82,6 +86,29 @@ pub(super) async fn newest_snapshot(
     Ok(None)
 }
 
+/// Reads the manifests among `objects`, and those that they list. Leaves out damaged ones.
+pub(super) async fn manifests(
+    task: &Task,
+    bucket: &Bucket,
+    metadata: &Metadata,
+    objects: Vec<(SegmentId, Object)>,
+) -> Result<Manifests, BucketFailure> {
+    let named = objects.into_iter().map(|(id, object)| (id.partition, object.name));
+    let mut unread: Vec<_> = named.filter(|(_, name)| name.is_manifest()).collect();
+    let mut all = Manifests::default();
+    while !unread.is_empty() {
+        let reads = unread
+            .iter()
+            .map(|(_, name)| read_manifest(bucket, *name).map(|it| usable(task, it)).boxed());
+        let read = each(task, "reading manifests", reads.collect()).await?;
+        for ((id, name), listed) in std::mem::take(&mut unread).into_iter().zip(read) {
+            let inner = listed.map(|listed| all.add(metadata, id, name, &listed));
+            unread.extend(inner.into_iter().flatten().map(|name| (id, name)));
+        }
+    }
+    Ok(all)
+}
+
 /// What the bucket has of some topics of a snapshot.
 pub(super) struct Survey {
     pub(super) bucket: Bucket,
@@ -128,15 +155,22 @@ impl Survey {
         }
         task.step("listing segments", 0);
         for folder in folders {
-            for (name, one) in contents::objects(bucket, folder).await? {
+            for (name, one) in contents::objects(bucket, folder, Arc::default()).await? {
                 // An object that the snapshot records may have been written again later.
-                let is_recorded = Object::of(&snapshot, name.segment).is_some();
+                let is_recorded = name.is_manifest() || name.is_recorded_in(&snapshot);
                 if is_in_time(&one) || is_recorded {
                     holdings.objects.insert(name, one.bytes);
                     written.insert(name, one.at);
                 }
             }
         }
+        let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
+        let recorded = Object::all(&snapshot).filter(|(id, _)| ids.contains(&id.partition.topic));
+        holdings.manifests = manifests(task, bucket, &snapshot, recorded.collect()).await?;
+        // The footers of its segments replace a manifest that cannot be read.
+        holdings
+            .objects
+            .retain(|name, _| !name.is_manifest() || holdings.manifests.listed(name).is_some());
         let bucket = bucket.clone();
         let mut survey = Self { bucket, snapshot, holdings, tails, topics, snapshot_ms, written };
         survey.describe(task).await?;

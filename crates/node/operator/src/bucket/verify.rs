@@ -19,7 +19,7 @@ use walrus_bucket::{Bucket, Part};
 use walrus_metadata::{BucketChange, BucketRefusal};
 use walrus_types::{size::Size, time::Span};
 
-use super::survey::{Survey, each, newest_snapshot, usable};
+use super::survey::{Survey, each, manifests, newest_snapshot, usable};
 use crate::bucket::tasks::{Failed, Task};
 
 /// The objects of a sample.
@@ -37,7 +37,9 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     task.note(format!("Planning a restore took {}.", Span(ms)));
 
-    let recorded: Vec<_> = Object::all(&metadata).collect();
+    let manifests = manifests(task, &bucket, &metadata, Object::all(&metadata).collect()).await?;
+    let with_listed = |(id, object)| manifests.with_listed(object).map(move |one| (id, one));
+    let recorded: Vec<_> = Object::all(&metadata).flat_map(with_listed).collect();
     let every = if all { 1 } else { recorded.len().div_ceil(SAMPLE_MAX).max(1) };
     let first = rand::random_range(0..every);
     let is_read = |(at, object): &(usize, Object)| {
@@ -46,14 +48,17 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     let objects = recorded.iter().map(|(_, object)| *object).enumerate().filter(is_read);
     let objects: Vec<_> = objects.map(|(_, object)| object).collect();
     let damaged = damaged(task, &bucket, &objects).await?;
-    let (count, bytes) = (objects.len(), Size(objects.iter().map(|object| object.bytes).sum()));
+    let segments = objects.iter().filter(|object| !object.name.is_manifest());
+    let (count, bytes) = (objects.len(), Size(segments.map(|object| object.bytes).sum()));
     task.note(format!("{count} of {} objects were read whole: {bytes}.", recorded.len()));
     let mut lost = 0;
-    for (id, _) in recorded.iter().filter(|(_, object)| damaged.contains(&object.name)) {
+    for (id, object) in recorded.iter().filter(|(_, object)| damaged.contains(&object.name)) {
         match propose(broker, BucketChange::Lost(*id)).await {
             Ok(()) => task.note(format!("Segment {id} is uploaded again from a replica.")),
-            Err(BucketFailure::Refused(BucketRefusal::Gone)) => {}
-            Err(BucketFailure::Refused(BucketRefusal::LastCopy)) => lost += 1,
+            // It may have been folded since.
+            Err(BucketFailure::Refused(BucketRefusal::Gone))
+                if !object.name.is_recorded_in(&broker.metadata()) => {}
+            Err(BucketFailure::Refused(BucketRefusal::Gone | BucketRefusal::LastCopy)) => lost += 1,
             Err(why) => return Err(why.into()),
         }
     }
@@ -83,6 +88,9 @@ pub(super) async fn damaged(
 }
 
 async fn read(bucket: &Bucket, object: Object) -> Result<(), BucketFailure> {
+    if object.name.is_manifest() {
+        return bucket::read_manifest(bucket, object.name).await.map(drop);
+    }
     let (name, damage) = (object.name.to_string(), BucketFailure::of(&object.name));
     if bucket.head(&name).await?.bytes <= object.bytes {
         return Err(damage(Damage("it is too short")));

@@ -358,13 +358,14 @@ impl Gathering {
         }
         if self.committed_only && has_transactions(&chunk.bytes) {
             let found = aborted_in(&self.frontend.broker, partition, from..chunk.next).await?;
-            let listed = found
-                .iter()
-                .map(|one| Aborted { producer_id: one.producer.0, first_offset: one.first.0 });
-            records.aborted = listed.collect();
+            records.aborted = found.iter().map(listed).collect();
         }
         records.has_more = chunk.next < readable.high_watermark;
-        let stored = place.segment.id().epoch;
+        let chain =
+            remote_read::unfolded_at(&self.frontend.broker, partition.id(), chain, from).await?;
+        // An entry for a manifest has the epoch of its first segment only.
+        let remote = chain.segment_at(from).filter(|link| !link.is_local());
+        let stored = remote.map_or(place.segment.id().epoch, |link| link.key().epoch);
         let shown = chain.epoch_at(from, wanted.leader_epoch, metadata.features());
         records.set_batches(wanted.from, chunk, stored, shown.unwrap_or(stored));
         Ok((records, Some(charge)))
@@ -521,6 +522,10 @@ impl PartitionRead {
             Err(_) => self.wanted.from,
         }
     }
+}
+
+const fn listed(one: &walrus_replication::Aborted) -> Aborted {
+    Aborted { producer_id: one.producer.0, first_offset: one.first.0 }
 }
 
 /// Without a transactional batch no consumer needs the aborted transactions.

@@ -181,6 +181,13 @@ impl Log {
 
     /// The record of a segment with the greatest timestamp, found by reading every batch.
     fn youngest_read(&self, link: Link<'_>) -> Result<Option<FoundOffset>, FetchFailure> {
+        // The manifests lead to it, unless it is deleted or its timestamp was implausible.
+        if let Link::Sealed(_, sealed) = link
+            && sealed.is_folded()
+            && let Some(found) = self.first_in(link, sealed.max_timestamp)?
+        {
+            return Ok(Some(found));
+        }
         let ((place, from), mut best) = (self.open(link), None::<FoundOffset>);
         self.walk(&place, from, &mut |header, batch| {
             if best.is_none_or(|best| header.max_timestamp > best.timestamp)
