@@ -5,11 +5,12 @@
 pub const BYTES_COPIED: &str = "bytes copied";
 
 /// Counts of the cluster: name, and the metric of the nodes. Without labels all series are added.
-pub const OF_CLUSTER: [(&str, &str); 7] = [
+pub const OF_CLUSTER: [(&str, &str); 8] = [
     ("segments sealed and replaced", "walrus_segments_rolled_total"),
     ("replicas truncated", "walrus_segments_cut_total"),
     (BYTES_COPIED, "walrus_segments_copied_bytes_total"),
     ("reads that waited for the bucket", "walrus_bucket_cache_misses_total"),
+    ("manifests written", "walrus_bucket_manifests_total"),
     ("compactions", "walrus_compaction_runs_total"),
     ("throttled requests", "walrus_throttled_total"),
     ("logins", "walrus_requests_total{api=\"SaslHandshake\"}"),

@@ -174,7 +174,7 @@ async fn upload_one(
     let key = id.into();
     let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder: 0 };
     writer.complete(archived, topic, state).await?;
-    broker.bucket.count(|view| view.uploaded.add(bytes));
+    broker.bucket.count(|view| view.uploaded.add(1, bytes));
     propose(broker, BucketChange::Uploaded { segment: id, digest }).await
 }
 

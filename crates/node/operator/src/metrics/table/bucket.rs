@@ -35,6 +35,13 @@ pub(super) const BUCKET: &[Family] = &[
         },
     ),
     Family::counter(
+        "walrus_bucket_manifests_total",
+        "Manifests that this node has written, which take old segments out of the metadata",
+        |node, out| {
+            out.known(node.facts.bucket.as_ref().map(|view| view.manifests));
+        },
+    ),
+    Family::counter(
         "walrus_bucket_requests_total",
         "Requests to the store, without retries",
         |node, out| {

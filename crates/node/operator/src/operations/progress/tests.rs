@@ -1,4 +1,4 @@
-use walrus_metadata::{BeginOperation, Command, Fence, NodeChange, Reply, Target};
+use walrus_metadata::{BeginOperation, Command, Fence, NodeChange, Reply};
 use walrus_types::{BrokerEpoch, PartitionIndex, PlanId, TopicId};
 
 use super::{
