@@ -453,6 +453,11 @@ impl Coordinator {
         self.groups.values().flat_map(Group::snapshot)
     }
 
+    #[must_use]
+    pub fn group_count(&self) -> usize {
+        self.groups.len()
+    }
+
     /// The approximate number of records of [`Coordinator::snapshot`].
     #[must_use]
     pub fn live_records(&self) -> usize {

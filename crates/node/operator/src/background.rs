@@ -15,5 +15,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("lag of consumer groups", lag::run(Arc::clone(operator)));
     tasks.spawn("usage", crate::usage::run(Arc::clone(operator)));
     tasks.spawn("history", crate::history::run(Arc::clone(operator)));
+    tasks.spawn("limits", crate::limits::run(Arc::clone(operator)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

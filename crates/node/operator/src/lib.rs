@@ -27,6 +27,7 @@ pub mod history;
 pub mod history_files;
 pub mod inquiries;
 pub mod lag;
+mod limits;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;

@@ -2,7 +2,7 @@
 
 use walrus_types::{NodeId, size::Size};
 
-use crate::finding::{Finding, warning};
+use crate::finding::{Finding, note, warning};
 
 /// A limit is a finding from this share on.
 const PERCENT: u64 = 80;
@@ -17,6 +17,11 @@ pub enum Limit {
     Metadata,
     Connections(NodeId),
     OpenFiles(NodeId),
+    /// Of the node's fullest coordinator.
+    Groups(NodeId),
+    TransactionalIds(NodeId),
+    /// Of the fullest partition that the node leads.
+    Producers(NodeId),
 }
 
 impl Limit {
@@ -25,7 +30,28 @@ impl Limit {
         if u128::from(used) * 100 < u128::from(max) * u128::from(PERCENT) {
             return None;
         }
-        let (code, noun, next) = match self {
+        let (code, noun, next) = self.words();
+        let shown =
+            |n: u64| if self == Self::Metadata { Size(n).to_string() } else { n.to_string() };
+        let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
+        let found = match self {
+            Self::Connections(node) | Self::OpenFiles(node) | Self::Groups(node) => {
+                warning(code, node, format!("{node} {has}"))
+            }
+            // At these limits the oldest ones make room.
+            Self::TransactionalIds(node) | Self::Producers(node) => {
+                note(code, node, format!("{node} {has}"))
+            }
+            Self::Partitions | Self::NodeIds | Self::Metadata => {
+                warning(code, "cluster", format!("the cluster {has}"))
+            }
+        };
+        Some(found.next(next))
+    }
+
+    /// The code, what is counted, and the next step.
+    const fn words(self) -> (&'static str, &'static str, &'static str) {
+        match self {
             Self::Partitions => (
                 "partitions_near_limit",
                 "partitions",
@@ -52,18 +78,22 @@ impl Limit {
                 "open files",
                 "at the limit clients and writes wait; raise it (ulimit -n, LimitNOFILE)",
             ),
-        };
-        let shown =
-            |n: u64| if self == Self::Metadata { Size(n).to_string() } else { n.to_string() };
-        let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
-        let found = match self {
-            Self::Connections(node) | Self::OpenFiles(node) => {
-                warning(code, node, format!("{node} {has}"))
-            }
-            Self::Partitions | Self::NodeIds | Self::Metadata => {
-                warning(code, "cluster", format!("the cluster {has}"))
-            }
-        };
-        Some(found.next(next))
+            Self::Groups(_) => (
+                "groups_near_limit",
+                "groups in one coordinator",
+                "at the limit new groups are refused; find unused ones: walrusctl group list",
+            ),
+            Self::TransactionalIds(_) => (
+                "transactional_ids_near_limit",
+                "transactional ids in one coordinator",
+                "at the limit unused ids expire early; let applications keep their ids",
+            ),
+            Self::Producers(_) => (
+                "producers_near_limit",
+                "producer ids in one partition",
+                "at the limit the oldest are forgotten, and their retries can be duplicates; let \
+                 applications keep their producers",
+            ),
+        }
     }
 }

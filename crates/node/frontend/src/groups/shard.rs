@@ -297,6 +297,10 @@ impl Shard {
         &self.partition
     }
 
+    pub fn group_count(&self) -> usize {
+        self.core.lock().coordinator.as_ref().map_or(0, Coordinator::group_count)
+    }
+
     /// Whether this node no longer coordinates these groups.
     pub fn has_resigned(&self) -> bool {
         self.core.lock().coordinator.is_none()

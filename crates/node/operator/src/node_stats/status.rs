@@ -4,17 +4,12 @@ use std::time::Duration;
 
 use walrus_admin_api::{
     cluster::{Identity, SelfStatus},
-    finding::Finding,
-    health::{limits::Limit, troubles},
+    health::troubles,
 };
-use walrus_broker::{gc, process::ProcessFacts};
-use walrus_metadata::{
-    features::FeatureLevel,
-    limits::{NODES_MAX, snapshot_bytes_max},
-};
-use walrus_types::limits::PARTITIONS_MAX;
+use walrus_broker::gc;
+use walrus_metadata::features::FeatureLevel;
 
-use crate::{Operator, State, transactions::held};
+use crate::{Operator, State, limits, transactions::held};
 
 /// A flush that takes longer counts before it ends.
 const HANGS: Duration = Duration::from_secs(3);
@@ -71,23 +66,8 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
         key_set_problem: operator.frontend.provider.problem(),
         awaits_restore: operator.frontend.awaits_restore(&broker.metadata()),
         slow_flush_us: slow_flush_us.max(hangs.and_then(|age| age.as_micros().try_into().ok())),
-        near_limits: near_limits(operator),
+        near_limits: limits::near(operator),
         troubles: troubles::merged(found),
         ..bare(state)
     }
-}
-
-fn near_limits(operator: &Operator) -> Vec<Finding> {
-    let broker = &operator.broker;
-    let (metadata, me) = (broker.metadata(), broker.identity.node);
-    let ProcessFacts { open_files, open_files_max, .. } = ProcessFacts::read();
-    let (connections_max, _) = broker.config.live.connections_max();
-    let near = [
-        Limit::Partitions.near(metadata.partitions_total() as u64, PARTITIONS_MAX as u64),
-        Limit::NodeIds.near(metadata.nodes().len() as u64, NODES_MAX as u64),
-        Limit::Metadata.near(broker.raft.snapshot_bytes(), snapshot_bytes_max(metadata.features())),
-        Limit::Connections(me).near(broker.metrics.traffic().connections, connections_max as u64),
-        open_files.zip(open_files_max).and_then(|(open, max)| Limit::OpenFiles(me).near(open, max)),
-    ];
-    near.into_iter().flatten().collect()
 }
