@@ -1,5 +1,7 @@
 //! A bucket in a folder: tiering, restores, forks and deletion. `tests/interop/bucket/run` has the stores.
 
+mod manifests;
+
 use std::{
     fs,
     path::{Path, PathBuf},

@@ -43,7 +43,8 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     let every = if all { 1 } else { recorded.len().div_ceil(SAMPLE_MAX).max(1) };
     let first = rand::random_range(0..every);
     let is_read = |(at, object): &(usize, Object)| {
-        at % every == first || !survey.holdings.objects.contains_key(&object.name)
+        let is_unread = object.name.is_manifest() && manifests.listed(&object.name).is_none();
+        at % every == first || is_unread || !survey.holdings.objects.contains_key(&object.name)
     };
     let objects = recorded.iter().map(|(_, object)| *object).enumerate().filter(is_read);
     let objects: Vec<_> = objects.map(|(_, object)| object).collect();
