@@ -6,11 +6,14 @@
 //! |---|---|
 //! | `tour` | runs against a node of its page |
 //! | `cluster` | starts a node with each line; a `cluster tour` runs against them |
+//! | `runbook` | runs in its incident: `manual/runbooks.rs` |
 //! | `run`, `test` | is one of the two commands of the project |
 //! | one of [`NOT_RUN`] | is not run |
 //!
 //! `walrusctl/tests/cli/reference.rs` checks the flags of every `walrusctl` command, also of those that
 //! are not run.
+
+mod runbooks;
 
 use std::{
     collections::BTreeMap,
@@ -150,7 +153,7 @@ fn the_two_commands_are_the_documented_ones() -> Result<()> {
 
 #[test]
 fn every_block_of_commands_is_run_or_says_why_not() -> Result<()> {
-    let runs = ["tour", "cluster", "cluster tour", "run", "test"];
+    let runs = ["tour", "cluster", "cluster tour", "runbook", "run", "test"];
     for (page, blocks) in pages()? {
         for Block { info, text } in blocks {
             let Some(word) = info.strip_prefix("sh").map(str::trim) else { continue };

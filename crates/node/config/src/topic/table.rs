@@ -480,7 +480,7 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::String,
         Word(&["least-loaded", "rotate", "keep"]),
         Role::Works(Field::RolloverLeader),
-        "Which replica leads the next segment: least-loaded (the one with the least traffic), \
+        "Which replica leads the next segment: least-loaded (the one that leads the fewest partitions; in a busy cluster the balance decides, by traffic), \
          rotate (the next one) or keep (the same one).",
     ),
     Entry::new(
