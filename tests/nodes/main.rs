@@ -45,6 +45,7 @@ mod secured;
 mod segments;
 mod signals;
 mod slow_disks;
+mod steering;
 mod stream;
 mod stream_lists;
 mod text;
