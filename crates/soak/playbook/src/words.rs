@@ -31,6 +31,7 @@ impl Fault {
             Self::Drain => "drain",
             Self::Remove => "remove",
             Self::Replace => "replace",
+            Self::Recover => "recover",
             Self::Rollover { .. } => "rollover",
             Self::TransferController => "transfer-controller",
             Self::MoveLeaders { .. } => "move-leaders",
@@ -90,6 +91,7 @@ impl Fault {
             Self::Retention { topic, bytes: kept } => {
                 format!("keep only {} of each partition of {topic}", bytes(*kept))
             }
+            Self::Recover => format!("lose all nodes but {whom}, and recover"),
             Self::Restore { case } => format!("lose all nodes, and restore {}", restored(*case)),
         }
     }

@@ -23,7 +23,7 @@ use walrus_playbook::{
 use walrus_testing::docs;
 
 /// Names that users of earlier versions know, and those that the manual promises.
-const NAMES: &str = "disk-full everything everything-upgrade failover groups logs membership \
+const NAMES: &str = "disk-full everything everything-upgrade failover groups logs lost-majority membership \
                      multi-topic partitions recovery resilience restore rolling-upgrade rollover \
                      rollover-storm smoke soak soak-8h stress tiering zones";
 

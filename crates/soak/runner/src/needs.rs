@@ -47,9 +47,11 @@ pub const fn injector(fault: &Fault) -> Injector {
         Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
             Injector::Hooks
         }
-        Fault::Join | Fault::Replace | Fault::Upgrade { .. } | Fault::Restore { .. } => {
-            Injector::Nodes
-        }
+        Fault::Join
+        | Fault::Replace
+        | Fault::Recover
+        | Fault::Upgrade { .. }
+        | Fault::Restore { .. } => Injector::Nodes,
         Fault::Drain
         | Fault::Remove
         | Fault::Rollover { .. }

@@ -174,6 +174,12 @@ pub const FAULTS: &[Verb] = &[
         keys: &[FOR, Key::new("to", Kind::Bytes, Refused, "bytes that each partition keeps")],
     },
     Verb {
+        name: "recover",
+        kind: Kind::Who,
+        about: "kills all nodes, recovers the cluster from this one, and starts the others empty",
+        keys: &[Key::new("for", Kind::Duration, Else("at once"), "how long the others outlive it")],
+    },
+    Verb {
         name: "restore",
         kind: Kind::RestoreCase,
         about: "kills all nodes, and restores the cluster from its bucket on empty ones",

@@ -167,6 +167,7 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
         "drain" => Fault::Drain,
         "remove" => Fault::Remove,
         "replace" => Fault::Replace,
+        "recover" => Fault::Recover,
         "rollover" => Fault::Rollover { per_second: fields.value(reading, name, values::pace)? },
         "transfer-controller" => Fault::TransferController,
         "move-leaders" => Fault::MoveLeaders { topic: load::topic(reading, fields, name)? },

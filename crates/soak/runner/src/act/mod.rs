@@ -4,6 +4,7 @@ mod hooks;
 mod membership;
 mod network;
 mod process;
+mod recover;
 mod restore;
 
 use std::{sync::Arc, time::Duration};
@@ -108,6 +109,7 @@ impl Act<'_> {
             Fault::TransferController => membership::transfer_controller(self).await,
             Fault::MoveLeaders { topic } => membership::move_leaders(self, topic).await,
             Fault::Retention { topic, bytes } => membership::retention(self, topic, *bytes).await,
+            Fault::Recover => Box::pin(restore::from_survivor(self, members)).await,
             Fault::Restore { case } => Box::pin(restore::carry_out(self, *case)).await,
         }
     }

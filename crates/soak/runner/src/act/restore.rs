@@ -1,18 +1,24 @@
 //! Loses all nodes, and restores the cluster from its bucket on empty ones with the same client
-//! ports. The plan goes into the history, so the checker compares the log with it.
+//! ports, or from one survivor. The plan goes into the history, so the checker compares the log
+//! with it.
 
 use std::{
     fs::{self, File},
     io::{self, Write as _},
+    ops::Range,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::{
+    task::spawn_blocking,
+    time::{Instant, sleep},
+};
 use walrus_admin_api::{
-    bucket::{BucketStatus, RestorePlan, TaskRequest},
+    bucket::{BucketStatus, TaskRequest},
     cluster::ClusterStatus,
 };
 use walrus_admin_client::Client;
@@ -20,9 +26,13 @@ use walrus_history::entry::Entry;
 use walrus_playbook::spec::RestoreCase;
 use walrus_types::TimestampMs;
 
-use super::Act;
+use super::{
+    Act,
+    recover::{cannot, recover},
+};
 use crate::{
     admin,
+    cluster::Member,
     error::Error,
     local::{Addresses, Node, Place, Setup, bucket_folder},
     log::now_ms,
@@ -34,6 +44,8 @@ use crate::{
 const STATUS_AGE_MS: u64 = 5_000;
 /// An old cluster reads the claims of the bucket once a minute at least.
 const NOTICES_MAX: Duration = Duration::from_secs(180);
+/// The survivor must have what was acknowledged this long before it was killed.
+const LAG_MS_MAX: u64 = 5_000;
 const POLL_EVERY: Duration = Duration::from_millis(250);
 
 pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<(), Error> {
@@ -79,9 +91,11 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         return Err(Error::failed("the plan has not found the damage", planned.notes.join(" ")));
     }
     let plan = planned.plan.unwrap_or_default();
-    let (history, t) = (place.folder.join("history/00-restores.jsonl"), run.log.now());
-    record(&history, &plan, t * 1_000, safe_until_ms * 1_000)
-        .map_err(|why| Error::failed(format_args!("cannot write {}", history.display()), why))?;
+    let t = run.log.now();
+    let kept = plan.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|one| (&*topic.name, one.partition.0, one.start.0..one.end.0))
+    });
+    record(&place, kept, t, safe_until_ms)?;
     admin::bucket_task(client, &request(false)).await?;
     let offsets = plan.topics.iter().flat_map(|topic| &topic.partitions);
     let offsets: u64 = offsets.map(|one| one.end.since(one.start)).sum();
@@ -91,6 +105,50 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
         proof = format!("{proof}; the old cluster says: {}", run_again(act, old).await?);
     }
     act.took_effect(proof);
+    Ok(())
+}
+
+/// Loses all nodes but the chosen one, and recovers the cluster from it.
+pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> Result<(), Error> {
+    let (run, members) = (act.run, act.run.cluster.members());
+    let [chosen] = chosen else { return Err(cannot("name one node that survives")) };
+    let place = run.cluster.place.as_ref().ok_or_else(|| cannot("it is not local"))?;
+    let mut processes = act.lock_processes(&members).await?;
+    let mut others: Vec<&mut Node> = Vec::new();
+    for process in &mut processes {
+        let NodeProcess::Local(node) = &mut **process else {
+            return Err(cannot("it is not local"));
+        };
+        others.push(node);
+    }
+    let at = others.iter().position(|node| node.setup.id == chosen.id);
+    let survivor = others.remove(at.ok_or_else(|| cannot("the node was removed"))?);
+    let safe_until_ms = run.log.now().saturating_sub(LAG_MS_MAX);
+    // Dropping a node kills it.
+    *survivor = Node::new(survivor.setup.clone());
+    if act.until.is_some() {
+        act.hold().await;
+    }
+    for node in &mut others {
+        **node = Node::new(node.setup.clone());
+        fs::remove_dir_all(&node.setup.data_dir).map_err(cannot)?;
+    }
+    let its_setup = survivor.setup.clone();
+    let plan = spawn_blocking(move || recover(&its_setup)).await.map_err(cannot)??;
+    let kept = || {
+        plan.topics
+            .iter()
+            .flat_map(|(topic, all)| (0..).zip(all).map(|(p, it)| (&**topic, p, it.start..it.end)))
+    };
+    record(&*place.lock().await, kept(), run.log.now(), safe_until_ms)?;
+    for node in [survivor].into_iter().chain(others) {
+        node.spawn()?;
+        node.ready().await?;
+    }
+    setup::joined(run.cluster.admin()?, members.len()).await?;
+    drop(processes);
+    let offsets: i64 = kept().map(|(_, _, Range { start, end })| end - start).sum();
+    act.took_effect(format!("{} had {offsets} offsets", chosen.id));
     Ok(())
 }
 
@@ -173,21 +231,26 @@ fn damage(segments: &Path) -> Result<(), Error> {
     })
 }
 
-/// Adds the plan to the history. Times are in microseconds.
-fn record(path: &Path, plan: &RestorePlan, t: u64, safe_until: u64) -> io::Result<()> {
-    let mut lines = Vec::new();
-    for topic in &plan.topics {
-        for one in &topic.partitions {
-            let (topic, p, start, end) =
-                (topic.name.clone(), one.partition.0, one.start.0, one.end.0);
-            serde_json::to_writer(
-                &mut lines,
-                &Entry::Restored { t, topic, p, start, end, safe_until },
-            )?;
-            lines.push(b'\n');
-        }
+/// Adds to the history which offsets a plan keeps of each topic and partition.
+fn record<'a>(
+    place: &Place,
+    kept: impl Iterator<Item = (&'a str, i32, Range<i64>)>,
+    at_ms: u64,
+    safe_until_ms: u64,
+) -> Result<(), Error> {
+    let (path, mut lines) = (place.folder.join("history/00-restores.jsonl"), Vec::new());
+    let (t, safe_until) = (at_ms * 1_000, safe_until_ms * 1_000);
+    for (topic, p, Range { start, end }) in kept {
+        let entry = Entry::Restored { t, topic: topic.to_owned(), p, start, end, safe_until };
+        serde_json::to_writer(&mut lines, &entry).expect("an entry is plain data");
+        lines.push(b'\n');
     }
-    File::options().create(true).append(true).open(path)?.write_all(&lines)
+    let written = File::options()
+        .create(true)
+        .append(true)
+        .open(&path)
+        .and_then(|mut file| file.write_all(&lines));
+    written.map_err(|why| Error::failed(format_args!("cannot write {}", path.display()), why))
 }
 
 /// Runs the old nodes until the fault ends and they have noticed the restore. Returns their finding.
