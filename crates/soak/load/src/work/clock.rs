@@ -1,38 +1,37 @@
 //! The clock of a run: microseconds since its start, equal in all processes of this machine.
 
-use std::time::Instant;
-
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 use rustix::time::{ClockId, clock_gettime};
-
-use crate::pace::micros;
 
 /// A monotonic clock that starts with the run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RunClock {
-    began: Instant,
-    /// The time of the run at `began`.
-    began_us: u64,
+    origin_us: u64,
 }
 
 impl RunClock {
     /// `origin_us` is `CLOCK_MONOTONIC` at the start of the run; `None`: the run starts now.
     pub(super) fn new(origin_us: Option<u64>) -> Result<Self> {
-        let began = Instant::now();
-        let now = clock_gettime(ClockId::Monotonic);
-        let now_us = u64::try_from(now.tv_sec)? * 1_000_000 + u64::try_from(now.tv_nsec)? / 1000;
-        let began_us = now_us.checked_sub(origin_us.unwrap_or(now_us)).with_context(|| {
-            format!(
-                "--origin-us is in the future: it must be CLOCK_MONOTONIC of this machine in \
-                 microseconds, which is {now_us} now"
-            )
-        })?;
-        Ok(Self { began, began_us })
+        let now_us = monotonic_us();
+        let origin_us = origin_us.unwrap_or(now_us);
+        ensure!(
+            origin_us <= now_us,
+            "--origin-us is in the future: it must be CLOCK_MONOTONIC of this machine in \
+             microseconds, which is {now_us} now"
+        );
+        Ok(Self { origin_us })
     }
 
     pub(super) fn now_us(&self) -> u64 {
-        self.began_us + micros(self.began.elapsed())
+        monotonic_us() - self.origin_us
     }
+}
+
+/// Read each time. An `Instant` that is set against it once is wrong for the whole run by any
+/// pause between those two readings, and the checker compares the times of processes.
+fn monotonic_us() -> u64 {
+    let now = clock_gettime(ClockId::Monotonic);
+    now.tv_sec.unsigned_abs() * 1_000_000 + now.tv_nsec.unsigned_abs() / 1_000
 }
 
 #[cfg(test)]
