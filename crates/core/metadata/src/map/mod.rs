@@ -5,8 +5,8 @@
 //! reader can keep a version as long as it likes, a snapshot is a clone, and the differences
 //! between two versions are found without looking at shared nodes.
 //!
-//! Nodes are split when they are full and removed when they are empty, but never merged. Metadata
-//! grows at the end of its chains and is pruned at their front, so that leaves no thin nodes.
+//! Nodes are split when they are full and removed when they are empty, but never merged. Manifests
+//! and compaction leave thin leaves in the middle of a chain, which give their spare memory back.
 
 mod diff;
 #[cfg(test)]
@@ -305,7 +305,11 @@ fn remove_below<K: Ord + Clone + Borrow<Q>, V: Clone, Q: Ord + ?Sized>(
     match Arc::make_mut(node) {
         Node::Leaf(entries) => {
             let at = entries.binary_search_by(|(k, _)| k.borrow().cmp(key)).ok()?;
-            Some(entries.remove(at).1)
+            let (_, removed) = entries.remove(at);
+            if entries.len() <= entries.capacity() / 2 {
+                entries.shrink_to_fit();
+            }
+            Some(removed)
         }
         Node::Branch(children) => {
             let at = child_of(children, key);

@@ -138,3 +138,12 @@ fn a_diff_skips_shared_subtrees() {
     assert_eq!(changes, 1);
     assert!(COMPARED.get() <= 32, "{} values compared", COMPARED.get());
 }
+
+#[test]
+fn a_thin_leaf_gives_its_memory_back() {
+    let mut map: Map<usize, u8> = (0..FANOUT).map(|key| (key, 0)).collect();
+    for key in 2..FANOUT {
+        map.remove(&key);
+    }
+    assert!(matches!(map.root.as_deref(), Some(Node::Leaf(entries)) if entries.capacity() < 4));
+}
