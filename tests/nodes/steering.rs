@@ -81,6 +81,19 @@ fn leaders_data_and_votes_go_where_an_operator_wants_them() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_node_that_stops_hands_over_partitions_that_no_client_has_used() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    cluster.wait_until_all_vote()?;
+    cluster.ctl(&["topic", "create", "t", "-p", "9", "-r", "3"])?;
+    ensure!(cluster.node_mut(3).terminate()?.success());
+    until("other leaders", || holding(&cluster, 3, "leads") == Some(0))?;
+    ensure!(!cluster.node(1).log().contains("sealing the open segments"), "it needed a failover");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn one_unsafe_seal_takes_all_partitions_of_a_lost_node() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

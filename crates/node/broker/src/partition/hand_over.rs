@@ -3,7 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::Instant;
+use futures::future::join_all;
+use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 use walrus_metadata::{Leader, Metadata, Open, Placement};
 use walrus_replication::RollReason;
@@ -12,6 +13,8 @@ use crate::{broker::Broker, nodes::is_alone};
 
 /// Interval of the checks whether all are moved.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
+/// Partitions that one check loads.
+const LOADS_MAX: usize = 256;
 
 /// Time until every broker knows that this one stops: one heartbeat to the controller, one reply,
 /// and some latency. Until then it may still get new partitions to lead.
@@ -30,6 +33,7 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
     let left = loop {
         let (left, begun) = roll_away(broker, &mut turn);
         handed += begun;
+        let left = left + load_unused(broker, began + limit).await;
         if (left == 0 && began.elapsed() >= LEAVING_HEARD_OF) || began.elapsed() >= limit {
             break left;
         }
@@ -40,6 +44,24 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
     } else {
         warn!(leases = handed, left, "shutdown timeout: some partition leaders were not moved");
     }
+}
+
+/// Loads partitions that no client has asked for, so that they can roll too. Otherwise they would
+/// have no leader until the controller has sealed them. Returns their number.
+async fn load_unused(broker: &Arc<Broker>, until: Instant) -> usize {
+    let (metadata, me, mut loads) = (broker.metadata(), broker.leader(), Vec::new());
+    for (id, chain) in metadata.led_by(|leader| leader == me) {
+        if broker.partitions().loaded(id).is_none()
+            && to_another(&metadata, chain.open(), 0).is_some()
+            && let Some(topic) = broker.topic_by_id(id.topic)
+        {
+            loads.push((topic, id.partition.0));
+        }
+    }
+    let some = loads.iter().take(LOADS_MAX).map(|(topic, index)| broker.partition(topic, *index));
+    // One that is not loaded counts as left again.
+    drop(timeout_at(until, join_all(some)).await);
+    loads.len()
 }
 
 /// Starts rolls of all partitions that another replica can lead. Returns their number, and the
