@@ -24,6 +24,7 @@ use crate::{
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut views = broker.raft.watch();
     let mut seen = views.borrow_and_update().clone();
+    broker.replicas.catch_up(&seen);
     look_at_nodes(&broker, &seen);
     name_internal_topics(&broker, &seen);
     loop {

@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tracing::{debug, error, info, warn};
-use walrus_metadata::{Metadata, Partition as Chain, SegmentKey};
+use walrus_metadata::{Difference, Metadata, Partition as Chain, SegmentKey};
 use walrus_replication::ReplicaSegment;
 use walrus_storage::{
     segment::{CutError, ReadError, Segment, StateError},
@@ -60,6 +60,18 @@ impl Replicas {
                 if !own || sealed.replicas.len() > 1 {
                     self.jobs.spawn(Arc::clone(self).finish_later(segment, own));
                 }
+            }
+        }
+    }
+
+    /// Applies the changes between the check at the start and `first`, from which on the caller
+    /// [follows](Self::follow). A segment that was sealed between them would stay incomplete here.
+    pub fn catch_up(self: &Arc<Self>, first: &Metadata) {
+        let Some(old) = self.opened_with.lock().take() else { return };
+        for difference in first.diff(&old) {
+            if let Difference::Partition(id) = difference {
+                let [old, new] = [&*old, first].map(|it| it.partition(id).map(AsRef::as_ref));
+                self.follow(id, old, new);
             }
         }
     }

@@ -108,6 +108,8 @@ pub struct Replicas {
     /// Copies of sealed segments that the controller requested.
     repairs: RepairCopies,
     jobs: Jobs,
+    /// The metadata at the start, until [`Replicas::catch_up`].
+    opened_with: Mutex<Option<Arc<Metadata>>>,
 }
 
 impl Replicas {
@@ -135,7 +137,9 @@ impl Replicas {
             next_tables: Mutex::default(),
             repairs: RepairCopies::default(),
             jobs: Jobs::start(),
+            opened_with: Mutex::default(),
         });
+        *replicas.opened_with.lock() = Some(replicas.state());
         replicas.jobs.spawn(Arc::clone(&replicas).finish_all_sealed());
         replicas
     }
