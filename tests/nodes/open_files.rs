@@ -38,6 +38,12 @@ fn write_to_all(client: &mut RawClient) -> Result<()> {
     Ok(())
 }
 
+fn set_limit(node: &Node, files: u64) -> Result<()> {
+    let limit = Rlimit { current: Some(files), maximum: Some(FILES_MAX) };
+    prlimit(Pid::from_raw(node.pid()?.try_into()?), Resource::Nofile, limit)?;
+    Ok(())
+}
+
 /// The connections come first: a node that has written its files needs no descriptor.
 fn write_without_descriptors(node: &Node, client: &mut RawClient, connections: u64) -> Result<()> {
     let connect = |_| TcpStream::connect(node.client_address());
@@ -45,10 +51,13 @@ fn write_without_descriptors(node: &Node, client: &mut RawClient, connections: u
     let open = format!("/proc/{}/fd", node.pid()?);
     let are_taken = || std::fs::read_dir(&open).is_ok_and(|all| all.count() as u64 >= FILES_MAX);
     until("all descriptors taken", are_taken)?;
+    // Otherwise the node may get by with a descriptor that it has just closed.
+    set_limit(node, 0)?;
     std::thread::scope(|scope| {
         let writing = scope.spawn(|| write_to_all(client));
         until("a wait", || node.log().contains(WAITS))?;
         drop(held);
+        set_limit(node, FILES_MAX)?;
         writing.join().expect("the writer does not panic")
     })
 }
@@ -65,8 +74,7 @@ fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
         )?;
         let settings = NodeSettings::default().flag("--config", file.display());
         let mut node = Node::start(&folder.path().join("data"), settings)?;
-        let limit = Rlimit { current: Some(FILES_MAX), maximum: Some(FILES_MAX) };
-        prlimit(Pid::from_raw(node.pid()?.try_into()?), Resource::Nofile, limit)?;
+        set_limit(&node, FILES_MAX)?;
         topic::create(&node.cluster(), &Topics::one("many", PARTITIONS.try_into()?), 1, &[])?;
         let mut client = RawClient::connect(node.client_address())?;
         if connections > 0 {

@@ -15,7 +15,10 @@ use std::{
 use parking_lot::{Condvar, Mutex};
 use rustix::{fs::fdatasync, io::Errno};
 
-use super::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, real::open_direct};
+use super::{
+    ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, descriptors::when_free,
+    real::open_direct,
+};
 
 /// Opens for direct writes, or for ordinary ones where the file system refuses O_DIRECT.
 pub(super) fn open(path: &Path) -> io::Result<File> {
@@ -27,7 +30,7 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     });
     match direct {
         Err(refused) if refused.raw_os_error() == refusal => {
-            OpenOptions::new().read(true).write(true).open(path)
+            when_free(|| OpenOptions::new().read(true).write(true).open(path))
         }
         opened => opened,
     }

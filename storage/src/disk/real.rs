@@ -82,11 +82,11 @@ impl Disk for RealDisk {
     }
 
     fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        Ok(Arc::new(RealFile::new(when_free(|| direct::open(path))?)))
+        Ok(Arc::new(RealFile::new(direct::open(path)?)))
     }
 
     fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        match when_free(|| open_direct(path)) {
+        match open_direct(path) {
             Err(refused) if refused.kind() == io::ErrorKind::InvalidInput => {
                 self.open(path, OpenMode::ReadWrite)
             }
@@ -167,7 +167,7 @@ fn update_in_place(file: &File) {
 
 /// Writes whole pages of zeros past the page cache, and returns the file to be flushed.
 fn write_zeros(path: &Path, from: u64, to: u64) -> io::Result<File> {
-    let direct = when_free(|| direct::open(path))?;
+    let direct = direct::open(path)?;
     let zeros = AlignedBuffer::zeroed(FILL_BYTES);
     let end = to - to % ALIGN_BYTES as u64;
     let mut at = from;
@@ -290,7 +290,7 @@ impl DiskFile for RealFile {
 /// Opens for writes that bypass the page cache. Fails where the file system has none.
 pub(super) fn open_direct(path: &Path) -> io::Result<File> {
     let flags = rustix::fs::OFlags::DIRECT.bits().cast_signed();
-    OpenOptions::new().read(true).write(true).custom_flags(flags).open(path)
+    when_free(|| OpenOptions::new().read(true).write(true).custom_flags(flags).open(path))
 }
 
 #[cfg(test)]
