@@ -139,6 +139,8 @@ pub enum Feature {
     Steering,
     /// Chains have entries that stand for manifests in the bucket.
     Manifests,
+    /// The metadata log goes on in files beside its write-ahead log.
+    LogFiles,
 }
 
 impl Feature {
@@ -165,7 +167,8 @@ impl Feature {
             | Self::FewerVoters
             | Self::SnapshotPieces
             | Self::Steering
-            | Self::Manifests => FeatureLevel(3),
+            | Self::Manifests
+            | Self::LogFiles => FeatureLevel(3),
         }
     }
 }

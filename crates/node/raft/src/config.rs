@@ -6,11 +6,9 @@ use walrus_storage::wal::WalConfig;
 
 #[derive(Debug, Clone)]
 pub struct RaftConfig {
-    /// The WAL ring for log and vote. A snapshot is taken when a quarter of it is in use. Proposals
-    /// wait when half of it is in use, so that a snapshot can always be recorded.
+    /// The WAL ring for log and vote. It is freed when a quarter of it is in use. Proposals wait
+    /// when half of it is in use, so that a snapshot can always be recorded.
     pub wal: WalConfig,
-    /// A snapshot is taken after this number of entries, or earlier if the ring fills up.
-    pub snapshot_entries: u64,
     /// The largest command; at most an eighth of the ring.
     pub command_bytes_max: usize,
     /// A proposal without a result after this time returns
@@ -26,7 +24,6 @@ impl Default for RaftConfig {
     fn default() -> Self {
         Self {
             wal: WalConfig::small(),
-            snapshot_entries: 5_000,
             command_bytes_max: 1 << 20,
             propose_timeout: Duration::from_secs(10),
             start_timeout: Duration::from_secs(30),

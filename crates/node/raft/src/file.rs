@@ -12,6 +12,7 @@
 //! crash leaves either the old or the new one.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -144,4 +145,29 @@ fn checksum(bytes: &[u8]) -> u32 {
 fn u32_at(bytes: &[u8], at: usize) -> u32 {
     let four = bytes[at..at + 4].try_into().expect("four bytes are four bytes");
     u32::from_le_bytes(four)
+}
+
+/// The name of a file of a series. Names sort as their numbers do.
+pub(crate) fn numbered(prefix: &str, number: u64) -> String {
+    format!("{prefix}{number:020}")
+}
+
+/// The files of a series with their numbers, in order.
+pub(crate) fn series(
+    disk: &Arc<dyn Disk>,
+    dir: &Path,
+    prefix: &str,
+) -> io::Result<BTreeMap<u64, PathBuf>> {
+    let of = |name: String| Some((name.strip_prefix(prefix)?.parse().ok()?, dir.join(name)));
+    Ok(disk.list(dir)?.into_iter().filter_map(|entry| of(entry.name)).collect())
+}
+
+/// Runs disk access on a thread for blocking work.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result,
+        Err(error) => Err(io::Error::other(error)),
+    }
 }

@@ -34,6 +34,7 @@ mod stored;
 #[cfg(test)]
 mod suite;
 mod transport;
+mod trim;
 mod types;
 mod watch;
 

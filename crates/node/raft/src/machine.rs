@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use walrus_metadata::{Command, DecodeError, Metadata};
 
 use crate::{
+    file::blocking,
     snapshots::Snapshots,
     types::{AppliedReply, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig},
 };
@@ -149,15 +150,5 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
             Ok(Snapshot { meta, snapshot: state })
         })
         .await
-    }
-}
-
-/// Runs disk access on a thread for blocking work.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(result) => result,
-        Err(error) => Err(io::Error::other(error)),
     }
 }

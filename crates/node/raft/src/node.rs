@@ -29,6 +29,7 @@ use crate::{
     restart_guard::{RestartGuard, vote_lease_ms},
     snapshots::Snapshots,
     transport::Transport,
+    trim,
     types::{RaftId, RaftPeer, TypeConfig},
     watch::{LeaderAndTerm, Signals, supervise},
 };
@@ -67,7 +68,7 @@ pub enum Start {
 pub struct Opened {
     /// Whether the quorum was created just now.
     pub bootstrapped: bool,
-    /// Entries in the log after the snapshot.
+    /// Entries in the log.
     pub entries: u64,
     /// Bytes of the WAL that were replayed.
     pub wal_bytes: u64,
@@ -141,7 +142,8 @@ impl MetadataNode {
             let raft = raft_config(&config);
             let raft =
                 Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;
-            let (watcher, signals) = supervise(raft.clone(), log.clone());
+            let trims = trim::run(raft.clone(), log.clone(), snapshots.clone(), views.clone());
+            let (watcher, signals) = supervise(raft.clone(), log.clone(), trims);
             let (stop, stops) = watch::channel(false);
             let (handle, stops) = (raft.clone(), StopSignal(stops));
             let proposer =
@@ -290,7 +292,7 @@ impl MetadataNode {
         self.snapshots.newest_bytes()
     }
 
-    /// Starts a snapshot, after which the log before it is purged.
+    /// Starts a snapshot, after which old entries are purged.
     ///
     /// # Errors
     /// When Raft has stopped.
@@ -370,9 +372,9 @@ pub(crate) fn open_files(
 fn raft_config(config: &RaftConfig) -> Arc<Config> {
     let raft = Config {
         cluster_name: "walrus".into(),
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
-        // A member that lags gets the snapshot: the ring is small.
-        max_in_snapshot_log_to_keep: 0,
+        // Both go by bytes, in `trim.rs`.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
         // An entry may carry 1,000 rolls, so a request has few entries.
         max_payload_entries: 64,
         heartbeat_interval: config.election_timeout_ms / 3,

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! The two newest are kept. The older one is for the operator and not for recovery, because the log
-//! before the newest is purged.
+//! before the newest may be purged.
 
 use std::{
     io,
@@ -56,11 +56,10 @@ impl Snapshots {
         body.extend(meta_bytes);
         body.extend(state);
         let index = meta.last_log_id.map_or(0, |log_id| log_id.index);
-        file::replace(&self.disk, &self.dir, &format!("{PREFIX}{index:020}"), KIND, &body)?;
+        file::replace(&self.disk, &self.dir, &file::numbered(PREFIX, index), KIND, &body)?;
         self.newest_bytes.store(state.len() as u64, Relaxed);
-        let names = self.names()?;
-        for name in names.iter().rev().skip(KEPT) {
-            self.disk.remove_file(&self.dir.join(name))?;
+        for path in file::series(&self.disk, &self.dir, PREFIX)?.values().rev().skip(KEPT) {
+            self.disk.remove_file(path)?;
         }
         Ok(())
     }
@@ -68,26 +67,14 @@ impl Snapshots {
     /// The newest snapshot, if there is one. Blocks on the disk.
     pub(crate) fn newest(&self) -> Result<Option<Snapshot>, FileError> {
         let at = |source| FileError::Io { path: self.dir.clone(), source };
-        let Some(name) = self.names().map_err(at)?.pop() else { return Ok(None) };
-        let path = self.dir.join(name);
+        let mut all = file::series(&self.disk, &self.dir, PREFIX).map_err(at)?;
+        let Some((_, path)) = all.pop_last() else { return Ok(None) };
         let body = file::read(&self.disk, &path, KIND)?;
         let damaged = |what: String| FileError::Damaged { path: path.clone(), what };
         let body = body.ok_or_else(|| damaged("it disappeared while it was read".into()))?;
         let (meta, state) = split(&body).map_err(|error| damaged(error.to_string()))?;
         self.newest_bytes.store(state.len() as u64, Relaxed);
         Ok(Some(Snapshot { meta, snapshot: state }))
-    }
-
-    /// Oldest first: the numbers in the names have leading zeros.
-    fn names(&self) -> io::Result<Vec<String>> {
-        let entries = self.disk.list(&self.dir)?;
-        let names = entries.into_iter().map(|entry| entry.name);
-        let is_snapshot = |name: &String| {
-            name.strip_prefix(PREFIX).is_some_and(|rest| rest.bytes().all(|b| b.is_ascii_digit()))
-        };
-        let mut names: Vec<String> = names.filter(is_snapshot).collect();
-        names.sort();
-        Ok(names)
     }
 }
 

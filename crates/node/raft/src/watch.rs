@@ -1,18 +1,14 @@
-//! Supervises Raft: takes a snapshot when the WAL ring fills up, and reports the current leader and
-//! a fatal error.
+//! Supervises Raft, and reports the current leader and a fatal error.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{convert::Infallible, io, pin::pin, sync::Arc};
 
 use openraft::{
     Raft, ServerState, async_runtime::WatchReceiver as _, errors::Fatal, metrics::RaftServerMetrics,
 };
-use tokio::{sync::watch, task::JoinHandle, time::sleep};
+use tokio::{sync::watch, task::JoinHandle};
 
 use crate::{
-    log::{LogStore, Pressure},
+    log::LogStore,
     machine::Machine,
     types::{RaftId, TypeConfig},
 };
@@ -38,13 +34,6 @@ impl LeaderAndTerm {
     }
 }
 
-/// Interval at which the ring is checked while it needs a snapshot.
-const PRESSURE_POLL: Duration = Duration::from_millis(5);
-
-/// A requested snapshot that did not free the ring in this time is requested again: one that was
-/// already running may have come first.
-const SNAPSHOT_RETRY: Duration = Duration::from_millis(100);
-
 /// What [`supervise`] reports.
 #[derive(Debug, Clone)]
 pub(crate) struct Signals {
@@ -53,53 +42,32 @@ pub(crate) struct Signals {
     pub(crate) leadership: watch::Receiver<LeaderAndTerm>,
 }
 
-/// Starts the supervising task.
+/// Starts the supervising task, which also runs `trims`.
 pub(crate) fn supervise(
     raft: Raft<TypeConfig, Machine>,
     log: LogStore,
+    trims: impl Future<Output = io::Result<Infallible>> + Send + 'static,
 ) -> (JoinHandle<()>, Signals) {
     let (tell, fatal) = watch::channel(None);
     let (tell_leadership, leadership) = watch::channel(LeaderAndTerm::default());
     let watcher = tokio::spawn(async move {
-        let mut metrics = raft.server_metrics();
-        let mut pressure = log.pressure();
-        let mut asked: Option<Instant> = None;
-        loop {
+        let (mut metrics, mut trims) = (raft.server_metrics(), pin!(trims));
+        let why = loop {
             let leads = LeaderAndTerm::of(&metrics.borrow_watched());
             tell_leadership.send_if_modified(|told| std::mem::replace(told, leads) != leads);
-            // The WAL releases the ring asynchronously, on its own thread.
-            log.gauge();
-            let pressed = *pressure.borrow_and_update() != Pressure::Room;
-            asked = asked.filter(|asked| pressed && asked.elapsed() < SNAPSHOT_RETRY);
-            if pressed && asked.is_none() {
-                if let Err(fatal) = raft.trigger().snapshot().await {
-                    tell.send_replace(Some(why(&fatal, &log)));
-                    return;
-                }
-                asked = Some(Instant::now());
-            }
-            tokio::select! {
-                changed = pressure.changed() => if changed.is_err() { return },
-                () = sleep(PRESSURE_POLL), if pressed => {}
+            let ended = tokio::select! {
+                Err(why) = &mut trims => Some(why.to_string()),
                 changed = metrics.changed() => {
-                    let running = raft.metrics().borrow_watched().running_state.clone();
-                    let dead = match (changed, running) {
-                        (_, Err(fatal)) => fatal,
-                        (Err(_), Ok(())) => Fatal::Stopped,
-                        (Ok(()), Ok(())) => continue,
-                    };
-                    tell.send_replace(Some(why(&dead, &log)));
-                    return;
+                    changed.err().map(|_| Fatal::<TypeConfig>::Stopped.to_string())
                 }
+            };
+            let fatal = raft.metrics().borrow_watched().running_state.clone().err();
+            if let Some(why) = fatal.map(|fatal| fatal.to_string()).or(ended) {
+                break why;
             }
-        }
+        };
+        let cause = log.failed().map(|failed| format!(": {failed}")).unwrap_or_default();
+        tell.send_replace(Some((why + &cause).into()));
     });
     (watcher, Signals { fatal, leadership })
-}
-
-fn why(fatal: &Fatal<TypeConfig>, log: &LogStore) -> Arc<str> {
-    match log.failed() {
-        Some(failed) => format!("{fatal}: {failed}").into(),
-        None => fatal.to_string().into(),
-    }
 }

@@ -4,17 +4,17 @@
 //! which part of the WAL is still needed. Does no I/O.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ops::{Bound, RangeBounds},
 };
 
 use openraft::{entry::RaftEntry as _, storage::LogState};
-use walrus_storage::wal::Lsn;
+use walrus_storage::wal::{self, Lsn};
 
-use super::records::Record;
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use super::records::{self, Record};
+use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
 
-/// The entries after the purged ones, the vote, and their WAL positions.
+/// The entries after the purged ones with their WAL positions, and the vote.
 ///
 /// Invariant: entries have consecutive indexes, and the first follows the purged one. (Before
 /// replay reaches the first purge marker, the start is unknown; see [`Memory::finish`].)
@@ -22,9 +22,9 @@ use crate::types::{Entry, LogId, TypeConfig, Vote};
 pub(super) struct Memory {
     entries: VecDeque<Kept>,
     purged: Option<LogId>,
-    purged_at: Option<Lsn>,
+    /// The last entry that files have.
+    filed: Option<u64>,
     vote: Option<Vote>,
-    vote_at: Option<Lsn>,
     /// The committed index, as of the last written entry.
     committed: Option<u64>,
     /// Entries whose bodies are damaged, as found by replay.
@@ -34,7 +34,7 @@ pub(super) struct Memory {
 #[derive(Debug)]
 struct Kept {
     entry: Entry,
-    /// `None` until the entry is durable.
+    /// `None` until the entry is durable, and for one that was read from a file.
     at: Option<Lsn>,
 }
 
@@ -46,6 +46,8 @@ pub enum LogInconsistency {
     /// The first entries are missing and were never purged.
     #[error("the first entries are missing: the log starts with entry {first}")]
     Front { first: u64, purged: Option<u64> },
+    #[error("the file with entry {index} is missing")]
+    File { index: u64 },
     /// An entry that is still needed is damaged.
     #[error("entry {index} is damaged")]
     Lost { index: u64 },
@@ -67,18 +69,32 @@ impl Memory {
                 self.follow(index)?;
                 self.lost.insert(index);
                 // A blank entry takes its place until replay knows whether it is still needed.
-                let entry = Entry::new(log_id, crate::types::Payload::Blank);
+                let entry = Entry::new(log_id, Payload::Blank);
                 self.entries.push_back(Kept { entry, at: Some(at) });
             }
-            Record::Vote(vote) => {
-                self.set_vote(vote);
-                self.vote_at = Some(at);
-            }
+            Record::Vote(vote) => self.set_vote(vote),
             Record::TruncateFrom(index) => self.truncate_from(index),
-            Record::PurgeTo(log_id) => {
-                self.purge(log_id);
-                self.purged_at = Some(at);
+            Record::PurgeTo(log_id) => self.purge(log_id),
+            Record::FiledTo(index) => self.set_filed(index),
+        }
+        Ok(())
+    }
+
+    /// After the replay: puts the entries of the files before those that only the ring has.
+    pub(super) fn add_filed(
+        &mut self,
+        mut of_files: BTreeMap<u64, Entry>,
+    ) -> Result<(), LogInconsistency> {
+        let Some(filed) = self.filed else { return Ok(()) };
+        self.entries.retain(|kept| kept.entry.index() > filed);
+        self.lost.retain(|index| *index > filed);
+        for index in (self.purged.map_or(0, |purged| purged.index + 1)..=filed).rev() {
+            let next = self.entries.front().map(|kept| kept.entry.index());
+            if let Some(found) = next.filter(|next| *next != index + 1) {
+                return Err(LogInconsistency::Gap { before: index, found });
             }
+            let entry = of_files.remove(&index).ok_or(LogInconsistency::File { index })?;
+            self.entries.push_front(Kept { entry, at: None });
         }
         Ok(())
     }
@@ -148,14 +164,6 @@ impl Memory {
         }
     }
 
-    pub(super) fn vote_durable(&mut self, at: Lsn) {
-        self.vote_at = Some(at);
-    }
-
-    pub(super) fn purge_durable(&mut self, at: Lsn) {
-        self.purged_at = Some(at);
-    }
-
     pub(super) fn vote(&self) -> Option<Vote> {
         self.vote
     }
@@ -202,13 +210,49 @@ impl Memory {
         usize::try_from(index.checked_sub(first)?).ok()
     }
 
-    /// The oldest WAL position that is still needed; `None` while the first entry is not durable
-    /// yet.
-    pub(super) fn needed_from(&self) -> Option<Lsn> {
-        let first = match self.entries.front() {
-            Some(kept) => Some(kept.at?),
-            None => None,
-        };
-        [first, self.vote_at, self.purged_at].into_iter().flatten().min()
+    /// The entries that only the ring has.
+    fn in_ring(&self) -> impl Iterator<Item = &Kept> {
+        let filed = self.entries.partition_point(|kept| Some(kept.entry.index()) <= self.filed);
+        self.entries.range(filed..)
     }
+
+    /// The durable entries up to `index` that only the ring has.
+    pub(super) fn to_file(&self, index: u64) -> Vec<Entry> {
+        let ready = self.in_ring().take_while(|it| it.at.is_some() && it.entry.index() <= index);
+        ready.map(|kept| kept.entry.clone()).collect()
+    }
+
+    /// Files have the entries up to `index`, which are committed.
+    pub(super) fn set_filed(&mut self, index: u64) {
+        self.filed = Some(index);
+        self.committed = self.committed.max(self.filed);
+    }
+
+    /// The newest entry up to `last` that `bytes` of entries do not reach, counted back from there.
+    pub(super) fn index_before(&self, last: u64, bytes: u64) -> Option<u64> {
+        let entries = self.entries.iter().rev().map(|kept| &kept.entry);
+        let mut sum = 0;
+        entries.skip_while(|entry| entry.index() > last).find_map(|entry| {
+            sum += (size_of::<Kept>() + command_bytes(entry)) as u64;
+            (sum > bytes).then(|| entry.index())
+        })
+    }
+
+    /// The records that must outlive any part of the ring.
+    pub(super) fn markers(&self) -> Vec<wal::Entry> {
+        let purged = self.purged.as_ref().map(records::purge_to);
+        let (filed, vote) =
+            (self.filed.map(records::filed_to), self.vote.as_ref().map(records::vote));
+        [purged, filed, vote].into_iter().flatten().collect()
+    }
+
+    /// The oldest WAL position that is needed if the markers begin at `markers`; `None` while the
+    /// first entry is not durable yet.
+    pub(super) fn needed_from(&self, markers: Lsn) -> Option<Lsn> {
+        self.in_ring().next().map_or(Some(markers), |first| Some(first.at?.min(markers)))
+    }
+}
+
+pub(super) fn command_bytes(entry: &Entry) -> usize {
+    if let Payload::Normal(proposal) = &entry.payload { proposal.0.len() } else { 0 }
 }

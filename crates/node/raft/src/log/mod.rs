@@ -2,11 +2,12 @@
 //!
 //! All records go through one WAL, so they become durable in the order in which openraft writes
 //! them. Entries are readable at once, and a callback reports their flush; saving a vote waits for
-//! the flush. Entries are also kept in memory until a snapshot contains them. Then they are purged:
-//! a purge marker and the vote are written, and the WAL releases everything older.
+//! the flush. Entries are also kept in memory until they are purged. After a purge, or a move of
+//! entries to a file, markers of both and the vote are written, and the WAL releases all that is older.
 //!
 //! Where to read next: `records.rs` has the format, `memory.rs` the effect of each record.
 
+mod files;
 mod memory;
 mod records;
 
@@ -20,20 +21,24 @@ use std::{
 
 pub use memory::LogInconsistency;
 use openraft::{
-    EntryPayload, OptionalSend, RaftLogReader,
+    OptionalSend, RaftLogReader,
     entry::RaftEntry as _,
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot, watch};
 use walrus_storage::{
     disk::Disk,
     wal::{self, AppendRefused, Done, Lsn, Wal, WalFailed, WalOpenError, WalOpened},
 };
 
-use self::memory::Memory;
+use self::{
+    files::EntryFiles,
+    memory::{Memory, command_bytes},
+};
 use crate::{
     config::RaftConfig,
+    file::{FileError, blocking},
     network::REQUEST_BYTES_MAX,
     types::{Entry, LogId, TypeConfig, Vote},
 };
@@ -47,6 +52,8 @@ const REPLACE: &str = "if other nodes have the metadata, replace this node as af
 pub enum LogOpenError {
     #[error(transparent)]
     Wal(#[from] WalOpenError),
+    #[error("{0}\n  next: {REPLACE}")]
+    File(FileError),
     /// Durable records are lost, and one of them may have been a vote.
     #[error("the metadata log in {} is damaged: {what}\n  next: {REPLACE}", dir.display())]
     Damaged { dir: PathBuf, what: String },
@@ -54,13 +61,13 @@ pub enum LogOpenError {
     Inconsistent { dir: PathBuf, what: LogInconsistency },
 }
 
-/// How full the WAL ring is with entries that no snapshot contains.
+/// How full the WAL ring is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Pressure {
     Room,
-    /// A snapshot is due.
-    Snapshot,
-    /// Proposals wait for a snapshot.
+    /// It is to be freed.
+    Trim,
+    /// Proposals wait for that.
     Stop,
 }
 
@@ -72,7 +79,10 @@ pub(crate) struct LogStore {
 #[derive(Debug)]
 struct Shared {
     wal: Wal,
+    files: EntryFiles,
     memory: Mutex<Memory>,
+    /// Held from a change of the markers to their flush, so that no older vote is written last.
+    marking: AsyncMutex<()>,
     /// Notified when records become durable, because the WAL's queue may have room then.
     progress: Notify,
     pressure: watch::Sender<Pressure>,
@@ -87,6 +97,7 @@ impl LogStore {
     ) -> Result<(Self, WalOpened), LogOpenError> {
         let mut memory = Memory::default();
         let mut broken = None;
+        let files = EntryFiles { disk: Arc::clone(&disk), dir: dir.into() };
         let (wal, opened) = Wal::open(disk, dir, config.wal, &mut |replayed| {
             let record = records::read(&replayed)?;
             if let Err(what) = memory.replay(replayed.lsn, record) {
@@ -99,12 +110,15 @@ impl LogStore {
         if let Some(damage) = lost {
             return Err(LogOpenError::Damaged { dir, what: damage.to_string() });
         }
-        if let Some(what) = broken.or(memory.finish().err()) {
+        let added = memory.add_filed(files.read().map_err(LogOpenError::File)?);
+        if let Some(what) = broken.or(added.err()).or(memory.finish().err()) {
             return Err(LogOpenError::Inconsistent { dir, what });
         }
         let shared = Shared {
             wal,
+            files,
             memory: Mutex::new(memory),
+            marking: AsyncMutex::default(),
             progress: Notify::new(),
             pressure: watch::Sender::new(Pressure::Room),
         };
@@ -123,6 +137,35 @@ impl LogStore {
 
     pub(crate) fn entries_after(&self, index: u64) -> Vec<Entry> {
         self.shared.memory.lock().range(&(index + 1..))
+    }
+
+    /// See [`Memory::index_before`].
+    pub(crate) fn index_before(&self, last: u64, bytes: u64) -> Option<u64> {
+        self.shared.memory.lock().index_before(last, bytes)
+    }
+
+    /// Frees the ring of the entries up to `committed`.
+    pub(crate) async fn move_to_file(&self, committed: u64) -> io::Result<()> {
+        let entries = self.shared.memory.lock().to_file(committed);
+        let Some(last) = entries.last().map(Entry::index) else { return Ok(()) };
+        let files = self.shared.files.clone();
+        blocking(move || files.write(last, &entries)).await?;
+        self.release(|memory| memory.set_filed(last)).await
+    }
+
+    /// Makes a change durable after which less of the ring is needed, and releases the rest.
+    async fn release(&self, change: impl FnOnce(&mut Memory)) -> io::Result<()> {
+        let _alone = self.shared.marking.lock().await;
+        change(&mut self.shared.memory.lock());
+        let (markers, mut first) = (self.shared.memory.lock().markers(), None);
+        for marker in markers {
+            first = first.or(Some(self.write_durably(marker).await?));
+        }
+        if let Some(needed_from) = first.and_then(|at| self.shared.memory.lock().needed_from(at)) {
+            self.shared.wal.release(needed_from);
+        }
+        self.gauge();
+        Ok(())
     }
 
     /// The last vote, durable or not.
@@ -149,7 +192,7 @@ impl LogStore {
         let stats = self.shared.wal.stats();
         let pressure = match stats.ring_used_bytes.saturating_mul(4) / stats.ring_bytes.max(1) {
             0 => Pressure::Room,
-            1 => Pressure::Snapshot,
+            1 => Pressure::Trim,
             _ => Pressure::Stop,
         };
         self.shared.pressure.send_if_modified(|now| std::mem::replace(now, pressure) != pressure);
@@ -203,9 +246,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let mut entries = self.shared.memory.lock().range(&(start..end));
         let sums = entries.iter().scan(0, |sum, entry| {
-            if let EntryPayload::Normal(proposal) = &entry.payload {
-                *sum += proposal.0.len();
-            }
+            *sum += command_bytes(entry);
             Some(*sum)
         });
         let fit = sums.take_while(|sum| *sum <= REQUEST_BYTES_MAX).count();
@@ -230,10 +271,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let _alone = self.shared.marking.lock().await;
         self.shared.memory.lock().set_vote(*vote);
-        let at = self.write_durably(records::vote(vote)).await?;
-        self.shared.memory.lock().vote_durable(at);
-        Ok(())
+        self.write_durably(records::vote(vote)).await.map(drop)
     }
 
     /// The committed index only saves work after a restart, so it is written with the next entry.
@@ -282,23 +322,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, to: LogId) -> io::Result<()> {
-        let vote = {
-            let mut memory = self.shared.memory.lock();
-            memory.purge(to);
-            memory.vote()
-        };
-        let purged_at = self.write_durably(records::purge_to(&to)).await?;
-        self.shared.memory.lock().purge_durable(purged_at);
-        if let Some(vote) = vote {
-            let at = self.write_durably(records::vote(&vote)).await?;
-            self.shared.memory.lock().vote_durable(at);
-        }
-        let needed_from = self.shared.memory.lock().needed_from();
-        if let Some(needed_from) = needed_from {
-            self.shared.wal.release(needed_from);
-        }
-        self.gauge();
-        Ok(())
+        self.release(|memory| memory.purge(to)).await?;
+        let files = self.shared.files.clone();
+        blocking(move || files.remove_to(to.index)).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! The WAL records: log entry, vote, truncation, purge.
+//! The WAL records: log entry, vote, truncation, purge, move to files.
 //!
 //! ```text
 //!  kind 16  log entry   u8   0 blank, 1 command, 2 membership
@@ -10,6 +10,7 @@
 //!  kind 17  vote        postcard of the vote
 //!  kind 18  truncate    u64  entries from this index on are gone
 //!  kind 19  purge       term, storage id, index: entries up to here are gone
+//!  kind 20  filed       u64  entries up to this index are in files (`files.rs`)
 //! ```
 //!
 //! Numbers are little-endian. The committed index is part of the entries, because it is not worth a
@@ -28,6 +29,7 @@ const LOG: u8 = KIND_FIRST;
 const VOTE: u8 = KIND_FIRST + 1;
 const TRUNCATE: u8 = KIND_FIRST + 2;
 const PURGE: u8 = KIND_FIRST + 3;
+const FILED: u8 = KIND_FIRST + 4;
 
 const BLANK: u8 = 0;
 const COMMAND: u8 = 1;
@@ -46,6 +48,7 @@ pub(super) enum Record {
     Vote(Vote),
     TruncateFrom(u64),
     PurgeTo(LogId),
+    FiledTo(u64),
 }
 
 pub(super) fn log(entry: &Entry, committed: Option<u64>) -> wal::Entry {
@@ -77,6 +80,10 @@ pub(super) fn purge_to(log_id: &LogId) -> wal::Entry {
     bare(PURGE, &head)
 }
 
+pub(super) fn filed_to(index: u64) -> wal::Entry {
+    bare(FILED, &index.to_le_bytes())
+}
+
 fn bare(kind: u8, head: &[u8]) -> wal::Entry {
     wal::Entry { kind, head: EntryHead::new(head), body: Bytes::new() }
 }
@@ -105,6 +112,7 @@ pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
         }
         TRUNCATE => Record::TruncateFrom(take_u64(&mut head)?),
         PURGE => Record::PurgeTo(take_log_id(&mut head)?),
+        FILED => Record::FiledTo(take_u64(&mut head)?),
         kind => {
             return Err(invalid(format!(
                 "the metadata log has a record of unknown kind {kind}; was it written by a newer version?"

@@ -8,7 +8,7 @@ use std::sync::{
 use walrus_metadata::{Command, Reply};
 use walrus_storage::disk::{SimDisk, SimFaults};
 
-use crate::world::{IDENTITY, ids_handed_out, register, sim_dir, small, start};
+use crate::world::{IDENTITY, grow, ids_handed_out, register, sim_dir, small, start};
 
 /// Runs a node on `disk` with four proposals at a time. When one of its proposers was answered
 /// often enough the power goes, before anything else happens; answers the disk as the next boot
@@ -48,8 +48,13 @@ fn life_and_cut(disk: &SimDisk, seed: u64, broker_epoch: u64) -> (SimDisk, i64) 
 
 #[test]
 fn what_was_answered_survives_a_power_cut() {
-    for seed in 0..12 {
+    for seed in 0..24 {
         let mut disk = SimDisk::new(seed);
+        if seed % 2 == 1 {
+            let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();
+            grow(&life, 10);
+            life.stop();
+        }
         let mut least = 0;
         for broker_epoch in 1..=3 {
             let (after, answered) = life_and_cut(&disk, seed * 7 + broker_epoch, broker_epoch);

@@ -9,7 +9,8 @@ use std::{
 use tokio::runtime::{Builder, Runtime};
 use uuid::Uuid;
 use walrus_metadata::{
-    Address, Addresses, Command, Leader, Metadata, NewTopic, Placement, Register, ReplicaId, Reply,
+    Address, Addresses, Command, ConfigResource, FeatureLevel, Leader, Metadata, NewTopic,
+    Placement, Register, ReplicaId, Reply, SetConfigs, features::CONFIG,
 };
 use walrus_raft::{
     Identity, MetadataNode, NoPeers, OpenError, Opened, ProposeError, RaftConfig, RaftPeer, Start,
@@ -84,7 +85,7 @@ pub(crate) fn sim_dir() -> PathBuf {
 
 /// A ring so small that it turns often.
 pub(crate) fn small() -> RaftConfig {
-    let mut config = RaftConfig { snapshot_entries: 50, ..RaftConfig::default() };
+    let mut config = RaftConfig::default();
     config.wal.file_bytes = 64 << 10;
     config.wal.group_bytes_max = 16 << 10;
     config.command_bytes_max = 16 << 10;
@@ -123,4 +124,14 @@ pub(crate) fn create(number: u32) -> Command {
 
 pub(crate) fn ids_handed_out(state: &Metadata) -> i64 {
     state.next_producer().0 / 1_000
+}
+
+/// Finishes the upgrade, and makes the state so large that its log outgrows a [`small`] ring.
+pub(crate) fn grow(life: &Life, values: u32) {
+    let level = (CONFIG.to_owned(), Some(FeatureLevel::NEWEST.to_string()));
+    let values = (0..values).map(|number| (number.to_string(), Some("x".repeat(8_000))));
+    for change in [level].into_iter().chain(values) {
+        let set = SetConfigs { resource: ConfigResource::Cluster, changes: vec![change] };
+        life.propose(&Command::SetConfigs(vec![set])).unwrap();
+    }
 }

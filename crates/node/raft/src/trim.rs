@@ -1,0 +1,70 @@
+//! Keeps the log as long as a share of the state.
+//!
+//! When the ring fills up, its entries move to a file. When the entries after the snapshot reach the
+//! share, a snapshot is taken, so its cost for each entry does not grow with the state. As many
+//! entries stay behind it, for members that were away or are still receiving the one before.
+
+use std::{convert::Infallible, io, sync::Arc, time::Duration};
+
+use openraft::{Raft, async_runtime::WatchReceiver as _};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+use walrus_metadata::{Feature, Metadata};
+
+use crate::{
+    log::{LogStore, Pressure},
+    machine::Machine,
+    snapshots::Snapshots,
+    types::TypeConfig,
+};
+
+/// The share is one of this many parts of the snapshot.
+const PARTS: u64 = 8;
+/// Interval at which the ring is checked while it is to be freed.
+const PRESSURE_POLL: Duration = Duration::from_millis(5);
+/// If the ring is not free after this time, it is tried again: its entries were not applied yet, or
+/// an earlier snapshot was being written.
+const RETRY: Duration = Duration::from_millis(100);
+
+/// Runs until Raft stops or the disk fails.
+pub(crate) async fn run(
+    raft: Raft<TypeConfig, Machine>,
+    log: LogStore,
+    snapshots: Snapshots,
+    views: watch::Receiver<Arc<Metadata>>,
+) -> io::Result<Infallible> {
+    let (mut metrics, mut pressure) = (raft.data_metrics(), log.pressure());
+    let (mut purged_for, mut tried) = (None, None::<Instant>);
+    loop {
+        let snapshot = metrics.borrow_watched().snapshot.map(|last| last.index);
+        let has_files = views.borrow().features().allows(Feature::LogFiles);
+        // Without files only a snapshot frees the ring, and only if no entry stays.
+        let share = if has_files { snapshots.newest_bytes() / PARTS } else { 0 };
+        if std::mem::replace(&mut purged_for, snapshot) != snapshot
+            && let Some(to) = snapshot.and_then(|last| log.index_before(last, share))
+        {
+            raft.trigger().purge_log(to).await.map_err(io::Error::other)?;
+        }
+        // The WAL releases the ring asynchronously, on its own thread.
+        log.gauge();
+        let is_pressed = *pressure.borrow_and_update() != Pressure::Room;
+        tried = tried.filter(|at| is_pressed && at.elapsed() < RETRY);
+        if is_pressed && tried.is_none() {
+            let applied = views.borrow().applied();
+            if log.index_before(applied, share) > snapshot {
+                raft.trigger().snapshot().await.map_err(io::Error::other)?;
+            }
+            if has_files {
+                log.move_to_file(applied).await?;
+            }
+            tried = Some(Instant::now());
+        }
+        tokio::select! {
+            changed = pressure.changed() => changed.map_err(io::Error::other)?,
+            changed = metrics.changed() => changed.map_err(|_closed| io::Error::other("Raft has stopped"))?,
+            () = sleep(PRESSURE_POLL), if is_pressed => {}
+        }
+    }
+}
