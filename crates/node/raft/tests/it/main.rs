@@ -14,4 +14,6 @@ mod refusals;
 #[cfg(test)]
 mod restart;
 #[cfg(test)]
+mod trim;
+#[cfg(test)]
 mod world;

@@ -1,0 +1,69 @@
+//! The log is as long as a share of the state, whatever the size of its ring.
+
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
+
+use walrus_metadata::Command;
+use walrus_storage::disk::{Disk as _, OpenMode, SimDisk};
+
+use crate::world::{IDENTITY, Life, grow, ids_handed_out, sim_dir, small, start};
+
+fn index_of(life: &Life, metric: &str) -> u64 {
+    life.node.metrics()[metric]["index"].as_u64().unwrap_or(0)
+}
+
+fn files(disk: &SimDisk) -> Vec<PathBuf> {
+    let dir = sim_dir().join("wal");
+    let names = disk.list(&dir).unwrap().into_iter().map(|entry| entry.name);
+    let is_whole = |name: &String| name.starts_with("entries-") && !name.contains('.');
+    names.filter(is_whole).map(|name| dir.join(name)).collect()
+}
+
+/// A node with `values` in its state after `commands`, and the number of snapshots that it had.
+fn after(disk: &SimDisk, values: Option<u32>, commands: i64) -> (Life, usize) {
+    let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();
+    if let Some(values) = values {
+        grow(&life, values);
+    }
+    let mut snapshots = BTreeSet::new();
+    for _ in 0..commands {
+        life.propose(&Command::ProducerIds).unwrap();
+        snapshots.insert(index_of(&life, "snapshot"));
+    }
+    (life, snapshots.len())
+}
+
+#[test]
+fn a_large_state_is_rarely_written_and_some_log_stays_behind_it() {
+    let disk = SimDisk::new(1);
+    let (life, snapshots) = after(&disk, Some(30), 1_000);
+    assert!(snapshots <= 12, "{snapshots} snapshots");
+    let [purged, snapshot] = ["purged", "snapshot"].map(|metric| index_of(&life, metric));
+    assert!(purged > 100 && purged + 100 < snapshot, "{purged} to {snapshot}");
+    life.kill();
+    assert!(files(&disk)[0] > sim_dir().join(format!("wal/entries-{:020}", 100)));
+    assert_eq!(ids_handed_out(&after(&disk, None, 0).0.state()), 1_000);
+}
+
+#[test]
+fn before_the_upgrade_is_finished_the_log_has_no_files() {
+    let disk = SimDisk::new(1);
+    let (life, _) = after(&disk, None, 100);
+    assert!(index_of(&life, "purged") > 0);
+    assert_eq!(files(&disk), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn a_log_with_a_missing_or_damaged_file_is_refused() {
+    for expected in ["is missing", "is damaged"] {
+        let disk = SimDisk::new(1);
+        after(&disk, Some(30), 100).0.stop();
+        for path in files(&disk) {
+            match expected {
+                "is missing" => disk.remove_file(&path).unwrap(),
+                _ => disk.open(&path, OpenMode::ReadWrite).unwrap().write_at(b"flip", 30).unwrap(),
+            }
+        }
+        let error = start(Arc::new(disk), &sim_dir(), IDENTITY, small()).err().unwrap();
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+}
