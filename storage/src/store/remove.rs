@@ -1,6 +1,7 @@
 //! Deletes segments, partitions and topics, and lists those on disk.
 
 use std::{
+    collections::BTreeSet,
     collections::HashMap,
     io,
     path::Path,
@@ -161,6 +162,24 @@ impl Store {
         let mut segments = self.shared().logs_on_disk(partition)?;
         segments.sort();
         Ok(segments)
+    }
+
+    /// Those of [`Store::segments_on_disk`] that have an index and a state too. Opens none of them.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn segments_with_state(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
+        let entries =
+            list_or_none(self.shared(), &path::partition_dir(&self.shared().dir, partition))?;
+        let names: BTreeSet<String> = entries.into_iter().map(|entry| entry.name).collect();
+        let has_all = |id: &SegmentId| {
+            FileKind::ALL.iter().all(|kind| names.contains(&path::name(*id, *kind)))
+        };
+        Ok(names
+            .iter()
+            .filter_map(|name| path::parse_log(partition, name))
+            .filter(has_all)
+            .collect())
     }
 }
 

@@ -45,9 +45,13 @@ pub(crate) fn partition_dir(dir: &Path, partition: TopicPartition) -> PathBuf {
 
 /// One of a segment's files.
 pub(crate) fn file(dir: &Path, id: SegmentId, kind: FileKind) -> PathBuf {
+    partition_dir(dir, id.partition).join(name(id, kind))
+}
+
+/// The same without its directory.
+pub(crate) fn name(id: SegmentId, kind: FileKind) -> String {
     let revision = if id.revision > 0 { format!(".r{}", id.revision) } else { String::new() };
-    let name = format!("{:020}.{}{revision}.{}", id.base.0, id.epoch.0, kind.extension());
-    partition_dir(dir, id.partition).join(name)
+    format!("{:020}.{}{revision}.{}", id.base.0, id.epoch.0, kind.extension())
 }
 
 /// Parses the name of a topic's directory.

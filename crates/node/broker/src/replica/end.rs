@@ -2,10 +2,10 @@
 //! the producer state and seals the file.
 //!
 //! None of this is urgent, and a restart finds unfinished segments again:
-//! [`Replicas::finish_all_sealed`] checks all sealed segments of this disk. Nothing is truncated
+//! [`Replicas::finish_all_sealed`] compares the chains with this disk. Nothing is truncated
 //! before the `Roll` is applied, because until then another end may be decided.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tracing::{debug, error, info, warn};
@@ -34,8 +34,6 @@ const PULL_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The leader seals the files of its own segments. After this time a sealed segment is checked
 /// anyway.
 const OWN_PATIENCE: Duration = Duration::from_secs(10);
-/// Sealed segments that are checked together after a start.
-const LOOK_AT_ONCE: usize = 64;
 
 impl Replicas {
     /// Applies a change of a partition's segments; `new` is `None` when the topic was deleted.
@@ -352,35 +350,35 @@ impl Replicas {
         }
     }
 
-    /// Checks all sealed segments of this disk.
+    /// Completes the sealed segments that this disk shares with others.
     pub(super) async fn finish_all_sealed(self: Arc<Self>) {
-        let ids = to_be_held(&self.state(), &self);
-        for some in ids.chunks(LOOK_AT_ONCE) {
-            let (store, some) = (self.store.clone(), some.to_vec());
-            let open = blocking(move || {
-                some.into_iter().filter(|id| !is_sealed(&store, *id)).collect::<Vec<_>>()
+        for (partition, chain) in self.state().partitions() {
+            let shared = chain.sealed().iter().filter(|(_, sealed)| {
+                self.holds(sealed) && (sealed.replicas.len() > 1 || sealed.leader != self.me.node)
             });
-            for id in open.await.unwrap_or_default() {
+            let held: Vec<_> = shared.map(|(key, _)| key.of(partition)).collect();
+            tokio::task::consume_budget().await;
+            if held.is_empty() {
+                continue;
+            }
+            let store = self.store.clone();
+            for id in blocking(move || unfinished(&store, &held)).await.unwrap_or_default() {
                 self.finish_sealed(id).await;
             }
         }
     }
 }
 
-/// The sealed segments that this disk shares with others, newest first, because those are most
-/// likely incomplete.
-fn to_be_held(metadata: &Metadata, replicas: &Replicas) -> Vec<SegmentId> {
-    let mut ids: Vec<SegmentId> = Vec::new();
-    for (partition, chain) in metadata.partitions() {
-        for (key, sealed) in chain.sealed() {
-            let alone = sealed.replicas.len() == 1 && sealed.leader == replicas.me.node;
-            if replicas.holds(sealed) && !alone {
-                ids.push(key.of(partition));
-            }
-        }
-    }
-    ids.reverse();
-    ids
+/// Those of a partition's segments whose files are not sealed, newest first. Only a complete segment
+/// gets its producer state, so older ones that have it are not opened: damage there is found by reads
+/// and by the scrubber. Blocks on the disk.
+pub(super) fn unfinished(store: &Store, held: &[SegmentId]) -> Vec<SegmentId> {
+    let Some(newest) = held.last() else { return Vec::new() };
+    // Without the list each one is opened, which reports the error.
+    let complete =
+        BTreeSet::from_iter(store.segments_with_state(newest.partition).unwrap_or_default());
+    let doubtful = held.iter().rev().filter(|id| *id == newest || !complete.contains(id));
+    doubtful.copied().filter(|id| !is_sealed(store, *id)).collect()
 }
 
 /// Segments of `new` that were open in `old` or had other replicas, with their leaders.

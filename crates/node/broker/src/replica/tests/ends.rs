@@ -1,5 +1,6 @@
 use walrus_metadata::{Command, Coverage, Prune, Reason};
 use walrus_replication::Refusal;
+use walrus_storage::disk::{Backend, RealDisk};
 use walrus_types::ProducerId;
 
 use super::{super::*, world::*};
@@ -65,6 +66,44 @@ async fn what_happened_while_a_node_was_away_is_made_up_for_after_its_start() {
     }
     assert_eq!(node.bases(segment(40, 2)), [40, 42]);
     assert_eq!(sequences(&node.table(segment(40, 2))), [34, 36, 38, 40, 42]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
+    let mut world = World::new();
+    let all = [1, 2, 3, 4].map(|epoch| segment(i64::from(epoch - 1) * 2, epoch));
+    for id in all {
+        let (base, old) = (id.base.0, world.metadata.clone());
+        world.node(2).feed_in(base, id.epoch.0, base, base + 2, base + 2).await;
+        world.planned(base + 2);
+        world.tell(2, &old);
+        world.node(2).until_sealed(id).await;
+    }
+    let store = world.node(2).store.clone();
+    world.kill(2).await;
+    store.close().unwrap();
+    // Whatever is opened is found without its footer.
+    let dir = world.path(2).join(format!("{}/0", TOPIC.0));
+    let file = |id: SegmentId, kind| dir.join(format!("{:020}.{}.{kind}", id.base.0, id.epoch.0));
+    for id in all {
+        std::fs::write(file(id, "index"), "").unwrap();
+    }
+    std::fs::remove_file(file(all[1], "state")).unwrap();
+    let (store, _) =
+        Store::open(Arc::new(RealDisk::new(Backend::Auto)), &world.path(2), config()).unwrap();
+    assert_eq!(crate::replica::end::unfinished(&store, &all), [all[3], all[1]]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_segment_that_is_sealed_while_a_node_starts_is_completed() {
+    let mut world = World::new();
+    // The check of node 3's start is over by then.
+    world.node(2).feed(0, 40, 20).await;
+    let old = world.metadata.clone();
+    world.planned(40);
+    world.tell(2, &old);
+    world.node(3).replicas.catch_up(&world.metadata);
+    world.node(3).until_sealed(segment(0, 1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
