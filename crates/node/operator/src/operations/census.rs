@@ -10,12 +10,10 @@ use walrus_admin_api::{
     cluster::{Affected, AffectedTopics, Segments, TOPICS_NAMED_MAX},
     node::Holding,
 };
-use walrus_metadata::{
-    Metadata, Node, NodeState, ReplicaId, Segment, SegmentKey, SetReplicas, Topic,
-};
+use walrus_metadata::{Metadata, Node, NodeState, ReplicaId, SegmentKey, SetReplicas, Topic};
 use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
-use super::racks::Racks;
+use super::{racks::Racks, tally::Tally};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Census {
@@ -38,7 +36,7 @@ impl Census {
 /// The counts of the last requested metadata version. Consoles request them every second, and only
 /// a new version changes them.
 #[derive(Debug, Clone, Default)]
-pub struct Latest(Arc<Mutex<Option<Counted>>>);
+pub struct Latest(Arc<Mutex<(Option<Counted>, Tally)>>);
 
 /// A metadata version with its counts.
 type Counted = (u64, Arc<Census>);
@@ -51,12 +49,12 @@ impl Latest {
         metadata: &Metadata,
         min_insync: impl Fn(&Arc<Topic>) -> usize,
     ) -> Arc<Census> {
-        let mut latest = self.0.lock();
+        let (latest, tally) = &mut *self.0.lock();
         let known = latest.as_ref().filter(|(version, _)| *version == metadata.applied());
         if let Some((_, census)) = known {
             return Arc::clone(census);
         }
-        let census = Arc::new(take(metadata, min_insync));
+        let census = Arc::new(take_with(tally, metadata, min_insync));
         *latest = Some((metadata.applied(), Arc::clone(&census)));
         census
     }
@@ -118,8 +116,18 @@ impl NodeStatuses {
     }
 }
 
-/// Counts the replicas of all segments. `min_insync` returns a topic's `min.insync.replicas`.
+#[cfg(test)]
 pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> Census {
+    take_with(&mut Tally::default(), metadata, min_insync)
+}
+
+/// Counts the replicas of all segments. `min_insync` returns a topic's `min.insync.replicas`.
+fn take_with(
+    tally: &mut Tally,
+    metadata: &Metadata,
+    min_insync: impl Fn(&Arc<Topic>) -> usize,
+) -> Census {
+    tally.update(metadata);
     let (mut census, mut racks) = (Census::default(), Racks::of(metadata));
     let states = NodeStatuses::take(metadata);
     for topic in metadata.topics() {
@@ -138,17 +146,13 @@ pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usiz
                 census.segments.leaderless += 1;
                 found.leaderless.note(*index, states.absent(&chain.open().replicas));
             }
-            // Segments that only the bucket has need no replica.
-            for segment in chain.chain().filter(|segment| segment.is_local()) {
-                let needs = count(&mut census, &states, segment, target, least);
-                if let Segment::Sealed(_, sealed) = segment {
-                    for replica in &*sealed.replicas {
-                        *census.sealed_bytes.entry(replica.node).or_default() += sealed.bytes;
-                    }
-                }
-                let is_crowded =
-                    chain.assignment().is_none() && racks.is_crowded(segment.replicas());
-                census.segments.crowded += u64::from(is_crowded);
+            let sealed = tally.of(TopicPartition { topic: topic.id, partition: *index }).iter();
+            let sealed = sealed
+                .map(|it| (&it.replicas, Kind::Sealed { segments: it.segments, bytes: it.bytes }));
+            for (members, kind) in sealed.chain([(&chain.open().replicas, Kind::Open)]) {
+                let needs = count(&mut census, &states, members, kind, target, least);
+                let is_crowded = chain.assignment().is_none() && racks.is_crowded(members);
+                census.segments.crowded += kind.segments() * u64::from(is_crowded);
                 for (is_needed, places) in [
                     (is_crowded, &mut found.crowded),
                     (needs.insync, &mut found.below_min_insync),
@@ -157,7 +161,7 @@ pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usiz
                     (needs.nodes, &mut found.below_target),
                 ] {
                     if is_needed {
-                        places.note(*index, states.absent(segment.replicas()));
+                        places.note(*index, states.absent(members));
                     }
                 }
             }
@@ -168,6 +172,19 @@ pub(crate) fn take(metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usiz
         census.holdings.entry(leader.node).or_default().leads += u64::from(leases);
     }
     census
+}
+
+/// What is counted at once.
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Open,
+    Sealed { segments: u64, bytes: u64 },
+}
+
+impl Kind {
+    const fn segments(self) -> u64 {
+        if let Self::Sealed { segments, .. } = self { segments } else { 1 }
+    }
 }
 
 /// The deficits of a segment.
@@ -236,24 +253,26 @@ impl TopicDeficits {
 fn count(
     census: &mut Census,
     states: &NodeStatuses,
-    segment: Segment<'_>,
+    members: &[ReplicaId],
+    kind: Kind,
     target: usize,
     min_insync: usize,
 ) -> Needs {
     let (serves, active) = (|member: &ReplicaId| states.serves(*member), states.active);
-    let members = segment.replicas();
     let live = members.iter().filter(|member| serves(member)).count();
-    let is_open = matches!(segment, Segment::Open(_));
+    let (is_open, segments) = (matches!(kind, Kind::Open), kind.segments());
+    let all_if = |holds: bool| segments * u64::from(holds);
     for member in members {
         let holding = census.holdings.entry(member.node).or_default();
-        if is_open {
-            holding.open += 1;
+        if let Kind::Sealed { bytes, .. } = kind {
+            holding.sealed += segments;
+            holding.needed += all_if(states.is_needed(members, *member, target));
+            *census.sealed_bytes.entry(member.node).or_default() += bytes;
         } else {
-            holding.sealed += 1;
-            holding.needed += u64::from(states.is_needed(members, *member, target));
+            holding.open += 1;
         }
         let others = live - usize::from(serves(member));
-        holding.sole += u64::from(others == 0);
+        holding.sole += all_if(others == 0);
     }
     let needs = Needs {
         insync: is_open && live < min_insync,
@@ -263,13 +282,13 @@ fn count(
         nodes: live < target && live >= target.min(active),
     };
     let all = &mut census.segments;
-    all.total += 1;
-    all.open += u64::from(is_open);
-    all.below_min_insync += u64::from(needs.insync);
-    all.below_target += u64::from(live < target);
-    all.repairable += u64::from(needs.copies);
-    all.single += u64::from(live == 1 && target > 1);
-    all.unreachable += u64::from(needs.any);
+    all.total += segments;
+    all.open += all_if(is_open);
+    all.below_min_insync += all_if(needs.insync);
+    all.below_target += all_if(live < target);
+    all.repairable += all_if(needs.copies);
+    all.single += all_if(live == 1 && target > 1);
+    all.unreachable += all_if(needs.any);
     needs
 }
 

@@ -26,6 +26,7 @@ pub mod removal;
 pub mod requests;
 pub(crate) mod rolling;
 mod state;
+mod tally;
 
 use std::sync::Arc;
 
@@ -67,7 +68,7 @@ impl Look {
     }
 }
 
-/// The replica counts of a metadata version. If they are not cached, this reads all segments: do
+/// The replica counts of a metadata version. If they are not cached, this reads all partitions: do
 /// not call it on a thread that serves clients.
 pub fn census_of(operator: &Operator, metadata: &Metadata) -> Arc<Census> {
     operator.operations.census.of(metadata, |topic| min_insync(operator, topic))

@@ -1,0 +1,75 @@
+//! The sealed segments of each partition, summed up by their replicas. A census reads these sums,
+//! so it walks only the chains that have changed.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use walrus_metadata::{Metadata, Partition as Chain, ReplicaId};
+use walrus_types::TopicPartition;
+
+/// Segments of a partition with the same replicas.
+#[derive(Debug)]
+pub(super) struct Alike {
+    pub(super) replicas: Arc<[ReplicaId]>,
+    pub(super) segments: u64,
+    pub(super) bytes: u64,
+}
+
+/// Each partition with the chain that was summed up.
+#[derive(Debug, Default)]
+pub(super) struct Tally(BTreeMap<TopicPartition, (Arc<Chain>, Box<[Alike]>)>);
+
+impl Tally {
+    pub(super) fn update(&mut self, metadata: &Metadata) {
+        for (id, chain) in metadata.partitions() {
+            if !self.0.get(&id).is_some_and(|(known, _)| Arc::ptr_eq(known, chain)) {
+                self.0.insert(id, (Arc::clone(chain), sum_up(chain)));
+            }
+        }
+        if self.0.len() > metadata.partitions_total() {
+            self.0.retain(|id, _| metadata.partition(*id).is_some());
+        }
+    }
+
+    pub(super) fn of(&self, id: TopicPartition) -> &[Alike] {
+        &self.0[&id].1
+    }
+}
+
+fn sum_up(chain: &Chain) -> Box<[Alike]> {
+    let mut all = BTreeMap::new();
+    // Segments that only the bucket has need no replica.
+    for (_, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+        let none = || Alike { replicas: Arc::clone(&sealed.replicas), segments: 0, bytes: 0 };
+        let alike = all.entry(&sealed.replicas).or_insert_with(none);
+        alike.segments += 1;
+        alike.bytes += sealed.bytes;
+    }
+    all.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_metadata::Command;
+    use walrus_testing::metadata as fake;
+
+    use super::*;
+
+    #[test]
+    fn the_sums_follow_rolls_and_deletions() {
+        let (mut metadata, mut tally, id) =
+            (fake::cluster(3, 1), Tally::default(), fake::partition(0));
+        for (holders, expected) in [
+            (&[1, 2, 3][..], &[(3, 1, 100)][..]),
+            (&[1], &[(1, 1, 100), (3, 1, 100)]),
+            (&[1, 2, 3], &[(1, 1, 100), (3, 2, 200)]),
+        ] {
+            fake::seal(&mut metadata, holders, &[1, 2, 3]);
+            tally.update(&metadata);
+            let sums = tally.of(id).iter().map(|it| (it.replicas.len(), it.segments, it.bytes));
+            assert_eq!(sums.collect::<Vec<_>>(), expected);
+        }
+        fake::apply(&mut metadata, &Command::DeleteTopics(vec![id.topic]));
+        tally.update(&metadata);
+        assert!(tally.0.is_empty());
+    }
+}
