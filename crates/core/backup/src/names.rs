@@ -12,7 +12,7 @@
 //!
 //! The name of a segment says its records, so any replica may upload it, twice or late.
 
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
 use walrus_metadata::{Digest, Metadata, Partition as Chain, Sealed, Segment as Link, SegmentKey};
 use walrus_types::{
@@ -53,6 +53,16 @@ impl Area {
 /// The object whose time shows that a cluster runs.
 pub fn alive(folder: ClusterId) -> String {
     format!("{folder}/alive")
+}
+
+/// The folders in which the objects of a chain can be.
+pub fn folders_of(metadata: &Metadata, id: TopicPartition, chain: &Chain) -> BTreeSet<String> {
+    let areas =
+        metadata.bucket().into_iter().flat_map(|it| &it.folders).map(|it| Area::Segments.of(*it));
+    let topics = || chain.inherited().iter().map(|one| one.topic).chain([id.topic]);
+    areas
+        .flat_map(|area| topics().map(move |topic| format!("{area}/{topic}/{}", id.partition)))
+        .collect()
 }
 
 /// The part of a name after its last slash.
@@ -168,10 +178,17 @@ impl Object {
 
     /// All that the metadata records, each with the segment that names it.
     pub fn all(metadata: &Metadata) -> impl Iterator<Item = (SegmentId, Self)> {
-        metadata.partitions().flat_map(move |(id, chain)| {
-            chain.sealed().iter().filter_map(move |(key, sealed)| {
-                Some((key.of(id), Self::in_chain(metadata, id, chain, *key, sealed)?))
-            })
+        metadata.partitions().flat_map(|(id, chain)| Self::all_in(metadata, id, chain))
+    }
+
+    /// The same for one chain.
+    pub fn all_in(
+        metadata: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+    ) -> impl Iterator<Item = (SegmentId, Self)> {
+        chain.sealed().iter().filter_map(move |(key, sealed)| {
+            Some((key.of(id), Self::in_chain(metadata, id, chain, *key, sealed)?))
         })
     }
 }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use walrus_backup::{
     footer::Damage,
-    names::ObjectName,
+    names::{Object, ObjectName},
     object::{self, Summary},
     restore::{Adoption, Plan},
     tail::Piece,
@@ -21,14 +21,17 @@ use walrus_backup::{
 use walrus_broker::{
     Broker,
     backup::{common::blocking, placed, writer::ObjectWriter},
-    bucket::BucketFailure,
+    bucket::{self, BucketFailure},
 };
 use walrus_bucket::Part;
 use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
 use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
-use super::survey::{Planned, Survey, each, usable};
+use super::{
+    reader::{each, usable},
+    survey::{Planned, Survey},
+};
 use crate::bucket::tasks::Task;
 
 /// Tails that are downloaded at the same time.
@@ -44,16 +47,14 @@ pub(super) async fn adopt(
     rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
 ) -> Result<Vec<AdoptedTopic>, BucketFailure> {
     loop {
-        let planned = survey.plan();
-        task.set_plan(survey.shown(&planned));
+        let planned = survey.planned();
+        task.set_plan(survey.shown());
         let adopter = Adopter::download(broker, task, survey, &planned).await?;
         let damaged = adopter.damaged(task, &planned).await?;
         if damaged.is_empty() {
             return adopter.topics(task, &planned, how, folder, rename).await;
         }
-        for pieces in survey.holdings.pieces.values_mut() {
-            pieces.retain(|piece| !damaged.contains(piece));
-        }
+        survey.discard(&damaged).await?;
     }
 }
 
@@ -71,7 +72,7 @@ impl<'a> Adopter<'a> {
         broker: &'a Broker,
         task: &Task,
         survey: &'a Survey,
-        planned: &[Planned],
+        planned: &[Planned<'_>],
     ) -> Result<Self, BucketFailure> {
         let path = broker.config.node.data_dir.join(format!(".restore-{}", broker.identity.node));
         let file = Arc::new(
@@ -89,6 +90,7 @@ impl<'a> Adopter<'a> {
         let get = |number: usize| {
             let tail = &survey.tails[number];
             survey
+                .reader
                 .bucket
                 .get(&tail.name, Part::Range(0..tail.bytes))
                 .map(move |read| (number, read))
@@ -108,7 +110,7 @@ impl<'a> Adopter<'a> {
     async fn topics(
         &self,
         task: &Task,
-        planned: &[Planned],
+        planned: &[Planned<'_>],
         how: Adoption,
         folder: u8,
         rename: impl Fn(&Topic) -> (TopicId, String) + Sync,
@@ -123,7 +125,7 @@ impl<'a> Adopter<'a> {
         }
         let mut chains = each(task, "storing the newest records", chains).await?.into_iter();
         let nodes = self.broker.nodes();
-        let adopted = |(topic, plans): &Planned| {
+        let adopted = |(topic, plans): &Planned<'_>| {
             let new = placed::topic((self.broker, &nodes), topic, rename(topic))?;
             let chains = chains.by_ref().take(plans.len()).collect();
             Ok(AdoptedTopic { topic: new, first_epoch: topic.first_epoch, chains })
@@ -142,8 +144,9 @@ impl<'a> Adopter<'a> {
             return Ok(None);
         };
         let mut table = match plan.sealed.last() {
-            Some((name, _)) => ProducerTable::decode(&self.survey.footer(*name).await?.state)
-                .map_err(|_why| BucketFailure::of(name)(Damage("its producer state is invalid")))?,
+            Some((name, last)) => {
+                self.producers(Object { name: *name, end: last.end, bytes: last.bytes }).await?
+            }
             None => ProducerTable::starting_at(id.base),
         };
         table.begin_segment(id.base);
@@ -157,7 +160,7 @@ impl<'a> Adopter<'a> {
         let segment = SegmentId { partition: TopicPartition { topic, ..id.partition }, ..id };
         let (digest, bytes, key) = (summary.digest(), summary.bytes(), id.into());
         let name = ObjectName { folder: self.broker.identity.cluster, segment, digest };
-        let (mut writer, mut from) = (ObjectWriter::new(&self.survey.bucket, name), id.base);
+        let (mut writer, mut from) = (ObjectWriter::new(&self.survey.reader.bucket, name), id.base);
         for (number, piece) in &plan.tail {
             writer.write(self.read(*number, piece, from).await?).await?;
             from = piece.to;
@@ -167,6 +170,14 @@ impl<'a> Adopter<'a> {
         let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder };
         writer.complete(archived, topic_name, table.encode()).await?;
         Ok(Some(archived))
+    }
+
+    /// The producer state at the end of a segment.
+    async fn producers(&self, object: Object) -> Result<ProducerTable, BucketFailure> {
+        let footer = bucket::footer(&self.survey.reader.bucket, object).await?;
+        ProducerTable::decode(&footer.state).map_err(|_why| {
+            BucketFailure::of(&object.name)(Damage("its producer state is invalid"))
+        })
     }
 
     /// The batches of a piece from offset `from` on.
@@ -193,7 +204,7 @@ impl<'a> Adopter<'a> {
     async fn damaged(
         &self,
         task: &Task,
-        planned: &[Planned],
+        planned: &[Planned<'_>],
     ) -> Result<Vec<(usize, Piece)>, BucketFailure> {
         let pieces = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.tail);
         let checks = pieces.map(|(number, piece)| {

@@ -15,7 +15,7 @@ use walrus_types::{TimestampMs, TopicId};
 
 use super::{
     adopt::adopt,
-    survey::{Survey, newest_snapshot},
+    survey::{Survey, Terms, newest_snapshot},
 };
 use crate::bucket::tasks::{Failed, Task};
 
@@ -65,9 +65,10 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
         )
     })?;
     let is_source = |topic: &Topic| *topic.name == *source;
-    let mut survey = Survey::take(task, &bucket, snapshot, at, is_source).await?;
+    let terms = Terms { at, ..Terms::default() };
+    let mut survey = Survey::take(task, &bucket, snapshot, terms, is_source).await?;
     if only_plan {
-        task.set_plan(survey.shown(&survey.plan()));
+        task.set_plan(survey.shown());
         return Ok(());
     }
     // A new id also for an undelete: nodes may still be removing the files of the old one.

@@ -5,6 +5,7 @@
 //! | `status.rs` | what the bucket has, and what it lacks |
 //! | `start.rs`, `tasks.rs` | work that takes longer than a request |
 //! | `check.rs` | tries a bucket from every node, and adds it |
+//! | `reader.rs` | the requests of such work, a few partitions at a time |
 //! | `survey.rs`, `adopt.rs` | plan what comes back, and turn a plan into topics |
 //! | `restore.rs`, `fork.rs`, `verify.rs` | the tasks that use these two |
 //! | `inherited.rs` | aborts the transactions that were open where a partition was cut |
@@ -13,9 +14,12 @@ mod adopt;
 pub mod check;
 mod fork;
 pub mod inherited;
+mod reader;
 mod restore;
 pub mod start;
 pub mod status;
 mod survey;
 pub(crate) mod tasks;
 mod verify;
+
+pub use self::{survey::rehearse, tasks::Task};

@@ -4,12 +4,11 @@
 //! change leaves claims and objects, with which the next attempt goes on. A read-only cluster takes
 //! no claim and no tails.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use walrus_admin_api::{Code, event::Severity};
 use walrus_backup::{
-    follow,
-    names::{self, Object},
+    follow, names,
     restore::{Adoption, newest_folders},
 };
 use walrus_broker::{
@@ -27,8 +26,7 @@ use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 use super::{
     adopt::adopt,
     check,
-    survey::{Survey, newest_snapshot},
-    verify,
+    survey::{Survey, Terms, newest_snapshot},
 };
 use crate::{
     Operator,
@@ -82,15 +80,10 @@ pub(super) async fn run(
     })?;
     let left_out: &[&str] = if wanted.read_only { &INTERNAL_TOPICS } else { &[TRANSACTIONS_TOPIC] };
     let is_wanted = |topic: &Topic| !left_out.contains(&&*topic.name);
-    let mut survey = Survey::take(task, &bucket, snapshot, wanted.at, is_wanted).await?;
-    if wanted.read_only {
-        survey.holdings.pieces.clear();
-    }
-    if wanted.verify {
-        discard_damaged(task, &mut survey).await?;
-    }
+    let terms = Terms { at: wanted.at, verified: wanted.verify, without_tails: wanted.read_only };
+    let survey = Survey::take(task, &bucket, snapshot, terms, is_wanted).await?;
     if wanted.only_plan {
-        task.set_plan(survey.shown(&survey.plan()));
+        task.set_plan(survey.shown());
         return Ok(());
     }
     if wanted.read_only {
@@ -156,25 +149,6 @@ async fn last_sign_of_life(
     Ok((ago_ms < ALIVE_MS).then(|| Span(ago_ms.unsigned_abs())))
 }
 
-/// Without a damaged object the plan may take others, which are then read too.
-async fn discard_damaged(task: &Task, survey: &mut Survey) -> Result<(), BucketFailure> {
-    let mut read = BTreeSet::new();
-    loop {
-        let planned = survey.plan();
-        let sealed = planned.iter().flat_map(|(_, plans)| plans).flat_map(|plan| &plan.sealed);
-        let objects =
-            sealed.map(|(name, one)| Object { name: *name, end: one.end, bytes: one.bytes });
-        let objects = objects.flat_map(|object| survey.holdings.manifests.with_listed(object));
-        let unread: Vec<_> = objects.filter(|object| read.insert(object.name)).collect();
-        if unread.is_empty() {
-            return Ok(());
-        }
-        for name in verify::damaged(task, &survey.bucket, &unread).await? {
-            survey.discard(&name);
-        }
-    }
-}
-
 async fn carry_out(
     operator: &Operator,
     task: &Task,
@@ -186,13 +160,13 @@ async fn carry_out(
     // Every restore from the source has taken a claim, and its clients have seen its epochs.
     let mut restores = 0;
     for folder in &folders {
-        restores = claims::take(&survey.bucket, *folder, me).await?.saturating_sub(1).max(1);
+        restores = claims::take(&survey.reader.bucket, *folder, me).await?.saturating_sub(1).max(1);
     }
-    claims::take(&survey.bucket, me, me).await?;
+    claims::take(&survey.reader.bucket, me, me).await?;
     folders.push(me);
     let hold_until =
         Some(TimestampMs(operator.broker.clock.now().0.saturating_add_unsigned(hold_ms)));
-    let url = survey.bucket.url().to_string();
+    let url = survey.reader.bucket.url().to_string();
     let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
     let how = Adoption { restore: bucket.own_number(), jumps };
@@ -222,7 +196,7 @@ async fn serve(
 ) -> Result<(), BucketFailure> {
     let mut folders = survey.snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
     folders.push(operator.broker.identity.cluster);
-    let (url, read_only) = (survey.bucket.url().to_string(), Some(read_only));
+    let (url, read_only) = (survey.reader.bucket.url().to_string(), Some(read_only));
     let bucket = walrus_metadata::Bucket { url, folders, hold_until: None, read_only };
     let (how, same) = ((follow::ADOPTION, 0), |topic: &Topic| (topic.id, topic.name.to_string()));
     let mut topics = adopt(&operator.broker, task, &mut survey, how, same).await?;

@@ -5,60 +5,27 @@ use std::{
     sync::Arc,
 };
 
-use futures::{FutureExt as _, StreamExt as _, future::BoxFuture, stream};
+use futures::FutureExt as _;
 use walrus_admin_api::{
     Code,
     bucket::{RestorePlan, RestoredPartition, RestoredTopic},
 };
 use walrus_backup::{
-    manifest::Manifests,
     names::{Area, Object, ObjectName},
     object::Footer,
     restore::{Holdings, Plan},
+    tail::Piece,
 };
 use walrus_broker::{
     backup::contents,
-    bucket::{BucketFailure, read_end, read_manifest},
+    bucket::{BucketFailure, read_end},
 };
-use walrus_bucket::{Bucket, BucketError, Listed};
-use walrus_metadata::{Metadata, Topic};
-use walrus_types::{ClusterId, SegmentId, TimestampMs, TopicPartition, time::Utc};
+use walrus_bucket::{Bucket, Listed};
+use walrus_metadata::{Archived, Metadata, Partition as Chain, Topic};
+use walrus_types::{ClusterId, TimestampMs, TopicPartition, time::Utc};
 
+use super::reader::{Reader, each, for_all, usable};
 use crate::bucket::tasks::{Failed, Task};
-
-/// Concurrent requests of a task.
-pub(super) const AT_ONCE: usize = 16;
-
-/// Runs the futures as one step of the task, and returns their results in order.
-pub(super) async fn each<T: Send>(
-    task: &Task,
-    step: &str,
-    work: Vec<BoxFuture<'_, Result<T, BucketFailure>>>,
-) -> Result<Vec<T>, BucketFailure> {
-    task.step(step, work.len());
-    let (mut results, mut all) = (stream::iter(work).buffered(AT_ONCE), Vec::new());
-    while let Some(result) = results.next().await {
-        all.push(result?);
-        task.advance();
-    }
-    Ok(all)
-}
-
-/// `None` with a note for an object that is damaged, or was deleted since it was listed.
-pub(super) fn usable<T>(
-    task: &Task,
-    read: Result<T, BucketFailure>,
-) -> Result<Option<T>, BucketFailure> {
-    match read {
-        Err(
-            why @ (BucketFailure::Damaged { .. } | BucketFailure::Store(BucketError::NotFound(_))),
-        ) => {
-            task.note(format!("Not used: {why}."));
-            Ok(None)
-        }
-        other => other.map(Some),
-    }
-}
 
 /// The newest intact snapshot up to the time `at` for which `fits` holds, with its time.
 pub(super) async fn newest_snapshot(
@@ -86,168 +53,224 @@ pub(super) async fn newest_snapshot(
     Ok(None)
 }
 
-/// Reads the manifests among `objects`, and those that they list. Leaves out damaged ones.
-pub(super) async fn manifests(
+/// What a restore of a cluster would bring back now. Writes nothing.
+///
+/// # Errors
+/// The store has failed, or has no snapshot of it.
+pub async fn rehearse(
     task: &Task,
     bucket: &Bucket,
-    metadata: &Metadata,
-    objects: Vec<(SegmentId, Object)>,
-) -> Result<Manifests, BucketFailure> {
-    let named = objects.into_iter().map(|(id, object)| (id.partition, object.name));
-    let mut unread: Vec<_> = named.filter(|(_, name)| name.is_manifest()).collect();
-    let mut all = Manifests::default();
-    while !unread.is_empty() {
-        let reads = unread
-            .iter()
-            .map(|(_, name)| read_manifest(bucket, *name).map(|it| usable(task, it)).boxed());
-        let read = each(task, "reading manifests", reads.collect()).await?;
-        for ((id, name), listed) in std::mem::take(&mut unread).into_iter().zip(read) {
-            let inner = listed.map(|listed| all.add(metadata, id, name, &listed));
-            unread.extend(inner.into_iter().flatten().map(|name| (id, name)));
-        }
+    cluster: ClusterId,
+) -> Result<RestorePlan, Failed> {
+    let snapshot =
+        newest_snapshot(task, bucket, cluster, None, |_| true).await?.ok_or_else(|| {
+            Failed::new(
+                Code::Refused,
+                "the bucket has no intact snapshot",
+                "walrusctl bucket status",
+            )
+        })?;
+    Ok(Survey::take(task, bucket, snapshot, Terms::default(), |_| true).await?.shown())
+}
+
+/// Which objects a plan may use.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Terms {
+    /// Only those that were written up to this time.
+    pub(super) at: Option<TimestampMs>,
+    /// Only segments that were read whole and have their digests.
+    pub(super) verified: bool,
+    pub(super) without_tails: bool,
+}
+
+impl Terms {
+    fn is_in_time(self, one: &Listed) -> bool {
+        self.at.is_none_or(|at| one.at <= at)
     }
-    Ok(all)
 }
 
 /// What the bucket has of some topics of a snapshot.
 pub(super) struct Survey {
-    pub(super) bucket: Bucket,
+    pub(super) reader: Reader,
     pub(super) snapshot: Arc<Metadata>,
-    pub(super) holdings: Holdings,
     pub(super) tails: Vec<Listed>,
-    topics: Vec<Arc<Topic>>,
     snapshot_ms: TimestampMs,
-    written: BTreeMap<ObjectName, TimestampMs>,
+    terms: Terms,
+    topics: Vec<Arc<Topic>>,
+    /// Each with the number of its tail.
+    pieces: BTreeMap<TopicPartition, Vec<(usize, Piece)>>,
+    /// Each with the time at which its last object was written.
+    plans: BTreeMap<TopicPartition, (Plan, Option<TimestampMs>)>,
 }
 
 /// A topic with the plans of its partitions.
-pub(super) type Planned = (Arc<Topic>, Vec<Plan>);
+pub(super) type Planned<'a> = (&'a Topic, Vec<&'a Plan>);
 
 impl Survey {
-    /// Uses the objects that were written up to the time `at`. Leaves out purged topics.
+    /// Leaves out purged topics.
     pub(super) async fn take(
         task: &Task,
         bucket: &Bucket,
         (snapshot, snapshot_ms): (Arc<Metadata>, TimestampMs),
-        at: Option<TimestampMs>,
+        terms: Terms,
         is_wanted: impl Fn(&Topic) -> bool,
     ) -> Result<Self, BucketFailure> {
-        let folders = snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders.clone();
-        let is_in_time = |one: &Listed| at.is_none_or(|at| one.at <= at);
+        let folders = &snapshot.bucket().ok_or(BucketFailure::NoBucket)?.folders;
         // First the tails: one is deleted only after its segments can be listed.
         let mut tails =
             bucket.list(&Area::Tails.of(snapshot.cluster().unwrap_or_default())).await?;
-        tails.retain(is_in_time);
-        let purged = contents::purged(bucket, &folders).await?;
+        tails.retain(|tail| terms.is_in_time(tail) && !terms.without_tails);
+        let purged = contents::purged(bucket, folders).await?;
         let topics =
             snapshot.topics().filter(|topic| is_wanted(topic) && !purged.contains(&topic.id));
         let topics: Vec<_> = topics.cloned().collect();
-        let (mut holdings, mut written) = (Holdings::default(), BTreeMap::new());
         let read = tails
             .iter()
             .map(|tail| async move { usable(task, contents::pieces(bucket, tail).await) }.boxed());
-        for (number, pieces) in
+        let mut pieces: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (number, of_tail) in
             each(task, "reading tails", read.collect()).await?.iter().enumerate()
         {
-            for piece in pieces.iter().flatten() {
-                holdings.pieces.entry(piece.segment.partition).or_default().push((number, *piece));
+            for piece in of_tail.iter().flatten() {
+                pieces.entry(piece.segment.partition).or_default().push((number, *piece));
             }
         }
-        task.step("listing segments", 0);
-        for folder in folders {
-            for (name, one) in contents::objects(bucket, folder, Arc::default()).await? {
-                // An object that the snapshot records may have been written again later.
-                let is_recorded = name.is_manifest() || name.is_recorded_in(&snapshot);
-                if is_in_time(&one) || is_recorded {
-                    holdings.objects.insert(name, one.bytes);
-                    written.insert(name, one.at);
-                }
-            }
-        }
-        let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
-        let recorded = Object::all(&snapshot).filter(|(id, _)| ids.contains(&id.partition.topic));
-        holdings.manifests = manifests(task, bucket, &snapshot, recorded.collect()).await?;
-        // The footers of its segments replace a manifest that cannot be read.
-        holdings
-            .objects
-            .retain(|name, _| !name.is_manifest() || holdings.manifests.listed(name).is_some());
-        let bucket = bucket.clone();
-        let mut survey = Self { bucket, snapshot, holdings, tails, topics, snapshot_ms, written };
-        survey.describe(task).await?;
+        let ids = topics.iter().flat_map(|topic| partitions_of(topic)).collect();
+        let (reader, plans) = (Reader::new(task, bucket), BTreeMap::new());
+        let mut survey =
+            Self { reader, snapshot, tails, snapshot_ms, terms, topics, pieces, plans };
+        survey.plan_all(ids).await?;
         Ok(survey)
     }
 
-    async fn describe(&mut self, task: &Task) -> Result<(), BucketFailure> {
-        let mut read = Vec::new();
-        for topic in &self.topics {
-            for (partition, chain) in topic.partitions() {
-                let id = TopicPartition { topic: topic.id, partition: *partition };
-                for name in self.holdings.unknown(&self.snapshot, id, chain) {
-                    let footer = self.footer(name).map(move |footer| {
-                        Ok(usable(task, footer)?.map(|footer| (name, footer.segment)))
-                    });
-                    read.push(footer.boxed());
-                }
-            }
+    /// Plans the partitions of these pieces again, without them.
+    pub(super) async fn discard(
+        &mut self,
+        damaged: &[(usize, Piece)],
+    ) -> Result<(), BucketFailure> {
+        for pieces in self.pieces.values_mut() {
+            pieces.retain(|piece| !damaged.contains(piece));
         }
-        let described =
-            each(task, "reading segments that are newer than the snapshot", read).await?;
-        self.holdings.described = described.into_iter().flatten().collect();
+        self.plan_all(damaged.iter().map(|(_, piece)| piece.segment.partition).collect()).await
+    }
+
+    fn chain(&self, id: TopicPartition) -> &Chain {
+        self.snapshot.partition(id).expect("only partitions of the snapshot are planned")
+    }
+
+    async fn plan_all(&mut self, ids: BTreeSet<TopicPartition>) -> Result<(), BucketFailure> {
+        let step = if self.terms.verified {
+            "comparing segments with their digests"
+        } else {
+            "listing segments"
+        };
+        self.reader.task.step(step, ids.iter().map(|id| self.chain(*id).segments()).sum());
+        let plans = for_all(Vec::from_iter(ids), |id| self.plan(id).boxed()).await?;
+        self.plans.extend(plans.into_iter().map(|one| (one.0.id, one)));
         Ok(())
     }
 
-    /// The footer of an object that was listed.
-    pub(super) async fn footer(&self, name: ObjectName) -> Result<Footer, BucketFailure> {
-        let size = self.holdings.objects.get(&name).copied().unwrap_or(0);
-        let end = read_end(&self.bucket, &name.to_string(), size).await?;
-        Footer::decode(name, &end).map_err(BucketFailure::of(&name))
-    }
-
-    /// Later plans do without this object.
-    pub(super) fn discard(&mut self, name: &ObjectName) {
-        self.holdings.objects.remove(name);
-        self.holdings.described.remove(name);
-    }
-
-    pub(super) fn plan(&self) -> Vec<Planned> {
-        let of_topic = |topic: &Arc<Topic>| {
-            let plans = topic.partitions().iter().map(|(partition, chain)| {
-                let id = TopicPartition { topic: topic.id, partition: *partition };
-                self.holdings.plan(&self.snapshot, id, chain)
-            });
-            (Arc::clone(topic), plans.collect())
+    async fn plan(&self, id: TopicPartition) -> Result<(Plan, Option<TimestampMs>), BucketFailure> {
+        let (snapshot, chain) = (&*self.snapshot, self.chain(id));
+        let (mut listed, manifests) = self.reader.partition(snapshot, id, chain).await?;
+        // An object that the snapshot records may have been written again later.
+        listed.retain(|name, one| {
+            self.terms.is_in_time(one) || name.is_manifest() || name.is_recorded_in(snapshot)
+        });
+        let mut holdings = Holdings {
+            objects: listed.iter().map(|(name, one)| (*name, one.bytes)).collect(),
+            manifests,
+            described: BTreeMap::new(),
+            pieces: [(id, self.pieces.get(&id).cloned().unwrap_or_default())].into(),
         };
-        self.topics.iter().map(of_topic).collect()
+        // The footers of its segments also replace a manifest that cannot be read.
+        let unknown = holdings.unknown(snapshot, id, chain);
+        let described = for_all(unknown, |name| self.describe(name, &listed[&name]).boxed());
+        holdings.described = described.await?.into_iter().flatten().collect();
+        let read =
+            if self.terms.verified { self.discard_damaged(id, &mut holdings).await? } else { 0 };
+        self.reader.task.advance_by(chain.segments().saturating_sub(read));
+        let mut plan = holdings.plan(snapshot, id, chain);
+        plan.sealed.shrink_to_fit();
+        let written = plan.sealed.last().map(|(name, _)| listed[name].at);
+        Ok((plan, written))
     }
 
-    pub(super) fn shown(&self, planned: &[Planned]) -> RestorePlan {
+    async fn describe(
+        &self,
+        name: ObjectName,
+        object: &Listed,
+    ) -> Result<Option<(ObjectName, Archived)>, BucketFailure> {
+        let end = read_end(&self.reader.bucket, &object.name, object.bytes).await;
+        let footer =
+            end.and_then(|end| Footer::decode(name, &end).map_err(BucketFailure::of(&name)));
+        usable(&self.reader.task, footer.map(|footer| (name, footer.segment)))
+    }
+
+    /// Without a damaged segment the plan may take others, which are then read too. Returns how many
+    /// were read.
+    async fn discard_damaged(
+        &self,
+        id: TopicPartition,
+        holdings: &mut Holdings,
+    ) -> Result<usize, BucketFailure> {
+        let mut read = BTreeSet::new();
+        loop {
+            let mut unread = Vec::new();
+            for (name, Archived { end, bytes, .. }) in
+                holdings.plan(&self.snapshot, id, self.chain(id)).sealed
+            {
+                let all = holdings.manifests.with_listed(Object { name, end, bytes });
+                unread.extend(all.filter(|it| !it.name.is_manifest() && read.insert(it.name)));
+            }
+            if unread.is_empty() {
+                return Ok(read.len());
+            }
+            for name in self.reader.damaged(unread).await? {
+                holdings.objects.remove(&name);
+                holdings.described.remove(&name);
+            }
+        }
+    }
+
+    pub(super) fn planned(&self) -> Vec<Planned<'_>> {
+        let plans = |topic| partitions_of(topic).map(|id| &self.plans[&id].0).collect();
+        self.topics.iter().map(|topic| (&**topic, plans(topic))).collect()
+    }
+
+    pub(super) fn shown(&self) -> RestorePlan {
         let of_partition = |plan: &Plan| {
-            let was = self.snapshot.partition(plan.id).map_or(plan.log_start, |it| it.log_start());
+            let was = self.chain(plan.id).log_start();
             let of_tail = plan.tail.last().map(|(number, _)| self.tails[*number].at);
-            let of_sealed =
-                plan.sealed.last().and_then(|(name, _)| self.written.get(name).copied());
             RestoredPartition {
                 partition: plan.id.partition,
                 start: plan.log_start,
                 end: plan.end,
                 missing: plan.log_start.since(was) + plan.seen.0.since(plan.end),
-                until_ms: of_tail.or(of_sealed),
+                until_ms: of_tail.or(self.plans[&plan.id].1),
             }
         };
         let bytes = |plan: &Plan| {
             let sealed = plan.sealed.iter().map(|(_, one)| one.bytes);
             sealed.chain(plan.tail.iter().map(|(_, piece)| piece.bytes)).sum::<u64>()
         };
-        let of_topic = |(topic, plans): &Planned| RestoredTopic {
+        let of_topic = |(topic, plans): Planned<'_>| RestoredTopic {
             name: topic.name.to_string(),
-            bytes: plans.iter().map(bytes).sum(),
-            partitions: plans.iter().map(of_partition).collect(),
+            bytes: plans.iter().copied().map(bytes).sum(),
+            partitions: plans.into_iter().map(of_partition).collect(),
         };
         RestorePlan {
             cluster: self.snapshot.cluster().unwrap_or_default().to_string(),
             snapshot_ms: self.snapshot_ms,
             users: self.snapshot.security().users().len() as u64,
-            topics: planned.iter().map(of_topic).collect(),
+            topics: self.planned().into_iter().map(of_topic).collect(),
         }
     }
+}
+
+fn partitions_of(topic: &Topic) -> impl Iterator<Item = TopicPartition> {
+    topic
+        .partitions()
+        .iter()
+        .map(|(index, _)| TopicPartition { topic: topic.id, partition: *index })
 }

@@ -43,7 +43,7 @@ impl BucketTasks {
 }
 
 /// Clones share the task.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Task(Arc<Mutex<BucketTask>>);
 
 impl Task {
@@ -58,7 +58,14 @@ impl Task {
     }
 
     pub fn advance(&self) {
-        self.0.lock().done += 1;
+        self.advance_by(1);
+    }
+
+    /// A step may find more parts than it began with.
+    pub fn advance_by(&self, parts: usize) {
+        let mut task = self.0.lock();
+        task.done += parts as u64;
+        task.total = task.total.max(task.done);
     }
 
     pub fn note(&self, note: impl Into<String>) {
@@ -82,7 +89,7 @@ impl Task {
 
 /// Why a task has failed.
 #[derive(Debug)]
-pub struct Failed(pub(super) ApiError);
+pub struct Failed(pub ApiError);
 
 impl Failed {
     pub fn new(code: Code, why: impl Into<String>, next: &str) -> Self {
