@@ -164,3 +164,35 @@ fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<
         || offsets::committed(&mut client, "g", "t", false).is_ok_and(|it| it == (0, 3));
     until("the commit at the cut", is_lowered).map(drop)
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_plan_says_what_only_a_restore_would_keep_or_that_it_does_not_know() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
+    let bucket = folder.path().join("bucket");
+    cluster.wait_until_all_vote()?;
+    cluster.ctl(&["bucket", "add", &format!("file://{}", bucket.display())])?;
+    let load = Load::with_rate(&cluster.client(), "t", 3, 1_000)?;
+    load.until_more(1_000)?;
+    cluster.node_mut(3).kill()?;
+    // The plan is printed although the others run.
+    until("later uploads", || {
+        let mut command = Command::new(program("walrusd").expect("it runs already"));
+        let ran =
+            command.args(["recover", "-n", "--data-dir"]).arg(cluster.node(3).data_dir()).output();
+        ran.is_ok_and(|ran| String::from_utf8_lossy(&ran.stdout).contains("offsets of t that this"))
+    })?;
+    load.stop()?;
+    [1, 2].into_iter().try_for_each(|id| cluster.node_mut(id).kill())?;
+    let plan = recover(cluster.node(3), &["--dry-run"])?;
+    ensure!(plan["only_by_restore"]["t"].as_u64() > Some(0), "{plan}");
+
+    let skipped = recover(cluster.node(3), &["--dry-run", "--skip-bucket"])?;
+    std::fs::remove_dir_all(&bucket)?;
+    for plan in [skipped, recover(cluster.node(3), &["--dry-run"])?] {
+        let is_said = plan["warnings"].to_string().contains("was not read");
+        ensure!(is_said && plan["only_by_restore"].is_null(), "{plan}");
+    }
+    Ok(())
+}

@@ -40,6 +40,9 @@ pub struct RecoverCommand {
     /// Only write the list of this node's segments, for --with on another survivor
     #[arg(long, value_name = "FILE", conflicts_with_all = ["dry_run", "confirm", "with"])]
     pub export: Option<PathBuf>,
+    /// Do not read the bucket to find out what a restore would keep
+    #[arg(long)]
+    pub skip_bucket: bool,
     /// Output format; json has every partition
     #[arg(short, long, value_name = "FORM", default_value = "text", ignore_case = true)]
     pub output: StorageOutput,

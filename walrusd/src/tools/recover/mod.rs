@@ -1,6 +1,7 @@
 //! `walrusd recover`: makes a stopped node the only voter of a cluster that has lost its majority.
 //! `walrus-metadata` decides, in `recovery.rs`. No segment changes before the next start.
 
+mod bucket;
 mod plan;
 mod survivor;
 
@@ -10,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::join_all;
 use tokio::{net::TcpStream, time::timeout};
 use walrus_broker::{TRANSACTIONS_TOPIC, clock::Clock};
@@ -47,13 +48,21 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     }
     let disks = all.iter().map(|one| (one.replica, one.segments.iter().copied().collect()));
     let recovery = old.recover(me, &disks.collect(), now)?;
-    let plan = Plan::of(&old, &all, &recovery);
+    let mut plan = Plan::of(&old, &all, &recovery);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    if let Some(known) = old.bucket() {
+        let restorable = if command.skip_bucket {
+            Err(anyhow!("--skip-bucket is given"))
+        } else {
+            runtime.block_on(bucket::restorable(config, &known.url, cluster))
+        };
+        plan.compare(&known.url, restorable);
+    }
     Out { output: command.output, out }.show(&plan)?;
     ensure!(
         !plan.removed.is_empty(),
         "no node of the cluster is lost, or it is recovered already\n  next: start the nodes"
     );
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(check_stopped(&old, me.node))?;
     if command.dry_run {
         return Ok(());

@@ -3,12 +3,13 @@
 use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
-use walrus_admin_api::printable;
+use walrus_admin_api::{bucket::RestorePlan, printable};
+use walrus_broker::TRANSACTIONS_TOPIC;
 use walrus_metadata::{
     FeatureLevel, Metadata, NodeState,
     recovery::{Kept, Recovery},
 };
-use walrus_types::{NodeId, time::Utc};
+use walrus_types::{NodeId, Offset, time::Utc};
 
 use super::survivor::Survivor;
 
@@ -21,6 +22,9 @@ pub(super) struct Plan {
     metadata_version: u64,
     /// By name, each with its partitions in order.
     topics: BTreeMap<String, Vec<Kept>>,
+    /// By topic: the offsets that a restore would keep and the recovery does not. `None` if no
+    /// bucket was read.
+    only_by_restore: Option<BTreeMap<String, u64>>,
     warnings: Vec<String>,
 }
 
@@ -35,7 +39,37 @@ impl Plan {
             topics.entry(topic.name.to_string()).or_default().push(*kept);
         }
         let (metadata_version, warnings) = (all[0].last_entry.1, warnings(old, all, recovery));
-        Self { survivors, removed, metadata_version, topics, warnings }
+        Self { survivors, removed, metadata_version, topics, only_by_restore: None, warnings }
+    }
+
+    /// Adds what the bucket at `url` has beyond this plan.
+    pub(super) fn compare(&mut self, url: &str, restorable: anyhow::Result<RestorePlan>) {
+        let restored = match restorable {
+            Ok(plan) => plan.topics.into_iter().filter(|topic| topic.name != TRANSACTIONS_TOPIC),
+            Err(why) => {
+                return self.warnings.push(format!("{url} was not read, and may have more or fewer records than this plan says: {why}"));
+            }
+        };
+        let (mut more, mut fewer) = (BTreeMap::new(), 0);
+        for topic in restored {
+            let kept = self.topics.get(&topic.name).map_or(&[][..], Vec::as_slice);
+            let length = |start: Offset, end: Offset| end.max(start).since(start);
+            let pairs = kept.iter().zip(&topic.partitions);
+            let both: u64 =
+                pairs.map(|(a, b)| length(a.start.max(b.start), a.end.min(b.end))).sum();
+            let all: u64 = topic.partitions.iter().map(|it| length(it.start, it.end)).sum();
+            fewer += kept.iter().map(|it| length(it.start, it.end)).sum::<u64>() - both;
+            more.extend((all > both).then_some((topic.name, all - both)));
+        }
+        for (topic, offsets) in &more {
+            self.warnings.push(format!(
+                "the bucket has {offsets} offsets of {topic} that this recovery loses"
+            ));
+        }
+        self.warnings.extend((!more.is_empty()).then(|| {
+            format!("walrusctl cluster restore {url} on empty nodes keeps those, and loses at least {fewer} others")
+        }));
+        self.only_by_restore = Some(more);
     }
 }
 
@@ -53,13 +87,6 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
         format!(
             "{beyond_gap} of the lost offsets have survived, but lie beyond a gap, and the next \
              start deletes them: save them first with walrusd storage dump"
-        )
-    }));
-    warnings.extend(old.bucket().map(|bucket| {
-        format!(
-            "{} was not read, and may have newer records than the metadata lists: compare with \
-             walrusctl cluster restore --dry-run on an empty node",
-            bucket.url
         )
     }));
     let newest = FeatureLevel::NEWEST;

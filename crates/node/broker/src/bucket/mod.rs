@@ -31,6 +31,21 @@ pub use self::{
     read::{Reader, footer, read_end},
 };
 
+/// Takes the credentials from the environment of the process.
+fn access(config: &Config) -> Access {
+    let text = |word: std::ffi::OsString| word.into_string().ok();
+    let environment = std::env::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
+    Access::new(environment, config.bucket.instance_credentials)
+}
+
+/// A bucket without the caches of a node, for a tool.
+///
+/// # Errors
+/// As [`ClusterBucket::open`].
+pub fn open_uncached(config: &Config, url: &str) -> Result<Bucket, BucketFailure> {
+    Ok(Bucket::open(url.parse()?, &access(config), Arc::default())?)
+}
+
 /// Connects when the bucket is first used.
 #[derive(Debug)]
 pub struct ClusterBucket {
@@ -49,15 +64,11 @@ pub struct ClusterBucket {
 }
 
 impl ClusterBucket {
-    /// Takes the credentials from the environment of the process.
     pub fn new(config: &Config, metadata: watch::Receiver<Arc<Metadata>>) -> Arc<Self> {
-        let text = |word: std::ffi::OsString| word.into_string().ok();
-        let environment =
-            std::env::vars_os().filter_map(|(name, value)| text(name).zip(text(value)));
         let cache: PathBuf = config.node.data_dir.join(format!(".bucket-cache-{}", config.node.id));
         Arc::new(Self {
             metadata,
-            access: Access::new(environment, config.bucket.instance_credentials),
+            access: access(config),
             counts: Arc::default(),
             opened: Mutex::default(),
             reader: Reader::new(cache, config.bucket.cache_bytes),
