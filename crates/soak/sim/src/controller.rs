@@ -335,6 +335,7 @@ impl World {
                 storage: node.storage,
                 broker_epoch: node.broker_epoch,
                 availability,
+                rack: node.rack.clone(),
                 may_take_leases: watch.is_none_or(|watch| watch.may_take_leases(*id, now)),
                 silent_ms: watch.and_then(|watch| watch.silent_ms(*id, now)),
                 leases: state.leases_of(*id),

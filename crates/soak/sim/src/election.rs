@@ -9,6 +9,7 @@
 mod voter;
 
 use walrus_controller::liveness::{Fence, FenceReason, PartitionLease};
+use walrus_metadata::quorum::{self, Member, MembershipChange};
 use walrus_replication::Writer;
 use walrus_types::NodeId;
 
@@ -18,6 +19,48 @@ use crate::{node::Process, world::World};
 pub(crate) const QUORUM_AGE_MAX_MS: u64 = 200;
 
 impl World {
+    /// Gives out the votes as a controller does while the nodes join zone by zone. They stay.
+    pub(crate) fn choose_voters(&mut self) {
+        let mut order: Vec<_> = self.nodes.iter().collect();
+        order.sort_by_key(|node| &node.rack);
+        let mut members: Vec<Member> = Vec::new();
+        for node in order {
+            let (node, id, votes) = (node.id, node.member().storage, members.is_empty());
+            members.push(Member {
+                node,
+                id,
+                votes,
+                is_changing: false,
+                lag_entries: Some(0),
+                silent_ms: None,
+            });
+            while let Some(change) =
+                quorum::next_change(&members, members[0].id, self.raft.newest())
+            {
+                let changed = match change {
+                    MembershipChange::Promote(id) | MembershipChange::Demote(id) => [id, id],
+                    MembershipChange::Swap { voter, learner } => [voter, learner],
+                    other => unreachable!("{other:?} without a removed or chosen node"),
+                };
+                for member in &mut members {
+                    member.votes ^= changed.contains(&member.id);
+                }
+            }
+        }
+        for node in &mut self.nodes {
+            node.votes = members.iter().any(|member| member.node == node.id && member.votes);
+        }
+    }
+
+    pub(crate) fn voters(&self) -> impl Iterator<Item = usize> {
+        (0..self.nodes.len()).filter(|at| self.nodes[*at].votes)
+    }
+
+    /// Whether this holds for most voters.
+    pub(crate) fn is_majority(&self, holds: impl Fn(&usize) -> bool) -> bool {
+        self.voters().filter(holds).count() * 2 > self.voters().count()
+    }
+
     /// Sends the heartbeats of Raft leaders. If a majority misses them, another node may be
     /// elected.
     pub(crate) fn elect_by_votes(&mut self) {
@@ -25,7 +68,7 @@ impl World {
             self.announce(leader);
         }
         let able = |at: &usize| self.nodes[*at].is_up() && self.nodes[*at].runs(self.now);
-        let mut able: Vec<usize> = (0..self.nodes.len()).filter(able).collect();
+        let mut able: Vec<usize> = self.voters().filter(able).collect();
         if able.is_empty() {
             return;
         }
@@ -35,8 +78,8 @@ impl World {
             let runs = self.nodes[*at].process != Process::Down;
             reached && runs && self.nodes[*at].voter.grants(self.now)
         };
-        let voters: Vec<usize> = (0..self.nodes.len()).filter(grants).collect();
-        if voters.contains(&candidate) && voters.len() * 2 > self.nodes.len() {
+        let voters: Vec<usize> = self.voters().filter(grants).collect();
+        if voters.contains(&candidate) && self.is_majority(grants) {
             self.take_over(candidate);
             for at in voters {
                 self.nodes[at].voter.term = self.term;
@@ -66,7 +109,7 @@ impl World {
             return;
         }
         let now = self.now;
-        let is_majority = (reached.len() + 1) * 2 > self.nodes.len();
+        let is_majority = self.is_majority(|at| *at == leader || reached.contains(at));
         for at in reached.into_iter().chain([leader]) {
             let voter = &mut self.nodes[at].voter;
             (voter.term, voter.heard) = (term, Some((leader, now)));

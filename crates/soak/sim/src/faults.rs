@@ -231,7 +231,7 @@ impl World {
         let member = self.member(at);
         let known = self.raft.newest().node(member.node).map(|node| node.broker_epoch);
         let broker_epoch = known.map_or(BrokerEpoch(1), |known| BrokerEpoch(known.0 + 1));
-        let reply = self.raft.apply(&register(member, broker_epoch));
+        let reply = self.raft.apply(&register(member, self.nodes[at].rack.clone(), broker_epoch));
         let writer = match reply {
             Reply::Registered(Ok(_)) => {
                 self.nodes[at].process = Process::Up;

@@ -12,6 +12,9 @@ use crate::{
     world::{Event, World},
 };
 
+/// The further delay of a message to another rack.
+const BETWEEN_RACKS_MS: u64 = 2;
+
 impl World {
     pub(crate) fn cut(&mut self, from: usize, to: usize, ms: u64) {
         let until = self.net.cut.entry((from, to)).or_default();
@@ -42,7 +45,8 @@ impl World {
         });
         // Each message is one packet.
         let stall = per_million.map_or(0, |share| loss::stall(1, share, &mut self.rng).as_millis());
-        by.map_or(0, |by| self.rng.between(by, 2 * by)) + u64::try_from(stall).unwrap()
+        let far = if self.nodes[from].rack == self.nodes[to].rack { 0 } else { BETWEEN_RACKS_MS };
+        far + by.map_or(0, |by| self.rng.between(by, 2 * by)) + u64::try_from(stall).unwrap()
     }
 
     pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {
@@ -57,9 +61,7 @@ impl World {
 
     /// Whether a node reaches a majority, so that it can propose commands and apply new ones.
     pub(crate) fn reaches_raft(&self, at: usize) -> bool {
-        let total = self.nodes.len();
-        let others = (0..total).filter(|other| *other != at && self.linked(at, *other)).count();
-        (others + 1) * 2 > total
+        self.is_majority(|other| *other == at || self.linked(at, *other))
     }
 
     pub(crate) fn send(&mut self, from: usize, to: NodeId, body: Body) {

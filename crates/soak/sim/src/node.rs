@@ -123,6 +123,9 @@ pub(crate) struct Node {
     pub(crate) disk: Disk,
     pub(crate) memory: Memory,
     pub(crate) voter: Voter,
+    /// It is no learner.
+    pub(crate) votes: bool,
+    pub(crate) rack: Option<String>,
 }
 
 impl Node {
@@ -142,6 +145,8 @@ impl Node {
             disk,
             memory,
             voter: Voter::default(),
+            votes: true,
+            rack: None,
         }
     }
 

@@ -98,15 +98,16 @@ pub(crate) struct Raft {
 
 impl Raft {
     /// Creates a cluster of these nodes. The first leaders of the partitions are spread over them.
-    pub(crate) fn new(nodes: &[ReplicaId], topics: &[FirstTopic]) -> Self {
+    pub(crate) fn new(nodes: &[(ReplicaId, Option<String>)], topics: &[FirstTopic]) -> Self {
         let mut raft =
             Self { states: vec![Metadata::default()], sealed: Vec::new(), chains: Vec::new() };
-        for node in nodes {
-            let reply = raft.apply(&register(*node, BrokerEpoch(1)));
+        for (node, rack) in nodes {
+            let reply = raft.apply(&register(*node, rack.clone(), BrokerEpoch(1)));
             assert!(matches!(reply, Reply::Registered(Ok(_))), "{reply:?}");
         }
+        let nodes: Vec<ReplicaId> = nodes.iter().map(|(node, _)| *node).collect();
         for (topic, first) in topics.iter().enumerate() {
-            raft.create(nodes, topic, first);
+            raft.create(&nodes, topic, first);
         }
         raft
     }
@@ -286,14 +287,18 @@ impl Raft {
     }
 }
 
-pub(crate) fn register(member: ReplicaId, broker_epoch: BrokerEpoch) -> Command {
+pub(crate) fn register(
+    member: ReplicaId,
+    rack: Option<String>,
+    broker_epoch: BrokerEpoch,
+) -> Command {
     let door = |port| Address { host: member.node.to_string(), port };
     Command::Register(Register {
         node: member.node,
         storage: member.storage,
         broker_epoch,
         cluster: ClusterId(Uuid::from_u128(7)),
-        rack: None,
+        rack,
         addresses: Addresses { client: door(9091), peer: door(6001), admin: door(7071) },
         at: TimestampMs(0),
     })

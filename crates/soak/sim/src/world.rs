@@ -116,7 +116,7 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn of(first: First, rng: Chance, steps: Steps) -> Self {
         let First { rules, nodes, topics, clients, consumers, playbook } = first;
-        let members: Vec<ReplicaId> = nodes.iter().map(Node::member).collect();
+        let members: Vec<_> = nodes.iter().map(|node| (node.member(), node.rack.clone())).collect();
         let raft = Raft::new(&members, &topics);
         let mut world = Self {
             truths: raft.chains.iter().map(|_| Truth::default()).collect(),
@@ -142,6 +142,7 @@ impl World {
             events: BTreeMap::new(),
             events_total: 0,
         };
+        world.choose_voters();
         world.begin();
         world
     }

@@ -76,6 +76,42 @@ fn every_invariant_holds_under_every_playbook() {
     assert!(seen.0 > 1_000 && seen.1 > 1_000 && seen.2 > 20, "{seen:?}");
 }
 
+/// A zone is lost while segments roll, after a failover has placed some of them anew.
+const ZONES: &str = "
+playbook: 1
+about: 30 nodes lose a zone
+cluster: {nodes: 30, racks: [a, b, c]}
+topics:
+  orders: {partitions: 12, replication-factor: 3, config: {min.insync.replicas: 2}}
+workloads:
+  orders: {produce: orders}
+phases:
+  faults:
+    lasts: 22s
+    steps:
+      - {at: 1s, kill: leader of orders/0, for: 4s}
+      - {at: 6s, rollover: 20/s, for: 4s}
+      - {at: WHEN, FAULT, for: 10s}
+";
+/// An election, a lease, a forced seal, and the times between the batches of a producer.
+const FAILOVER_MS_MAX: u64 = 4_000;
+
+#[test]
+fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
+    walrus_testing::seeds::each(9, |number| {
+        let pick = |of: [&'static str; 3], by: u64| of[usize::try_from(by % 3).unwrap()];
+        let (how, zone) =
+            (pick(["kill", "isolate", "pause"], number / 3), pick(["a", "b", "c"], number));
+        let when = format!("{}ms", 8_000 + number % 1_999 * 733 % 1_999);
+        let text = ZONES.replace("WHEN", &when).replace("FAULT", &format!("{how}: rack {zone}"));
+        let result = play(&Plan::new(&read(&text), false).unwrap(), &seed(number), false);
+        held(&result, &seed(number));
+        let (pause, forced) = (result.longest_pause_ms, result.counts.forced);
+        println!("{how} {zone}: longest pause {pause} ms, {forced} forced seals");
+        assert!(pause <= FAILOVER_MS_MAX && forced > 0, "{pause} ms\n{result}");
+    });
+}
+
 #[test]
 fn a_recorded_run_replays_identically() {
     let (plan, parameters) = (mixed(), seed(7));

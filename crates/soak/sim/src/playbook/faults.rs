@@ -7,7 +7,7 @@ use walrus_playbook::{
     words,
 };
 use walrus_replication::RollReason;
-use walrus_types::NodeId;
+use walrus_types::{NodeId, limits::VOTERS_MAX};
 
 use super::{Happened, PlaybookEvent, ms};
 use crate::{
@@ -186,11 +186,8 @@ impl World {
             }
             Who::Nodes(nodes) => nodes.clone(),
             Who::Rack(rack) => {
-                let racks = &self.playbook.as_ref().unwrap().racks;
-                let stands = |(at, _): &(usize, NodeId)| {
-                    !racks.is_empty() && racks[*at % racks.len()] == *rack
-                };
-                ids().enumerate().filter(stands).map(|(_, id)| id).collect()
+                let there = self.nodes.iter().filter(|node| node.rack.as_ref() == Some(rack));
+                there.map(|node| node.id).collect()
             }
             Who::All => ids().collect(),
         };
@@ -285,6 +282,9 @@ impl World {
         let rate = self.rng.between(960, 1040);
         let mut node = Node::new(NodeId(id), disk, rate);
         node.process = Process::Down;
+        node.votes = self.voters().count() < VOTERS_MAX;
+        node.rack =
+            self.playbook.as_ref().unwrap().racks.iter().cycle().nth(self.nodes.len()).cloned();
         self.nodes.push(node);
         let at = self.nodes.len() - 1;
         self.start_timers(at);
@@ -296,7 +296,7 @@ impl World {
         let able = |at: &usize| {
             self.nodes[*at].is_up() && self.nodes[*at].runs(self.now) && self.reaches_raft(*at)
         };
-        let heirs = (0..self.nodes.len()).filter(|at| Some(*at) != self.raft_leader && able(at));
+        let heirs = self.voters().filter(|at| Some(*at) != self.raft_leader && able(at));
         let heirs: Vec<usize> = heirs.collect();
         let Some(before) = self.raft_leader.filter(|at| able(at) && !heirs.is_empty()) else {
             return;

@@ -14,6 +14,8 @@ impl World {
     pub(crate) fn saw_ack(&mut self, part: usize, batch: &BatchHeader, base: Option<Offset>) {
         let (t, p) = (self.now * 1000, self.partition(part));
         if let Some(playbook) = &mut self.playbook {
+            let pause = playbook.acked_at.insert(part, self.now).map_or(0, |last| self.now - last);
+            playbook.longest_pause_ms = playbook.longest_pause_ms.max(pause);
             let o = base.map(|base| base.0);
             playbook.history.push(Entry::Acked { t, span: span(batch, p), o });
         }

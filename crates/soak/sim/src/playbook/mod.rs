@@ -70,6 +70,8 @@ pub struct SimulationResult {
     /// What the clients' history contains.
     pub seen: Seen,
     pub simulated: Duration,
+    /// The longest time between two acknowledgements of one partition.
+    pub longest_pause_ms: u64,
     /// The failure, if a check failed.
     pub broken: Option<Broken>,
 }
@@ -137,7 +139,7 @@ fn finish(mut world: World, as_clients: bool) -> Option<SimulationResult> {
     });
     mute(false);
     let World { now, counts, trace, playbook, .. } = world;
-    let PlaybookState { begun_at, happened, history, .. } =
+    let PlaybookState { begun_at, happened, history, longest_pause_ms, .. } =
         *playbook.expect("it was made for a playbook");
     let (verdict, invariant) = (history.verdict(), ended.err());
     let broken = (invariant.is_some() || !verdict.is_clean()).then(|| Broken {
@@ -147,7 +149,14 @@ fn finish(mut world: World, as_clients: bool) -> Option<SimulationResult> {
         trace: trace.lines(),
     });
     let simulated = Duration::from_millis(now);
-    is_whole.then_some(SimulationResult { happened, counts, seen: verdict.seen, simulated, broken })
+    is_whole.then_some(SimulationResult {
+        happened,
+        counts,
+        seen: verdict.seen,
+        simulated,
+        longest_pause_ms,
+        broken,
+    })
 }
 
 fn ms(span: Duration) -> u64 {

@@ -10,7 +10,7 @@ use walrus_playbook::spec::{
 /// The number of nodes if the playbook uses an existing cluster.
 const NODES: u32 = 3;
 /// With more nodes a simulation would be too slow.
-const NODES_MAX: u32 = 9;
+const NODES_MAX: u32 = 30;
 const PARTITIONS_MAX: u32 = 64;
 
 /// A playbook that can be simulated.

@@ -3,7 +3,10 @@
 mod event;
 mod fields;
 
-use std::{collections::BTreeSet, sync::atomic::Ordering};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering,
+};
 
 use walrus_playbook::timeline::{Span, Timeline};
 use walrus_types::chance::Chance;
@@ -41,6 +44,9 @@ impl World {
         for node in &mut nodes {
             node.disk.engine = Some(Box::new(Engine::new(rng.draw())));
         }
+        for (node, rack) in nodes.iter_mut().zip(plan.racks.iter().cycle()) {
+            node.rack = Some(rack.clone());
+        }
         let topics = plan.topics();
         let mut playbook = PlaybookState {
             actions: timeline.actions,
@@ -53,6 +59,8 @@ impl World {
             moves: BTreeSet::new(),
             offsets: Offsets::default(),
             members: Vec::new(),
+            acked_at: BTreeMap::new(),
+            longest_pause_ms: 0,
             stop: None,
             only: parameters.only.clone(),
             sends: Vec::new(),

@@ -1,7 +1,7 @@
 //! The state of a playbook, and the faults that occurred.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::AtomicBool},
 };
 
@@ -35,6 +35,9 @@ pub(crate) struct PlaybookState {
     pub(crate) moves: BTreeSet<usize>,
     pub(crate) offsets: Offsets,
     pub(crate) members: Vec<GroupMember>,
+    /// The last acknowledgement of each partition.
+    pub(crate) acked_at: BTreeMap<usize, u64>,
+    pub(crate) longest_pause_ms: u64,
     /// Stops the world early.
     pub(crate) stop: Option<Arc<AtomicBool>>,
     pub(super) only: Option<BTreeSet<usize>>,
