@@ -6,7 +6,7 @@ use walrus_admin_api::{
     operation::OperationState,
     plan::{ROLLOVER_PER_MINUTE, TopicOrPartition, Wanted, Which},
 };
-use walrus_types::NodeId;
+use walrus_types::{NodeId, units};
 
 use super::{dialog::MenuItem, lists::told_operations, stopping};
 use crate::{
@@ -80,7 +80,18 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
 }
 
 /// Verbs that take a target.
-const VERBS: [&str; 7] = ["drain", "undrain", "remove", "rollover", "transfer", "cancel", "stop"];
+const VERBS: [&str; 10] = [
+    "drain",
+    "undrain",
+    "remove",
+    "rollover",
+    "transfer",
+    "cancel",
+    "stop",
+    "relieve",
+    "move-leader",
+    "voters",
+];
 
 /// Parses a verb with its target. The server validates the target when it makes the plan.
 fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
@@ -95,6 +106,23 @@ fn wish(model: &Model, typed: &str) -> Option<MenuItem> {
         "undrain" => MenuItem::Plan(Wanted::Undrain { node: node()? }),
         "remove" => MenuItem::Plan(Wanted::Remove { node: node()? }),
         "transfer" => MenuItem::Plan(Wanted::TransferRaft { to: node()? }),
+        "relieve" => {
+            let (node, size) = of.split_once(' ')?;
+            MenuItem::Plan(Wanted::Relieve {
+                node: node.parse().ok()?,
+                bytes: units::bytes(size.trim())?,
+            })
+        }
+        "move-leader" => {
+            let (name, to) = of.split_once(' ')?;
+            let PartitionName { topic, partition } = partition(name)?;
+            MenuItem::Plan(Wanted::MoveLeader { topic, partition, to: to.trim().parse().ok()? })
+        }
+        "voters" if of == "auto" => MenuItem::Plan(Wanted::SetVoters { nodes: Vec::new() }),
+        "voters" => {
+            let nodes: Result<_, _> = of.split_whitespace().map(str::parse).collect();
+            MenuItem::Plan(Wanted::SetVoters { nodes: nodes.ok()? })
+        }
         "rollover" => rollover(which(model, of)?),
         "cancel" => {
             let id = of.parse().ok()?;
@@ -159,6 +187,7 @@ fn objects(model: &Model, typed: &str) -> Vec<String> {
         "rollover" => std::iter::once("all".to_owned())
             .chain(snapshot.topics.iter().map(|topic| topic.topic.clone()))
             .collect(),
+        "move-leader" => snapshot.topics.iter().map(|topic| format!("{}/", topic.topic)).collect(),
         _ => snapshot.nodes.iter().map(|entry| entry.node.node.to_string()).collect(),
     };
     names.into_iter().map(|name| format!("{verb} {name}")).collect()
@@ -224,6 +253,24 @@ mod tests {
             ("context test", None),
         ] {
             assert_eq!(goal(&model, &["prod".to_owned()], typed), expected, "{typed:?}");
+        }
+    }
+
+    #[test]
+    fn a_change_with_several_arguments_needs_them_all() {
+        let (node, topic, partition) = (NodeId(2), "orders".to_owned(), PartitionIndex(3));
+        for (typed, expected) in [
+            ("relieve n2 1GiB", Some(Wanted::Relieve { node, bytes: 1 << 30 })),
+            ("relieve n2", None),
+            ("move-leader orders/3 n2", Some(Wanted::MoveLeader { topic, partition, to: node })),
+            ("move-leader orders n2", None),
+            ("voters n2 4", Some(Wanted::SetVoters { nodes: vec![node, NodeId(4)] })),
+            ("voters auto", Some(Wanted::SetVoters { nodes: vec![] })),
+            ("voters n2 x", None),
+            ("voters ", None),
+        ] {
+            let expected = expected.map(|wanted| Goal::Do(MenuItem::Plan(wanted)));
+            assert_eq!(goal(&Model::default(), &[], typed), expected, "{typed:?}");
         }
     }
 
