@@ -209,6 +209,21 @@ rounds:
     two replicas:
       topics:
         orders: {replication-factor: 2}
+    # Two in each zone, so placement and repair have a choice.
+    six nodes:
+      cluster: {nodes: 6}
+    # No feature, because nothing can show it before an upgrade is finished. The report counts them.
+    manifests:
+      cluster:
+        bucket: folder
+        settings: {bucket.cache-bytes: 128MiB}
+      topics:
+        archive:
+          replication-factor: 3
+          config: {remote.storage.enable: true, local.retention.ms: 1, segment.bytes: 1024}
+      workloads:
+        archivers: {produce: archive, rate: 5/s, value-size: 1024}
+        archive-readers: {consume: archive, reread: 10s, client-config: *consumer}
     leaders rotate:
       topics:
         orders: {config: {walrus.rollover.leader: rotate}}
@@ -220,6 +235,7 @@ rounds:
   events:
     kill: {kill: leader of orders/0, for: 3s}
     pause: {pause: leader of orders/1, for: 4s}
+    lost zone: {isolate: rack b, for: 4s}
     drain: {drain: leader of orders/2, for: 3s}
     roll: {rollover: 100/s}
     rolling restart: {rolling-restart: all}
