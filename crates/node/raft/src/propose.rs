@@ -81,7 +81,7 @@ pub(crate) enum RequestError {
 #[derive(Debug, Clone)]
 pub(crate) struct Proposer {
     raft: Raft<TypeConfig, Machine>,
-    log: LogStore,
+    pub(crate) log: LogStore,
     views: watch::Receiver<Arc<Metadata>>,
     transport: Arc<dyn Transport>,
     /// In units of [`ALIGN_BYTES`], the smallest WAL group.

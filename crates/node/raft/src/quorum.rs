@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::Raft;
 use parking_lot::Mutex;
+use tokio::time::timeout_at;
 use walrus_metadata::{Metadata, limits::SNAPSHOT_BYTES_MAX};
 
 use crate::{
@@ -57,6 +58,10 @@ impl Quorum {
         if matches!(&request, Request::Append(append) if !append.entries.is_empty()) {
             // Another leader has the entries, so no more pieces follow.
             *self.pieces.lock() = Pieces::default();
+            let room = timeout_at(self.proposer.deadline(), self.proposer.log.room_for_entries());
+            if room.await.is_err() {
+                return Response::Failed("its metadata log is full until it has caught up".into());
+            }
         }
         match request {
             Request::Append(request) => match self.raft.append_entries(request).await {

@@ -14,7 +14,7 @@ use tokio::{
 use walrus_metadata::{Feature, Metadata};
 
 use crate::{
-    log::{LogStore, Pressure},
+    log::{LogStore, PRESSURE_POLL, Pressure},
     machine::Machine,
     snapshots::Snapshots,
     types::TypeConfig,
@@ -22,8 +22,6 @@ use crate::{
 
 /// The share is one of this many parts of the snapshot.
 const PARTS: u64 = 8;
-/// Interval at which the ring is checked while it is to be freed.
-const PRESSURE_POLL: Duration = Duration::from_millis(5);
 /// If the ring is not free after this time, it is tried again: its entries were not applied yet, or
 /// an earlier snapshot was being written.
 const RETRY: Duration = Duration::from_millis(100);

@@ -222,6 +222,10 @@ impl Memory {
         ready.map(|kept| kept.entry.clone()).collect()
     }
 
+    pub(super) fn has_committed_in_ring(&self) -> bool {
+        self.in_ring().next().is_some_and(|first| Some(first.entry.index()) <= self.committed)
+    }
+
     /// Files have the entries up to `index`, which are committed.
     pub(super) fn set_filed(&mut self, index: u64) {
         self.filed = Some(index);

@@ -17,6 +17,7 @@ use std::{
     ops::RangeBounds,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 pub use memory::LogInconsistency;
@@ -42,6 +43,11 @@ use crate::{
     network::REQUEST_BYTES_MAX,
     types::{Entry, LogId, TypeConfig, Vote},
 };
+
+/// Interval at which the ring is checked while it is to be freed.
+pub(crate) const PRESSURE_POLL: Duration = Duration::from_millis(5);
+/// The entries of one request take one of this many parts of the ring at most.
+const REQUESTS_PER_RING: u64 = 16;
 
 /// What to do about a log that cannot be used.
 const REPLACE: &str = "if other nodes have the metadata, replace this node as after a lost disk: \
@@ -153,6 +159,17 @@ impl LogStore {
         self.release(|memory| memory.set_filed(last)).await
     }
 
+    /// Waits while the ring is half full and can be freed. That takes room for the markers, which a
+    /// member that catches up would otherwise fill with entries. Entries that are not committed
+    /// hold nothing up, because their commit may need further ones.
+    pub(crate) async fn room_for_entries(&self) {
+        while *self.shared.pressure.borrow() == Pressure::Stop
+            && self.shared.memory.lock().has_committed_in_ring()
+        {
+            tokio::time::sleep(PRESSURE_POLL).await;
+        }
+    }
+
     /// Makes a change durable after which less of the ring is needed, and releases the rest.
     async fn release(&self, change: impl FnOnce(&mut Memory)) -> io::Result<()> {
         let _alone = self.shared.marking.lock().await;
@@ -249,7 +266,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
             *sum += command_bytes(entry);
             Some(*sum)
         });
-        let fit = sums.take_while(|sum| *sum <= REQUEST_BYTES_MAX).count();
+        let part = self.wal_stats().ring_bytes / REQUESTS_PER_RING;
+        let fit = sums.take_while(|sum| *sum <= REQUEST_BYTES_MAX && *sum as u64 <= part).count();
         entries.truncate(fit.max(1));
         Ok(entries)
     }

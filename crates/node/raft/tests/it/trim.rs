@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc};
 use walrus_metadata::Command;
 use walrus_storage::disk::{Disk as _, OpenMode, SimDisk};
 
-use crate::world::{IDENTITY, Life, grow, ids_handed_out, sim_dir, small, start};
+use crate::{
+    hub::Quorum,
+    world::{IDENTITY, Life, create, grow, ids_handed_out, register, sim_dir, small, start},
+};
 
 fn index_of(life: &Life, metric: &str) -> u64 {
     life.node.metrics()[metric]["index"].as_u64().unwrap_or(0)
@@ -66,4 +69,27 @@ fn a_log_with_a_missing_or_damaged_file_is_refused() {
         let error = start(Arc::new(disk), &sim_dir(), IDENTITY, small()).err().unwrap();
         assert!(error.to_string().contains(expected), "{error}");
     }
+}
+
+#[test]
+fn a_member_catches_up_with_more_entries_than_its_ring_holds() {
+    let mut group = Quorum::of(1, small());
+    let first = group.life(1);
+    first.propose(&register(1)).unwrap();
+    grow(first, 0);
+    for number in 1..=1_100 {
+        let Command::CreateTopics(mut topics) = create(number) else { unreachable!() };
+        topics[0].configs.push(("long".into(), "x".repeat(8_000)));
+        first.propose(&Command::CreateTopics(topics)).unwrap();
+        if number == 1_000 {
+            first.runtime.block_on(first.node.snapshot()).unwrap();
+        }
+    }
+    // The ring has room for 21 of them.
+    assert!(first.state().applied() > index_of(first, "snapshot") + 80);
+    group.start(2);
+    group.admit(2);
+    group.eventually("the state", |group| {
+        group.life(2).state().applied() == group.life(1).state().applied()
+    });
 }
