@@ -110,6 +110,8 @@ spec:
   podManagementPolicy: Parallel
   # Time for the other replicas to catch up before the next node restarts.
   minReadySeconds: 10
+  updateStrategy:
+    type: RollingUpdate
   selector:
     matchLabels:
       app.kubernetes.io/name: walrus

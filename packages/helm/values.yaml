@@ -56,6 +56,18 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
+
+# For the bucket and for oauth.ca, in the forms of a pod: variables, secrets with variables, and files.
+env: []
+envFrom: []
+volumes: []
+volumeMounts: []
+# An existing account, for the workload identity of a cloud. The namespace's default one, if empty.
+serviceAccountName: ""
+
+# RollingUpdate also restarts a node while another one is down. With OnDelete you delete each pod.
+updateStrategy: RollingUpdate
 
 # Only nodes of this release reach the peer port. It needs a network plugin that knows network
 # policies.

@@ -13,11 +13,16 @@ spec:
   podManagementPolicy: Parallel
   # Time for the other replicas to catch up before the next node restarts.
   minReadySeconds: 10
+  updateStrategy:
+    type: {{ .Values.updateStrategy | default "RollingUpdate" }}
   selector:
     matchLabels: {{- include "walrus.labels" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "walrus.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       annotations:
         walrus/settings: {{ toYaml .Values.settings | sha256sum }}
         {{- with .Values.podAnnotations }}
@@ -25,6 +30,9 @@ spec:
         {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       automountServiceAccountToken: false
       # They would be variables that begin with WALRUS_, as walrusd's own do.
       enableServiceLinks: false
@@ -112,6 +120,12 @@ spec:
             - name: WALRUS_TLS_DIR
               value: /etc/walrus-tls
             {{- end }}
+            {{- with .Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- with .Values.envFrom }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - name: client
               containerPort: 9091
@@ -161,6 +175,9 @@ spec:
               mountPath: /etc/walrus-tls
               readOnly: true
             {{- end }}
+            {{- with .Values.volumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: settings
           configMap:
@@ -191,6 +208,9 @@ spec:
                     - {key: tls.key, path: peer.key}
                     - {key: ca.crt, path: node-ca.pem}
               {{- end }}
+        {{- end }}
+        {{- with .Values.volumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
