@@ -98,6 +98,18 @@ impl Places {
     }
 }
 
+/// `walrusd` without the settings in this shell's variables.
+pub(crate) fn without_settings(program: &std::path::Path) -> std::process::Command {
+    // These are about the machine, and about tests.
+    const INHERITED: [&str; 2] = ["WALRUS_DISABLE_IO_URING", "WALRUS_PLANTED"];
+    let mut command = std::process::Command::new(program);
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in names.filter(|name| name.starts_with("WALRUS_") && !INHERITED.contains(&&**name)) {
+        command.env_remove(name);
+    }
+    command
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

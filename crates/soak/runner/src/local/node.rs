@@ -4,7 +4,7 @@ use std::{
     fs::File,
     os::unix::process::{CommandExt as _, ExitStatusExt as _},
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Child, ExitStatus, Stdio},
     sync::PoisonError,
     time::{Duration, Instant},
 };
@@ -23,15 +23,6 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(10);
 /// Lines of a node's log that an error shows.
 const LAST_LINES: usize = 12;
-/// Environment variables that would change a node's settings.
-const NOT_INHERITED: [&str; 6] = [
-    "WALRUS_CLIENT_HOST",
-    "WALRUS_DATA_DIR",
-    "WALRUS_JOIN",
-    "WALRUS_LISTENERS",
-    "WALRUS_PEERS",
-    "WALRUS_RETENTION_BYTES",
-];
 
 /// How to start a node.
 #[derive(Debug, Clone)]
@@ -83,10 +74,7 @@ impl Node {
         let failed = |why: std::io::Error| Error::failed(&what, why);
         let log =
             File::options().create(true).append(true).open(&self.setup.log).map_err(failed)?;
-        let mut command = Command::new(program);
-        for name in NOT_INHERITED {
-            command.env_remove(name);
-        }
+        let mut command = crate::programs::without_settings(program);
         command.args(["--node-id", &id.0.to_string()]).arg("--data-dir").arg(&self.setup.data_dir);
         for (port, at) in [("client", client), ("raft", peer), ("admin", admin)] {
             command.args([format!("--{port}-host"), at.ip().to_string()]);
