@@ -224,3 +224,30 @@ fn no_manifest_hides_a_cut_from_consumers() {
     world.settle();
     assert_eq!((world.manifests.len(), world.chain().lost_from(Epoch(9))), (1, Some(Offset(80))));
 }
+
+#[test]
+fn an_upload_counts_only_for_the_bucket_that_has_got_it() {
+    let mut world = World::new(2);
+    let segment = world.chain().open().key.of(partition(0));
+    seal(&mut world.metadata, &[1], &[1]);
+    let upload =
+        |url: &str| BucketChange::Uploaded { segment, digest: 7.into() }.written_to(url.into());
+    for (change, end) in [
+        (upload("file:///b"), 30),
+        (BucketChange::Replace { url: None }, 30),
+        (BucketChange::Replace { url: Some("file:///c".into()) }, 20),
+        (upload("file:///b"), 20),
+        (upload("file:///c"), 30),
+    ] {
+        world.change(change.clone());
+        assert_eq!(world.chain().bucket_end(), Offset(end), "{change:?}");
+    }
+}
+
+#[test]
+fn a_snapshot_keeps_the_inherited_producer_state() {
+    let mut world = World::new(1);
+    world.change(BucketChange::InheritedStates(vec![(partition(0), vec![7])]));
+    world.metadata = Metadata::decode(&world.metadata.encode()).unwrap();
+    assert_eq!(world.chain().inherited_state(), Some(&[7][..]));
+}

@@ -63,8 +63,7 @@ pub struct Inherited {
     /// Segments from this offset on, or with a greater revision, have names of a later owner.
     pub named_end: Offset,
     pub revision_max: u32,
-    /// After a restore: the number of the restored cluster's folder. After a recovery: a number
-    /// of its own. Otherwise 0.
+    /// After a restore or a recovery: a number that no earlier one has. Otherwise 0.
     pub restore: u8,
 }
 
@@ -116,6 +115,7 @@ pub struct Restore {
     pub bucket: Bucket,
     pub topics: Vec<AdoptedTopic>,
     pub configs: BTreeMap<String, String>,
+    /// Without its revocations, which come first in commands of their own.
     pub security: Security,
     pub quotas: Quotas,
     pub next_producer: ProducerId,
@@ -154,6 +154,18 @@ pub enum BucketChange {
     Follow(Vec<Followed>),
     /// Steps that a chain has overtaken are left out.
     Refold(Vec<Refold>),
+    /// Names another bucket, or none. Segments with replicas count as not uploaded; all others must
+    /// be in the new bucket.
+    Replace {
+        url: Option<String>,
+    },
+    /// An encoded change that names new objects. It holds only while their bucket is the cluster's.
+    WrittenTo {
+        url: String,
+        change: Vec<u8>,
+    },
+    /// See [`Partition::inherited_state`](crate::Partition::inherited_state).
+    InheritedStates(Vec<(TopicPartition, Vec<u8>)>),
 }
 
 impl BucketChange {
@@ -161,6 +173,8 @@ impl BucketChange {
     pub fn needs(&self) -> Feature {
         let is_folded = |chain: &AdoptedChain| chain.sealed.iter().any(|it| it.reason.depth() > 0);
         let has_manifests = match self {
+            Self::Replace { .. } | Self::WrittenTo { .. } => return Feature::OtherBucket,
+            Self::InheritedStates(_) => return Feature::InheritedState,
             Self::Refold(_) => true,
             Self::Adopt(topic) => topic.chains.iter().any(is_folded),
             Self::Restore(all) => all.topics.iter().flat_map(|topic| &topic.chains).any(is_folded),
@@ -172,6 +186,15 @@ impl BucketChange {
             | Self::Part { .. } => false,
         };
         if has_manifests { Feature::Manifests } else { Feature::Bucket }
+    }
+
+    /// See [`BucketChange::WrittenTo`].
+    #[must_use]
+    pub fn written_to(&self, url: String) -> Self {
+        Self::WrittenTo {
+            url,
+            change: postcard::to_stdvec(self).expect("plain data can always be encoded"),
+        }
     }
 
     /// This change as commands of at most `part_bytes`. `id` is a random number.

@@ -245,6 +245,11 @@ impl Command {
             | Self::Assign(_)
             | Self::BeginOperation(_)
             | Self::EndOperation(_) => FeatureLevel::FIRST,
+            Self::ChangeSecurity(all)
+                if all.iter().any(|one| matches!(one, Change::SetRevoked(..))) =>
+            {
+                Feature::Revocations.since()
+            }
             Self::ChangeSecurity(_) => Feature::Security.since(),
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),

@@ -141,6 +141,12 @@ pub enum Feature {
     Manifests,
     /// The metadata log goes on in files beside its write-ahead log.
     LogFiles,
+    /// The metadata has revoked certificates.
+    Revocations,
+    /// The bucket can be replaced and removed.
+    OtherBucket,
+    /// The metadata has the producer state at the end of restored and forked records.
+    InheritedState,
 }
 
 impl Feature {
@@ -168,7 +174,10 @@ impl Feature {
             | Self::SnapshotPieces
             | Self::Steering
             | Self::Manifests
-            | Self::LogFiles => FeatureLevel(3),
+            | Self::LogFiles
+            | Self::Revocations
+            | Self::OtherBucket
+            | Self::InheritedState => FeatureLevel(3),
         }
     }
 }

@@ -52,6 +52,7 @@ pub struct Partition {
     pub(crate) assignment: Option<Arc<Assignment>>,
     pub(crate) compaction: Option<Arc<Compaction>>,
     pub(crate) inherited: Arc<[Inherited]>,
+    pub(crate) inherited_state: Option<Arc<[u8]>>,
     /// The first epoch of the leadership (`epochs.rs`). `None` until the first roll at a feature
     /// level that records it.
     pub(crate) led_since: Option<Epoch>,
@@ -68,8 +69,14 @@ impl Partition {
             assignment: None,
             compaction: None,
             inherited: Arc::default(),
+            inherited_state: None,
             led_since: None,
         }
+    }
+
+    /// The producer state at the end of the inherited records, with which a leader needs no bucket.
+    pub fn inherited_state(&self) -> Option<&[u8]> {
+        self.inherited_state.as_deref()
     }
 
     /// The segment that accepts appends.

@@ -14,11 +14,14 @@
 //! It stores each list of replicas once, because thousands of segments share the same one. A sealed
 //! segment takes about 30 bytes, and 16 more with its digest.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_quotas::Quotas;
-use walrus_security::Security;
+use walrus_security::{Revoked, Security};
 use walrus_types::{
     ClusterId, Epoch, NodeId, Offset, OperationId, PartitionIndex, ProducerId, StorageId,
     TimestampMs, TopicId, TopicPartition, batch,
@@ -58,6 +61,8 @@ struct BucketImage {
 type Leaderships = Vec<(TopicPartition, Epoch)>;
 /// Follows [`Leaderships`], unless it is empty: the journal.
 type Entries = Vec<(u64, crate::journal::Entry)>;
+/// Follows [`Entries`], unless both lists are empty: revocations, and inherited producer states.
+type Last = (BTreeSet<Revoked>, Vec<(TopicPartition, Vec<u8>)>);
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -162,7 +167,12 @@ impl Metadata {
         let leaderships: Leaderships =
             self.partitions().filter_map(|(id, chain)| Some((id, chain.led_since?))).collect();
         let journal: Vec<_> = self.journal.since(0).collect();
-        if !journal.is_empty() {
+        let states =
+            self.partitions().filter_map(|(id, it)| Some((id, it.inherited_state()?.to_vec())));
+        let last: Last = (self.security.revoked().clone(), states.collect());
+        if last != Last::default() {
+            bytes = extended(bytes, &(bucket, leaderships, journal, last));
+        } else if !journal.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships, journal));
         } else if !leaderships.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships));
@@ -205,9 +215,10 @@ impl Metadata {
         };
         let (BucketImage { bucket, staged, folders, inherited }, rest) = optional(rest)?;
         let (leaderships, rest): (Leaderships, _) = optional(rest)?;
-        let journal: Entries = whole(optional(rest)?)?;
+        let (journal, rest): (Entries, _) = optional(rest)?;
+        let (revoked, states): Last = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
-            (Arc::new(security), Arc::new(quotas), bucket.map(Arc::new));
+            (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
             Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
         for (number, entry) in journal {
@@ -218,6 +229,12 @@ impl Metadata {
                 .partition_mut(id)
                 .ok_or(SnapshotError::Broken("a restored partition does not exist"))?;
             chain.inherited = inherited.into();
+        }
+        for (id, producers) in states {
+            let chain = state
+                .partition_mut(id)
+                .ok_or(SnapshotError::Broken("a producer state has no partition"))?;
+            chain.inherited_state = Some(producers.into());
         }
         for (id, compaction) in compacted {
             let chain = state

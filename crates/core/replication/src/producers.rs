@@ -238,6 +238,16 @@ impl ProducerTable {
         self.producers.clear();
     }
 
+    /// Only what a partition needs that goes on from these records after a restore or a fork: the
+    /// transactions that are still open.
+    #[must_use]
+    pub fn into_inherited(mut self) -> Self {
+        self.forget_sequences();
+        self.begin_segment(self.end);
+        self.transactions.markers.clear();
+        self
+    }
+
     /// Only what is needed to find aborted transactions.
     #[must_use]
     pub fn into_aborted(mut self) -> Transactions {

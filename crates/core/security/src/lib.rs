@@ -20,9 +20,9 @@ mod rule;
 mod state;
 
 pub use filter::{Filter, PatternFilter};
-pub use principal::{PrincipalRuleError, PrincipalRules};
+pub use principal::{PrincipalRuleError, PrincipalRules, one_spelling};
 pub use rights::{Because, Decision, Requester, Rights};
 pub use rule::{
     ANYONE, CLUSTER, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD, user,
 };
-pub use state::{Change, Credential, Mechanism, Refusal, Role, Security, Token, User};
+pub use state::{Change, Credential, Mechanism, Refusal, Revoked, Role, Security, Token, User};

@@ -9,6 +9,9 @@ pub const RULES_MAX: usize = 50_000;
 /// The greatest number of tokens of the admin API.
 pub const TOKENS_MAX: usize = 1_000;
 
+/// The greatest number of revoked serial numbers and subjects.
+pub const REVOKED_MAX: usize = 10_000;
+
 /// The greatest length of a user, of a resource name and of a host. Names of certificates are long.
 pub const NAME_BYTES_MAX: usize = 1 << 10;
 

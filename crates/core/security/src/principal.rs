@@ -1,8 +1,22 @@
 //! From the name in a certificate to the name of a user (Kafka's `ssl.principal.mapping.rules`).
 
-use std::{fmt, str::FromStr};
+use std::{borrow::Cow, fmt, str::FromStr};
 
 use regex_lite::Regex;
+
+/// The form in which names are compared. Java writes `=` and `#` in a subject with a backslash, and
+/// Walrus without.
+pub fn one_spelling(name: &str) -> Cow<'_, str> {
+    if !name.contains('\\') {
+        return name.into();
+    }
+    let parts = name.split(r"\\").map(|part| part.replace(r"\=", "=").replace(r"\#", "#"));
+    parts.collect::<Vec<_>>().join(r"\\").into()
+}
+
+fn separates(letter: char) -> bool {
+    letter == ',' || letter.is_whitespace()
+}
 
 /// What a rule does with the letters of its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,11 +78,11 @@ impl FromStr for PrincipalRules {
 
     fn from_str(given: &str) -> Result<Self, PrincipalRuleError> {
         let mut rules = Vec::new();
-        let mut rest = given.trim_matches([' ', ',']);
+        let mut rest = given.trim_matches(separates);
         while !rest.is_empty() {
             let (rule, after) = next(rest)?;
             rules.push(rule);
-            rest = after.trim_start_matches([' ', ',']);
+            rest = after.trim_start_matches(separates);
         }
         if rules.is_empty() {
             return Err(PrincipalRuleError::Form(given.to_owned()));
@@ -80,7 +94,7 @@ impl FromStr for PrincipalRules {
 /// The first rule of a text, and what follows it.
 fn next(text: &str) -> Result<(PrincipalRule, &str), PrincipalRuleError> {
     let wrong = || PrincipalRuleError::Form(text.to_owned());
-    let ends = |rest: &str| rest.is_empty() || rest.starts_with([',', ' ']);
+    let ends = |rest: &str| rest.is_empty() || rest.starts_with(separates);
     if let Some(rest) = text.strip_prefix("DEFAULT") {
         return if ends(rest) { Ok((PrincipalRule::Default, rest)) } else { Err(wrong()) };
     }
@@ -96,7 +110,7 @@ fn next(text: &str) -> Result<(PrincipalRule, &str), PrincipalRuleError> {
         return Err(wrong());
     }
     // Look-around, which Java has, is refused here.
-    let whole = Regex::new(&format!("^(?:{pattern})$"))
+    let whole = Regex::new(&format!("^(?:{})$", pattern.replace(r"\\=", r"\\?=")))
         .map_err(|why| PrincipalRuleError::Pattern { pattern, why: why.to_string() })?;
     let replacement = groups(&replacement);
     Ok((PrincipalRule::Pattern { pattern: whole, replacement, letters }, rest))
@@ -169,6 +183,17 @@ mod tests {
         let only: PrincipalRules = "RULE:CN=(\\w+)/$1/U".parse().unwrap();
         assert_eq!(only.apply("CN=bob").as_deref(), Some("BOB"));
         assert_eq!(only.apply("CN=b,O=x"), None, "such a client stays anonymous");
+    }
+
+    #[test]
+    fn rules_and_subjects_are_taken_as_kafka_has_them() {
+        let rules = "\n  RULE:CN=a/b/,\r\n\tRULE:OU=env\\\\=(.*)/$1/\nDEFAULT\n";
+        let rules: PrincipalRules = rules.parse().unwrap();
+        assert_eq!(rules.apply("OU=env=prod").as_deref(), Some("prod"));
+        for (java, own) in [(r"CN=a \#2,OU=e\=p", "CN=a #2,OU=e=p"), (r"O=a\\\=\,b", r"O=a\\=\,b")]
+        {
+            assert_eq!([one_spelling(java), one_spelling(own)], [own, own]);
+        }
     }
 
     #[test]

@@ -10,7 +10,10 @@ use std::{
     sync::Arc,
 };
 
-use crate::rule::{ANYONE, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD};
+use crate::{
+    principal::one_spelling,
+    rule::{ANYONE, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD},
+};
 
 /// Who asks.
 #[derive(Debug, Clone, Copy)]
@@ -78,7 +81,8 @@ fn about<'a>(
     who: Requester<'a>,
     operation: Operation,
 ) -> impl Iterator<Item = &'a Arc<Rule>> {
-    let lists = [who.principal, ANYONE].into_iter().filter_map(|principal| entries.get(principal));
+    let lists =
+        [entries.get(&*one_spelling(who.principal)), entries.get(ANYONE)].into_iter().flatten();
     let about = lists.flatten().filter(move |entry| entry.is_about(who.host, operation));
     about.map(|entry| &entry.rule)
 }
@@ -108,7 +112,7 @@ impl Rights {
         super_users: impl IntoIterator<Item = String>,
         allows_unprotected: bool,
     ) -> Self {
-        let super_users = super_users.into_iter().collect();
+        let super_users = super_users.into_iter().map(|one| one_spelling(&one).into()).collect();
         let mut rights = Self { super_users, allows_unprotected, rules: BTreeMap::new() };
         for rule in rules {
             let host = match rule.host.as_str() {
@@ -129,7 +133,7 @@ impl Rights {
                     index.prefixed.entry(rule.name.clone()).or_default()
                 }
             };
-            entries.entry(rule.principal.clone()).or_default().push(entry);
+            entries.entry(one_spelling(&rule.principal).into()).or_default().push(entry);
         }
         rights
     }
@@ -200,7 +204,7 @@ impl Rights {
     }
 
     fn is_super_user(&self, who: Requester<'_>) -> bool {
-        self.super_users.contains(who.principal)
+        self.super_users.contains(&*one_spelling(who.principal))
     }
 }
 

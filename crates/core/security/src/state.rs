@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use walrus_types::TimestampMs;
 
 use crate::{
-    limits::{NAME_BYTES_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
+    limits::{NAME_BYTES_MAX, REVOKED_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
+    principal::one_spelling,
     rule::{CLUSTER, ResourceType, Rule, WILDCARD},
 };
 
@@ -131,6 +132,15 @@ impl fmt::Debug for Token {
     }
 }
 
+/// What certificates have lost before their end.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Revoked {
+    /// No port accepts the certificate with this serial number.
+    Serial(String),
+    /// The organisation in this subject gives no role. See [`one_spelling`].
+    Role(String),
+}
+
 /// One change of users, rules or tokens. Postcard numbers the variants in their order: add new ones
 /// at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,6 +174,8 @@ pub enum Change {
     DeleteToken {
         name: String,
     },
+    /// Since feature level 3.
+    SetRevoked(Revoked, bool),
 }
 
 /// Why a change is refused.
@@ -191,9 +203,43 @@ pub struct Security {
     users: BTreeMap<String, User>,
     rules: BTreeSet<Rule>,
     tokens: BTreeMap<String, Token>,
+    /// The format of feature level 2 has no place for it, so snapshots have it at their end.
+    #[serde(skip)]
+    revoked: BTreeSet<Revoked>,
 }
 
 impl Security {
+    pub fn revoked(&self) -> &BTreeSet<Revoked> {
+        &self.revoked
+    }
+
+    #[must_use]
+    pub fn with_revoked(self, revoked: BTreeSet<Revoked>) -> Self {
+        Self { revoked, ..self }
+    }
+
+    pub fn revoked_serials(&self) -> impl Iterator<Item = &str> {
+        self.revoked.iter().filter_map(|one| match one {
+            Revoked::Serial(serial) => Some(serial.as_str()),
+            Revoked::Role(_) => None,
+        })
+    }
+
+    /// The role of a user, in any spelling of a subject.
+    pub fn role(&self, name: &str) -> Option<Role> {
+        let is_same = |other: &str| one_spelling(other) == one_spelling(name);
+        let in_any =
+            || self.users.iter().find_map(|(other, user)| user.role.filter(|_| is_same(other)));
+        self.users.get(name).and_then(|user| user.role).or_else(in_any)
+    }
+
+    /// The role of a certificate whose organisation gives it the role `issued`.
+    pub fn certificate_role(&self, subject: &str, issued: Role) -> Option<Role> {
+        let is_replaced = !self.revoked.is_empty()
+            && self.revoked.contains(&Revoked::Role(one_spelling(subject).into()));
+        if is_replaced { self.role(subject) } else { Some(issued) }
+    }
+
     pub fn users(&self) -> &BTreeMap<String, User> {
         &self.users
     }
@@ -211,7 +257,7 @@ impl Security {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.users.is_empty() && self.rules.is_empty() && self.tokens.is_empty()
+        *self == Self::default()
     }
 
     /// Applies a change. Returns whether it had an effect.
@@ -265,6 +311,12 @@ impl Security {
             Change::DeleteToken { name } => {
                 self.tokens.remove(name).map(|_| true).ok_or(Refusal::UnknownToken)
             }
+            Change::SetRevoked(what @ (Revoked::Serial(text) | Revoked::Role(text)), true) => {
+                check_length(text.len(), NAME_BYTES_MAX)?;
+                check_room(self.revoked.len(), REVOKED_MAX)?;
+                Ok(self.revoked.insert(what.clone()))
+            }
+            Change::SetRevoked(what, false) => Ok(self.revoked.remove(what)),
         }
     }
 

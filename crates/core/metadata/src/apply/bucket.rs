@@ -44,6 +44,24 @@ impl Metadata {
                     changed.refold(step);
                 }
             }
+            BucketChange::Replace { url } => changed.replace_bucket(url.as_ref())?,
+            BucketChange::WrittenTo { url, change } => {
+                let known = self.bucket.as_ref().ok_or(BucketRefusal::NoBucket)?;
+                return match postcard::from_bytes(change) {
+                    _ if known.url != *url => Err(BucketRefusal::HasOne { url: known.url.clone() }),
+                    Ok(BucketChange::Part { .. } | BucketChange::WrittenTo { .. }) | Err(_) => {
+                        Err(BucketRefusal::Invalid("it contains no change".into()))
+                    }
+                    Ok(inner) => self.change_bucket(&inner),
+                };
+            }
+            BucketChange::InheritedStates(all) => {
+                for (id, state) in all {
+                    if let Some(chain) = changed.partition_mut(*id) {
+                        chain.inherited_state = Some(state.as_slice().into());
+                    }
+                }
+            }
             BucketChange::Part { change, position, bytes, is_last } => {
                 return self.stage(*change, *position, bytes, *is_last);
             }
@@ -64,6 +82,22 @@ impl Metadata {
         }
         self.bucket = Some(Arc::new(bucket));
         Ok(())
+    }
+
+    fn replace_bucket(&mut self, url: Option<&String>) -> Result<(), BucketRefusal> {
+        let old = self.bucket.take().ok_or(BucketRefusal::NoBucket)?;
+        for (id, chain) in self.clone().partitions() {
+            for (key, sealed) in chain.sealed.iter().filter(|(_, it)| it.folder > 0) {
+                if !sealed.replicas.is_empty() {
+                    self.sealed_mut(key.of(id))?.folder = 0;
+                } else if url.is_none() {
+                    return Err(BucketRefusal::LastCopy);
+                }
+            }
+        }
+        url.map_or(Ok(()), |url| {
+            self.add_bucket(Bucket { url: url.clone(), ..Bucket::clone(&old) })
+        })
     }
 
     fn sealed_mut(&mut self, id: SegmentId) -> Result<&mut Sealed, BucketRefusal> {
@@ -160,7 +194,8 @@ impl Metadata {
         let configs = restore.configs.iter().filter(|(key, _)| *key != features::CONFIG);
         let configs = change(&self.cluster_configs, configs.map(|(key, value)| (key, Some(value))));
         self.cluster_configs = Arc::new(configs.map_err(CreateRefusal::from)?);
-        self.security = Arc::new(restore.security.clone());
+        self.security =
+            Arc::new(restore.security.clone().with_revoked(self.security.revoked().clone()));
         self.quotas = Arc::new(restore.quotas.clone());
         self.next_producer = self.next_producer.max(restore.next_producer);
         self.epoch_floor = self.epoch_after_all().max(restore.epoch_floor);

@@ -6,7 +6,7 @@ use std::{
 };
 
 use walrus_quotas::Quotas;
-use walrus_security::Security;
+use walrus_security::{Revoked, Security};
 use walrus_types::{NodeId, TopicPartition, time::Utc};
 
 use crate::{
@@ -161,6 +161,13 @@ fn of_security(old: &Security, new: &Security) -> Vec<Value> {
             format!("ACL \"{rule}\""),
             new.rules().contains(rule),
         )
+    }));
+    values.extend(old.revoked().symmetric_difference(new.revoked()).map(|one| {
+        let (name, what) = match one {
+            Revoked::Serial(serial) => (serial, "revocation of this serial number"),
+            Revoked::Role(subject) => (subject, "revocation of the role in its certificate"),
+        };
+        Value::presence(Subject::User, name, what.to_owned(), new.revoked().contains(one))
     }));
     values
 }

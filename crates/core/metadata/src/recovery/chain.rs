@@ -117,6 +117,7 @@ impl Cut<'_> {
         });
         let (topic, restore) = (id.topic, self.number);
         let cut = Inherited { end, topic, named_end: Offset::ZERO, revision_max: 0, restore };
+        chain.inherited_state.take_if(|_| chain.inherited.iter().any(|one| one.end > end));
         chain.inherited = earlier.chain([cut]).collect();
         if let Some(compaction) = chain.compaction.as_mut().map(Arc::make_mut) {
             (compaction.run, compaction.by) = (compaction.run.saturating_add(1), None);
