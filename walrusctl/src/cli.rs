@@ -28,6 +28,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use walrus_admin_api::Endpoint;
 use walrus_types::{NodeId, OperationId};
 
+pub(crate) use self::kafka::topic as topic_name;
 pub use self::{
     bucket::{Bucket, FromBucket, Restore},
     client::Client,

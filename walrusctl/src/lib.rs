@@ -100,7 +100,9 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
     }
     let environment = Environment::read();
     let asked = environment.asked(&args.endpoints, args.context.as_deref());
-    if let Command::Tls { verb } = &args.command {
+    if let Command::Tls { verb } = &args.command
+        && !matches!(verb, cli::Tls::Revoke { .. } | cli::Tls::Revoked)
+    {
         let dir = args.tls_dir.clone().or_else(|| environment.tls_dir.clone().map(PathBuf::from));
         return tls::run(verb, dir.as_deref(), console);
     }

@@ -104,6 +104,9 @@ pub(crate) fn assemble(
     peers.node.register_replicas(Arc::clone(&broker.replicas));
     peers.node.register_heartbeats(Arc::<ControllerState>::clone(&broker.controller));
     peers.node.register_rolls(Arc::new(RollHandler(Arc::downgrade(&broker))));
+    if let Some(certificates) = certificates {
+        tasks.spawn("revoked certificates", certificates.attach(&broker));
+    }
     let tls = certificates.map(|all| Arc::clone(&all.server));
     let frontend = Frontend::new(broker, tls, Arc::clone(provider));
     let operator =

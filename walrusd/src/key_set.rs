@@ -3,7 +3,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use axum::body::{Body, to_bytes};
 use reqwest::{Client, redirect::Policy};
 use tokio::time::{sleep, timeout};
@@ -67,10 +67,11 @@ impl Reader {
     /// Reads the keys, and logs what has changed.
     async fn refresh(&self) {
         let (read, source) = (self.read().await.map_err(|why| format!("{why:#}")), &self.source);
+        let have_changed = read.as_ref().is_ok_and(|keys| self.provider.set_keys(keys));
         let earlier = self.provider.set_problem(read.as_ref().err().cloned());
         match read {
             Ok(keys) => {
-                if self.provider.set_keys(&keys) || earlier.is_some() {
+                if have_changed || earlier.is_some() {
                     info!(%source, keys = ?keys.ids(), "read the keys of the identity provider");
                 }
             }
@@ -108,7 +109,13 @@ impl Reader {
 
     async fn download(&self) -> Result<String> {
         let response = self.client()?.get(self.source.to_string()).send().await;
-        let response = response.map_err(reqwest::Error::without_url)?;
+        let response = response.map_err(|why| match walrus_tls::failure_in(&why) {
+            Some(tls) if tls.is_unknown_ca() => {
+                anyhow!("{}; next: name its CA in oauth.ca", tls.cause())
+            }
+            Some(tls) => tls.into(),
+            None => anyhow!("no connection: {}", anyhow!(why.without_url()).root_cause()),
+        })?;
         ensure!(response.status().is_success(), "the server returned {}", response.status());
         let body = to_bytes(Body::new(reqwest::Body::from(response)), DOWNLOAD_BYTES_MAX).await?;
         Ok(settings::text(&body)?)

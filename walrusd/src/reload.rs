@@ -44,7 +44,7 @@ impl Reloader {
             warn!(%why, "SIGHUP: cannot reopen the log file; continuing in the old one");
         }
         if let Some(certificates) = &self.certificates {
-            certificates.reload();
+            certificates.request_reload();
         }
         self.provider.request_refresh();
         let read = match self.config.reload() {

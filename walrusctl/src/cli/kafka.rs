@@ -23,7 +23,7 @@ fn client_port(given: &str) -> Result<Endpoint, String> {
 }
 
 /// Parses a topic name, by Kafka's rules.
-pub(super) fn topic(given: &str) -> Result<String, String> {
+pub(crate) fn topic(given: &str) -> Result<String, String> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if given.is_empty() || given.len() > 249 || given == "." || given == ".." {
         return Err("a topic name has 1 to 249 characters and is not . or ..".to_owned());

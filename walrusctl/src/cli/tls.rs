@@ -73,13 +73,31 @@ Example:
         #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = days())]
         days: u64,
     },
+    /// Refuse a certificate on every port of the cluster, and end its connections
+    #[command(after_help = "\
+Examples:
+  walrusctl tls revoke 5C0FFEE1     # tls show prints the serial number
+  walrusctl tls revoke 5C0FFEE1 --undo")]
+    Revoke {
+        /// Serial number of the certificate, in hexadecimal digits
+        #[arg(value_name = "SERIAL")]
+        serial: String,
+        /// Accept it again
+        #[arg(long)]
+        undo: bool,
+    },
+    /// List the certificates that the cluster has revoked
+    #[command(after_help = "\
+Example:
+  walrusctl tls revoked")]
+    Revoked,
     /// Show names and days left of certificates: those of --tls-dir, or of files
     #[command(after_help = "\
 Examples:
   walrusctl --tls-dir certs tls show
   walrusctl tls show /etc/ssl/kafka.pem")]
     Show {
-        /// Certificates in PEM form
+        /// Certificates in PEM form, or key stores (.p12)
         #[arg(value_name = "FILE")]
         files: Vec<PathBuf>,
     },

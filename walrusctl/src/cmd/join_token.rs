@@ -118,7 +118,7 @@ pub(super) fn join(folder: &Path, token_file: &Path) -> Result<(), Failure> {
     let address = token.address.clone();
     let node = NewNode::new(token, folder).map_err(failed)?;
     let exchange = async {
-        let mut stream = timeout(STEP_MAX, TcpStream::connect(&address)).await??;
+        let mut stream = timeout(STEP_MAX, walrus_tls::dial(&address)).await??;
         send(&mut stream, &node.request()).await?;
         receive(&mut stream).await
     };

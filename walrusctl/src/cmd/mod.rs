@@ -99,6 +99,12 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         }
         Command::User { verb } => security::user(verb, client, console).await,
         Command::Acl { verb } => security::acl(verb, client, console).await,
+        Command::Tls { verb: crate::cli::Tls::Revoke { serial, undo } } => {
+            security::revoke(serial, !undo, client, console).await
+        }
+        Command::Tls { verb: crate::cli::Tls::Revoked } => {
+            console.show(&client.get("/v1/revocations").await?, security::revocations)
+        }
         Command::Token { verb } => security::token(verb, client, console).await,
         Command::Man { dir } => man::write(dir.as_deref(), console),
         // `crate::run` has run these.
@@ -121,16 +127,17 @@ async fn of_segment(verb: Segment, client: &Client, console: &Console) -> Result
             return segment::chain(client, console, &partition, limit).await;
         }
         Segment::MoveLeader { ref partition, to, how } => {
-            let (topic, partition) = one(partition, "move-leader")?;
+            let (topic, partition) = one(partition, "segment move-leader")?;
             Asked::new(Wanted::MoveLeader { topic, partition, to }, how)
         }
         Segment::UnsafeSeal { ref partition, node, confirm, order, follow } => {
-            let wanted = match partition.as_ref().map(|it| one(it, "unsafe-seal")).transpose()? {
-                Some((topic, partition)) => Wanted::UnsafeSeal { topic, partition },
-                None => {
-                    Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
-                }
-            };
+            let wanted =
+                match partition.as_ref().map(|it| one(it, "segment unsafe-seal")).transpose()? {
+                    Some((topic, partition)) => Wanted::UnsafeSeal { topic, partition },
+                    None => {
+                        Wanted::UnsafeSealWithout { node: node.expect("clap asks for one of them") }
+                    }
+                };
             Asked { wanted, agreed: Agreed::Name(confirm), order, follow }
         }
     };

@@ -1,15 +1,13 @@
 //! `walrusctl user`, `acl` and `token`.
 
-use std::{
-    io::{self, Read as _},
-    path::Path,
-};
+use std::{fs::File, io, path::Path};
 
 use walrus_admin_api::{
     escape,
     security::{
-        DeleteRequest, Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged,
-        Token, TokenList, TokenRequest, User, UserList, UserRequest,
+        DeleteRequest, RevocationList, RevocationRequest, Rule, RuleDecision, RuleList,
+        RuleQuestion, RuleRequest, RulesChanged, Token, TokenList, TokenRequest, User, UserList,
+        UserRequest,
     },
     settings,
 };
@@ -21,9 +19,6 @@ use crate::{
     failure::{Exit, Failure},
     out::{Console, Flush, clock, list, table},
 };
-
-/// The longest password that is read.
-const PASSWORD_BYTES_MAX: u64 = 4096;
 
 const fn role_word(role: Role) -> &'static str {
     match role {
@@ -52,11 +47,17 @@ pub(super) async fn user(
                 None => (made_up(), true),
             };
             let role = role.map(|role| role_word(role).to_owned());
+            let before: UserList = client.get("/v1/users").await?;
             let request = UserRequest { password: Some(password.clone()), role };
             let user = put(client, &format!("/v1/users/{}", escape(&name)), &request).await?;
-            console.note(settings_of(&name, client.credentials().has_tls()));
+            console.note(settings_of(&name, before.tls || client.credentials().has_tls()));
+            if before.items.iter().any(|one| one.user == name && !one.mechanisms.is_empty()) {
+                console.note(format_args!(
+                    "{name} existed already: its earlier password no longer works"
+                ));
+            }
             if is_new {
-                console.note("the password is shown only now:");
+                console.note("the password goes to standard output, and only this once");
             }
             console.show(&user, |user: &User| {
                 if is_new { format!("{password}\n") } else { users(std::slice::from_ref(user)) }
@@ -138,13 +139,11 @@ pub(super) fn secret_in(file: &Path, what: &str) -> Result<String, Failure> {
         Failure::new(Exit::Usage, what, why)
     };
     let text = if file == Path::new("-") {
-        let mut text = String::new();
-        let read = io::stdin().lock().take(PASSWORD_BYTES_MAX).read_to_string(&mut text);
-        read.map_err(|why| failed(&why))?;
-        text
+        settings::verbatim(io::stdin().lock())
     } else {
-        settings::read(file).map_err(|why| failed(&why))?
+        File::open(file).and_then(settings::verbatim)
     };
+    let text = text.map_err(|why| failed(&why))?;
     match text.lines().next().filter(|line| !line.is_empty()) {
         Some(secret) => Ok(secret.to_owned()),
         None => Err(failed(&"the first line is empty")),
@@ -245,12 +244,42 @@ async fn change(
     add: Vec<Rule>,
     remove: Vec<Rule>,
 ) -> Result<(), Failure> {
+    add.iter().try_for_each(check_matches)?;
+    let unchanged = match remove.first().map(|rule| rule.permission.as_str()) {
+        Some("allow") => "no such rule allows; to remove one that denies, add --deny",
+        Some(_) => "no such rule denies",
+        None => "the rules are so already",
+    };
     let changed: RulesChanged = client.send("/v1/rules", &RuleRequest { add, remove }).await?;
     console.show(&changed, |changed| match (changed.added, changed.removed) {
-        (0, 0) => "nothing changed: the rules are so already\n".to_owned(),
+        (0, 0) => format!("nothing changed: {unchanged}\n"),
         (added, 0) => format!("{} added\n", counted(added)),
         (_, removed) => format!("{} removed\n", counted(removed)),
     })
+}
+
+/// Refuses a rule that would protect nothing, or allow nothing, without anybody noticing.
+fn check_matches(Rule { principal, resource, name, pattern, .. }: &Rule) -> Result<(), Failure> {
+    let refuse = |why: &str, next| {
+        Err(Failure::new(Exit::Usage, "the rule can match nothing", why).next(next))
+    };
+    // The subject of a certificate for many hosts has a star.
+    if principal != "User:*" && principal.contains('*') && !principal.contains('=') {
+        return refuse(
+            "a star in the name of a user is no wildcard",
+            "name one user, or all with *",
+        );
+    }
+    let is_prefix = pattern == "prefixed";
+    if resource != "topic"
+        || (name == "*" && !is_prefix)
+        || (is_prefix && name.trim_matches('.').is_empty())
+    {
+        return Ok(());
+    }
+    cli::topic_name(name)
+        .map(drop)
+        .or_else(|why| refuse(&why, "use a name, or a prefix with one * at its end"))
 }
 
 fn counted(rules: u64) -> String {
@@ -326,6 +355,29 @@ fn rules(who: &Who, permission: &str) -> Result<Vec<Rule>, Failure> {
 fn needs_group(who: &Who) -> bool {
     let reads = who.operations.split(',').any(|one| one.trim().eq_ignore_ascii_case("read"));
     reads && !who.resources.iter().any(|one| one.to_lowercase().starts_with("group:"))
+}
+
+/// `walrusctl tls revoke`.
+pub(super) async fn revoke(
+    serial: String,
+    revoked: bool,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    console.show(
+        &client.send("/v1/revocations", &RevocationRequest { serial, revoked }).await?,
+        revocations,
+    )
+}
+
+pub(super) fn revocations(all: &RevocationList) -> String {
+    let serials = all.serials.iter().map(|one| vec![one.clone(), "every port".into()]);
+    let subjects =
+        all.subjects.iter().map(|one| vec![one.clone(), "the role in its subject".into()]);
+    table(
+        &[("CERTIFICATE", Flush::Left), ("HAS LOST", Flush::Left)],
+        &serials.chain(subjects).collect::<Vec<_>>(),
+    )
 }
 
 /// Runs a verb of `walrusctl token`.

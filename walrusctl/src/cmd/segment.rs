@@ -18,8 +18,7 @@ pub(super) fn one<'a>(place: &'a Place, verb: &str) -> Result<(&'a str, i32), Fa
     let Place { topic, partition } = place;
     partition.map(|partition| (topic.as_str(), partition)).ok_or_else(|| {
         let why = format!("{topic} is a whole topic, and this command takes one partition");
-        Failure::new(Exit::Usage, "no partition", why)
-            .next(format!("walrusctl segment {verb} {topic}/0"))
+        Failure::new(Exit::Usage, "no partition", why).next(format!("walrusctl {verb} {topic}/0"))
     })
 }
 
@@ -33,7 +32,7 @@ pub(super) async fn chain(
     place: &Place,
     limit: u16,
 ) -> Result<(), Failure> {
-    let (topic, partition) = one(place, "chain")?;
+    let (topic, partition) = one(place, "segment chain")?;
     let path = format!("/v1/topics/{topic}/partitions/{partition}/segments?limit={limit}");
     let mut chain: Chain = client.get(&path).await?;
     let open = chain.items.last().filter(|last| last.open);

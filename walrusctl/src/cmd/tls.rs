@@ -36,6 +36,7 @@ struct Shown {
     subject: String,
     names: Vec<String>,
     days_left: u64,
+    serial: String,
 }
 
 fn failed(why: impl std::fmt::Display) -> Failure {
@@ -79,11 +80,13 @@ pub(crate) fn run(verb: &Tls, dir: Option<&Path>, console: &Console) -> Result<(
         Tls::Show { files } if files.is_empty() => {
             let dir = named()?;
             let own = [folder::server(dir), folder::peer(dir), folder::admin(dir)];
-            let mut files: Vec<PathBuf> = own.into_iter().map(|one| one.certificate).collect();
+            let mut files: Vec<PathBuf> =
+                own.into_iter().map(|one| one.or_key_store().certificate).collect();
             files.extend([dir.join(folder::CA), dir.join(folder::NODE_CA)]);
             files.retain(|file| file.try_exists().unwrap_or(true));
             show(&files, console)
         }
+        Tls::Revoke { .. } | Tls::Revoked => unreachable!("they are requests to a cluster"),
         Tls::Show { files } => show(files, console),
     }
 }
@@ -259,7 +262,7 @@ fn settings_of(files: &Files, both: &Path, made: &Certificate) -> String {
 
 fn rotate(dir: &Path, days: u64, console: &Console) -> Result<(), Failure> {
     let (clients, nodes) = authorities(dir)?;
-    let server = read(&folder::server(dir).certificate)?;
+    let server = read(&folder::server(dir).certificate)?.remove(0);
     let name = server.subject.strip_prefix("CN=").unwrap_or(&server.subject).to_owned();
     issue_node(&clients, &nodes, dir, &name, &server.names, days)?;
     issue_admin(&clients, dir, days)?;
@@ -267,8 +270,8 @@ fn rotate(dir: &Path, days: u64, console: &Console) -> Result<(), Failure> {
     show(&files.map(|files| files.certificate), console)
 }
 
-fn read(path: &Path) -> Result<Certificate, Failure> {
-    Certificate::read_file(path)
+fn read(path: &Path) -> Result<Vec<Certificate>, Failure> {
+    Certificate::read_all(path)
         .map_err(|why| Failure::new(Exit::Failed, "the certificate cannot be read", why))
 }
 
@@ -276,13 +279,13 @@ fn show(files: &[PathBuf], console: &Console) -> Result<(), Failure> {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or(Duration::ZERO);
     let mut items = Vec::new();
     for file in files {
-        let Certificate { subject, names, .. } = &read(file)?;
-        items.push(Shown {
+        items.extend(read(file)?.into_iter().map(|one| Shown {
             file: file.display().to_string(),
-            subject: subject.clone(),
-            names: names.clone(),
-            days_left: read(file)?.days_left(now),
-        });
+            days_left: one.days_left(now),
+            subject: one.subject,
+            names: one.names,
+            serial: one.serial,
+        }));
     }
     console.show(&CertificateList { items }, |all| {
         let head = [
@@ -290,10 +293,11 @@ fn show(files: &[PathBuf], console: &Console) -> Result<(), Failure> {
             ("SUBJECT", Flush::Left),
             ("DAYS LEFT", Flush::Right),
             ("NAMES", Flush::Left),
+            ("SERIAL", Flush::Left),
         ];
         let row = |one: &Shown| {
             let days = one.days_left.to_string();
-            vec![one.file.clone(), one.subject.clone(), days, list(&one.names)]
+            vec![one.file.clone(), one.subject.clone(), days, list(&one.names), one.serial.clone()]
         };
         table(&head, &all.items.iter().map(row).collect::<Vec<_>>())
     })

@@ -2,7 +2,7 @@
 //!
 //! | proof | role |
 //! |---|---|
-//! | a client certificate | by its organisation, or that of the user |
+//! | a client certificate | by its organisation unless that is revoked, or that of the user |
 //! | `Authorization: Bearer TOKEN` | that of the token |
 //! | `Authorization: Basic` | that of the user |
 //! | none, if the port needs no TLS | administrator, as before there were logins |
@@ -121,7 +121,10 @@ pub(super) async fn identify(
 ) -> Result<Who, ApiError> {
     let operator = sources.operator.get().and_then(Weak::upgrade);
     if let Some(identity) = &caller.certificate {
-        let role = identity.role.or_else(|| role_of(operator.as_deref()?, &identity.principal));
+        let role = match operator.as_ref().map(|it| &it.broker) {
+            Some(broker) => identity.role(&broker.config.security, broker.metadata().security()),
+            None => identity.issued_role(),
+        };
         if let Some(role) = role {
             return Ok(Who { name: Some(identity.principal.to_string()), role });
         }
@@ -143,17 +146,10 @@ pub(super) async fn identify(
     if let Some(identity) = &caller.certificate {
         return Err(no_role(&identity.principal));
     }
-    Err(ApiError::new(Code::NotLoggedIn, "this port needs a login")
-        .hint("walrusctl --tls-dir DIR, a context with a login, or Authorization: Bearer TOKEN"))
-}
-
-/// The role of a user: a super user is an administrator.
-fn role_of(operator: &Operator, principal: &str) -> Option<Role> {
-    if operator.broker.config.security.super_users.iter().any(|one| one == principal) {
-        return Some(Role::Admin);
-    }
-    let name = principal.strip_prefix("User:")?;
-    operator.broker.metadata().security().users().get(name)?.role
+    Err(ApiError::new(Code::NotLoggedIn, "this port needs a login").hint(
+        "walrusctl --tls-dir with the folder of tls init, which has admin.pem (a node's has not); \
+         a context with a login; or Authorization: Bearer TOKEN",
+    ))
 }
 
 async fn of_header(
@@ -194,7 +190,8 @@ async fn of_header(
         return Err(refused());
     }
     let principal = user(&name);
-    let role = role_of(operator, &principal).ok_or_else(|| no_role(&principal))?;
+    let role = login::role_of(&operator.broker.config.security, security, &principal)
+        .ok_or_else(|| no_role(&principal))?;
     let who = Who { name: Some(principal), role };
     let mut remembered = remembered.0.lock();
     remembered.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);

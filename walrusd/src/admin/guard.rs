@@ -275,6 +275,24 @@ mod tests {
         }
     }
 
+    /// Who adds a route here has checked that it loses no record and gives no right.
+    #[test]
+    fn only_harmless_changes_need_no_administrator() {
+        let changes =
+            ROUTES.iter().filter(|(route, role)| !route.starts_with("GET") && *role < Role::Admin);
+        let harmless = [
+            // Its producer learns of it, and no committed record is lost.
+            "POST /v1/transactions/{id}/abort",
+            "POST /v1/plans",
+            "POST /v1/plans/{plan}/run",
+            "POST /v1/operations/{operation}/cancel",
+            "PUT /v1/playbooks/{run}",
+            "POST /v1/playbooks/{run}/stop",
+            "POST /v1/rules/test",
+        ];
+        assert_eq!(changes.map(|(route, _)| *route).collect::<Vec<_>>(), harmless);
+    }
+
     #[test]
     fn reading_needs_the_smallest_role_and_unknown_changes_the_greatest() {
         for (method, path, expected) in [

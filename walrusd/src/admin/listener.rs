@@ -8,7 +8,7 @@ use std::{
     io,
     net::SocketAddr,
     pin::Pin,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     task::{Context, Poll},
     time::Duration,
 };
@@ -20,7 +20,8 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::{Instant, Sleep, sleep, timeout},
 };
-use walrus_frontend::login::Identity;
+use walrus_broker::clock::Clock;
+use walrus_frontend::{log_limit::LogLimit, login::Identity};
 use walrus_metadata::security::PrincipalRules;
 use walrus_tls::{Acceptor, FIRST_BYTE, Stream};
 
@@ -35,6 +36,9 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// The longest time for a TLS handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+
+static FAILED_HANDSHAKES: LazyLock<(LogLimit, Clock)> =
+    LazyLock::new(|| (LogLimit::default(), Clock::start()));
 
 /// Accepts connections up to the limit, with TLS if there is a certificate.
 pub(super) struct Bounded {
@@ -65,12 +69,16 @@ impl Encryption {
         if first != [FIRST_BYTE] {
             return Some((stream.into(), None));
         }
+        let address = stream.peer_addr().ok()?.ip().to_canonical();
         match self.acceptor.accept(stream).await {
             Ok((stream, shown)) => {
                 Some((stream, shown.and_then(|one| Identity::of_certificate(&one, &self.rules))))
             }
             Err(error) => {
-                tracing::debug!(%error, "a TLS handshake at the admin port failed");
+                let (logged, clock) = &*FAILED_HANDSHAKES;
+                if let Some(count) = logged.note(format!("{address} {error}"), clock.uptime()) {
+                    tracing::info!(%address, %error, count, "a TLS handshake at the admin port failed");
+                }
                 None
             }
         }

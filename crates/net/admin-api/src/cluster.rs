@@ -34,7 +34,7 @@ pub struct SelfStatus {
     /// Why `retention.ms` deletes nothing at present; missing if it works.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention_pause: Option<RetentionPause>,
-    /// Days until a certificate of the node expires; missing if its ports do not use TLS.
+    /// Days until a certificate of the node or of its CAs expires; missing if its ports do not use TLS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_days: Option<u64>,
     /// Why new certificate files cannot be used; the earlier ones stay in use.
@@ -67,9 +67,9 @@ pub struct SelfStatus {
     /// The time of a flush, while the disk is slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow_flush_us: Option<u64>,
-    /// Limits of the node or the cluster of which 80 % or more is used.
+    /// Further findings, such as limits that are near and nodes that this one cannot reach.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub near_limits: Vec<Finding>,
+    pub findings: Vec<Finding>,
     /// Trouble of the groups, clients and transactions that the node serves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<Finding>,

@@ -17,6 +17,7 @@ mod causes;
 mod findings;
 pub mod limits;
 mod racks;
+pub mod reported;
 pub mod troubles;
 
 use std::fmt;
@@ -174,7 +175,7 @@ fn summary(status: &ClusterStatus, verdict: Verdict, findings: &[Finding]) -> St
         (Some(first), count) => format!("{verdict}: {} (and {} more)", first.message, count - 1),
         (None, _) => {
             let nodes = count(status.members().count(), "node");
-            format!("{verdict}: {nodes}, {} partitions", status.partitions)
+            format!("{verdict}: {nodes}, {}", count(status.partitions, "partition"))
         }
     }
 }

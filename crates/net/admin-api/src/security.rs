@@ -13,6 +13,9 @@ use crate::document::Kind;
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct UserList {
     pub items: Vec<User>,
+    /// Whether the node that responded accepts TLS.
+    #[serde(default)]
+    pub tls: bool,
 }
 
 impl Kind for UserList {
@@ -202,4 +205,28 @@ pub struct TokenRequest {
     pub role: String,
     /// Days until it expires: 1 to 3650.
     pub days: u32,
+}
+
+/// `GET /v1/revocations`. The revocation lists in the files of the nodes come on top.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct RevocationList {
+    /// No port accepts the certificates with these serial numbers.
+    pub serials: Vec<String>,
+    /// Certificates with these subjects have lost the role of their organisation.
+    pub subjects: Vec<String>,
+}
+
+impl Kind for RevocationList {
+    const KIND: &'static str = "RevocationList";
+}
+
+/// Revokes a certificate, or takes that back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RevocationRequest {
+    /// In hexadecimal digits.
+    pub serial: String,
+    pub revoked: bool,
 }

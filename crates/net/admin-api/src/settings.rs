@@ -37,13 +37,21 @@ pub enum NotText {
 /// # Errors
 /// An I/O error, [`NotText`], or a file longer than [`FILE_BYTES_MAX`].
 pub fn read(path: &Path) -> io::Result<String> {
+    Ok(verbatim(File::open(path)?)?.replace(is_no_break, " "))
+}
+
+/// Reads a text in which every character counts, such as a password.
+///
+/// # Errors
+/// As [`read`].
+pub fn verbatim(from: impl io::Read) -> io::Result<String> {
     let mut bytes = Vec::new();
-    File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+    from.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > FILE_BYTES_MAX {
         let why = format!("it is longer than {FILE_BYTES_MAX} bytes, the limit of settings files");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }
-    text(&bytes).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
+    decoded(&bytes).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
 }
 
 /// Decodes a settings file, removes the byte-order mark and replaces no-break spaces by blanks,
@@ -52,13 +60,17 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// # Errors
 /// [`NotText`].
 pub fn text(bytes: &[u8]) -> Result<String, NotText> {
+    Ok(decoded(bytes)?.replace(is_no_break, " "))
+}
+
+fn decoded(bytes: &[u8]) -> Result<String, NotText> {
     let text = match bytes {
         [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
         [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes)?,
         [0xef, 0xbb, 0xbf, text @ ..] => utf8(text)?,
         text => utf8(text)?,
     };
-    if text.contains('\0') { Err(NotText::Zeros) } else { Ok(text.replace(is_no_break, " ")) }
+    if text.contains('\0') { Err(NotText::Zeros) } else { Ok(text) }
 }
 
 /// Trims the value of a flag or variable: blanks, Windows line ends and byte-order marks.

@@ -58,7 +58,7 @@ impl LoginSettings {
     fn resolved(mut self) -> Self {
         let text = |path: &Path| path.display().to_string();
         if let Some(dir) = self.tls_dir.take() {
-            let files = folder::admin(Path::new(&dir));
+            let files = folder::admin(Path::new(&dir)).or_key_store();
             // Without the administrator's files the folder still has the authority of the nodes.
             let has_key = files.key.try_exists().unwrap_or(true);
             self.ca = Some(text(&files.authority));
@@ -160,7 +160,7 @@ fn connector(settings: &LoginSettings) -> Result<Option<Connector>, CredentialsE
     Ok(Some(match (&settings.certificate, &settings.key) {
         (None, None) => Connector::trusting(Path::new(ca))?,
         (Some(certificate), Some(key)) => {
-            Connector::load(Files { certificate: certificate.into(), key: key.into(), authority })?
+            Connector::load(&Files { certificate: certificate.into(), key: key.into(), authority })?
         }
         (Some(_), None) | (None, Some(_)) => return Err(CredentialsError::Half),
     }))
@@ -178,7 +178,8 @@ fn secret_in(path: &str) -> Result<Secret, CredentialsError> {
     if mode & 0o077 != 0 {
         return Err(CredentialsError::Open { path: path.to_owned() });
     }
-    let text = walrus_admin_api::settings::read(Path::new(path)).map_err(unread)?;
+    let text =
+        std::fs::File::open(path).and_then(walrus_admin_api::settings::verbatim).map_err(unread)?;
     let first = text.lines().next().unwrap_or("");
     if first.is_empty() {
         return Err(CredentialsError::Empty { path: path.to_owned() });

@@ -11,7 +11,7 @@ use hyper::{
     Request, Response, body::Incoming, client::conn::http1, header, http::request::Builder,
 };
 use hyper_util::rt::TokioIo;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use walrus_admin_api::Endpoint;
 use walrus_tls::Stream;
 
@@ -50,7 +50,7 @@ impl AdminPort<'_> {
 
     pub(crate) async fn connect(self) -> Result<Stream, ClientError> {
         let connecting = async {
-            let stream = TcpStream::connect((self.at.host(), self.at.port())).await?;
+            let stream = walrus_tls::dial((self.at.host(), self.at.port())).await?;
             stream.set_nodelay(true)?;
             self.credentials.begin(self.at.host(), stream).await
         };

@@ -60,24 +60,24 @@ async fn each_side_refuses_what_it_cannot_trust_and_says_why() {
     let acceptor = |clients| Acceptor::load(folder::server(own), clients).unwrap();
     let (may, must) = (acceptor(Clients::MayShow), acceptor(Clients::MustShow));
     let trusting = |dir: &Path| Connector::trusting(&dir.join(folder::CA)).unwrap();
-    let alice = Connector::load(client_files(own, "alice")).unwrap();
+    let alice = Connector::load(&client_files(own, "alice")).unwrap();
     let stranger = Files { authority: own.join(folder::CA), ..client_files(other, "alice") };
-    let stranger = Connector::load(stranger).unwrap();
+    let stranger = Connector::load(&stranger).unwrap();
 
     for (what, acceptor, connector, host, expected) in [
         ("a name of the certificate", &may, &trusting(own), "node1", None),
         ("an address of the certificate", &may, &trusting(own), "127.0.0.1", None),
         ("a client that shows its certificate", &must, &alice, "localhost", None),
-        ("another name", &may, &trusting(own), "node2", Some("not valid for name")),
-        ("another authority", &may, &trusting(other), "node1", Some("UnknownIssuer")),
+        ("another name", &may, &trusting(own), "node2", Some("not valid for the name node2")),
+        ("another authority", &may, &trusting(other), "node1", Some("no chain to a trusted CA")),
         (
             "no certificate of the client",
             &must,
             &trusting(own),
             "node1",
-            Some("CertificateRequired"),
+            Some("needs a certificate"),
         ),
-        ("a client of another cluster", &may, &stranger, "node1", Some("UnknownCA")),
+        ("a client of another cluster", &may, &stranger, "node1", Some("does not trust the CA")),
     ] {
         let (client, server) = shake(acceptor, connector, host).await;
         match expected {
@@ -108,17 +108,66 @@ async fn an_expired_certificate_is_refused() {
 }
 
 #[tokio::test]
+async fn expiry_ends_open_connections_and_resumed_sessions() {
+    let dir = new_folder();
+    let (files, clients) =
+        (client_files(dir.path(), "alice"), Authority::of_clients(dir.path()).unwrap());
+    let acceptor = Acceptor::load(folder::server(dir.path()), Clients::MayShowAny).unwrap();
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    // It is valid until the end of the second in which it was made.
+    let in_time = async {
+        loop {
+            issue(&clients, &files, "alice", Purpose::Client, 0);
+            let alice = Connector::load(&files).unwrap();
+            let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let server = acceptor.accept(listener.accept().await.unwrap().0);
+            let open = tokio::try_join!(alice.connect("node1", client), server);
+            if let (Ok((client, (server, _))), (Ok(()), _)) =
+                (open, shake(&acceptor, &alice, "node1").await)
+            {
+                return (alice, client, server);
+            }
+        }
+    };
+    let (alice, mut client, mut server) = timeout(PATIENCE, in_time).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(1100)).await;
+    client.write_all(b"x").await.unwrap();
+    let resumed = shake(&acceptor, &alice, "node1").await.0.unwrap_err();
+    for why in [server.read(&mut [0]).await.unwrap_err(), resumed] {
+        assert!(why.to_string().contains("expired"), "{why}");
+    }
+}
+
+#[tokio::test]
+async fn a_session_is_resumed_only_on_a_port_that_asks_the_same() {
+    let dir = new_folder();
+    let acceptor = Acceptor::load(folder::server(dir.path()), Clients::MayShow).unwrap();
+    let nobody = Connector::trusting(&dir.path().join(folder::CA)).unwrap();
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    for (clients, is_resumed) in [(Clients::MayShow, true), (Clients::MustShow, false)] {
+        shake(&acceptor, &nobody, "node1").await.0.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let server = acceptor.accept_from(clients, listener.accept().await.unwrap().0);
+        let kind = match tokio::join!(nobody.connect("node1", client), server).1 {
+            Ok((Stream::Tls(stream), _)) => stream.get_ref().1.handshake_kind(),
+            _ => None,
+        };
+        assert_eq!(format!("{kind:?}"), if is_resumed { "Some(Resumed)" } else { "None" });
+    }
+}
+
+#[tokio::test]
 async fn new_files_are_used_at_once_and_broken_ones_never() {
     let dir = new_folder();
     let files = folder::server(dir.path());
     let acceptor = Acceptor::load(files.clone(), Clients::MayShow).unwrap();
     let connector = Connector::trusting(&files.authority).unwrap();
-    assert!(!acceptor.reload().unwrap(), "nothing has changed");
+    assert!(acceptor.changed().unwrap().is_none(), "nothing has changed");
 
     let clients = Authority::of_clients(dir.path()).unwrap();
     issue(&clients, &files, "node9", Purpose::Server, 30);
     assert!(shake(&acceptor, &connector, "node1").await.0.is_ok(), "not read yet");
-    assert!(acceptor.reload().unwrap());
+    acceptor.replace(&acceptor.changed().unwrap().unwrap());
     assert!(shake(&acceptor, &connector, "node9").await.0.is_ok());
     assert!(shake(&acceptor, &connector, "node1").await.0.is_err());
 
@@ -132,7 +181,7 @@ async fn new_files_are_used_at_once_and_broken_ones_never() {
             text => text.into(),
         };
         fs::write(file, text).unwrap();
-        assert!(acceptor.reload().is_err(), "{what}");
+        assert!(acceptor.changed().is_err(), "{what}");
         assert!(shake(&acceptor, &connector, "node9").await.0.is_ok(), "{what}");
         fs::write(file, before).unwrap();
     }
@@ -143,7 +192,7 @@ async fn nodes_know_each_other_by_one_name_whatever_their_addresses_are() {
     let dir = new_folder();
     let files = folder::peer(dir.path());
     let acceptor = Acceptor::load(files.clone(), Clients::MustShow).unwrap();
-    let connector = Connector::load(files).unwrap();
+    let connector = Connector::load(&files).unwrap();
     let (client, server) = shake(&acceptor, &connector, folder::PEER_NAME).await;
     client.unwrap();
     assert!(server.unwrap().unwrap().is_for(folder::PEER_NAME));
@@ -164,8 +213,8 @@ fn files_are_read_as_editors_save_them() {
     ] {
         let whole = fs::read_to_string(&files.certificate).unwrap();
         fs::write(&files.certificate, change(whole.clone())).unwrap();
-        let read = Certificate::read_file(&files.certificate);
-        assert_eq!(read.unwrap().subject, "CN=node1", "{what}");
+        let read = Certificate::read_all(&files.certificate);
+        assert_eq!(read.unwrap()[0].subject, "CN=node1", "{what}");
         assert!(Acceptor::load(files.clone(), Clients::MayShow).is_ok(), "{what}");
         fs::write(&files.certificate, whole).unwrap();
     }

@@ -17,7 +17,6 @@ use std::{
 use bytes::{Bytes, BytesMut};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
     sync::{mpsc, oneshot},
     task::JoinHandle,
     time::{Instant, timeout, timeout_at},
@@ -106,7 +105,7 @@ impl Connection {
     ) -> Result<Arc<Self>, Error> {
         let failed = |why: String| Error::Connect { address: address.clone(), why };
         let connecting = async {
-            let stream = TcpStream::connect((address.host(), address.port())).await?;
+            let stream = walrus_tls::dial((address.host(), address.port())).await?;
             stream.set_nodelay(true)?;
             security.begin(address.host(), stream).await
         };

@@ -1,21 +1,28 @@
 //! The side of a server.
 
-use std::{io, sync::Arc};
+use std::{collections::BTreeSet, io, sync::Arc};
 
 use parking_lot::RwLock;
-use rustls::{ServerConfig, server::WebPkiClientVerifier};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
+use rustls::{
+    ServerConfig,
+    crypto::aws_lc_rs::Ticketer,
+    server::{NoServerSessionStorage, ProducesTickets},
+    sign::{CertifiedKey, SingleCertAndKey},
+};
+use tokio::{net::TcpStream, sync::watch};
+use tokio_rustls::{TlsAcceptor, TlsStream};
 
-use crate::{Certificate, Files, Socket, Stream, TlsError, files::Contents, provider};
-
-/// Whether clients have to show a certificate.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Clients {
-    /// They can. What they show must come from the authority.
-    MayShow,
-    MustShow,
-}
+use crate::{
+    Certificate, Clients, Connector, Failure, Files, Flaw, Socket, Stream, TlsError,
+    clients::Handshake,
+    files::Contents,
+    flaws,
+    folder::PEER_NAME,
+    identity,
+    provider::provider,
+    trust::{Admitted, Revoked, Trust},
+    words::explained,
+};
 
 /// Accepts TLS connections. Clones of the files' contents are kept, to notice changes.
 #[derive(Debug)]
@@ -23,13 +30,18 @@ pub struct Acceptor {
     files: Files,
     clients: Clients,
     current: RwLock<Current>,
+    /// Open connections follow it.
+    trust: watch::Sender<Arc<Trust>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Current {
     contents: Contents,
-    config: Arc<ServerConfig>,
-    certificate: Certificate,
+    own: Arc<CertifiedKey>,
+    path: Vec<Certificate>,
+    /// New keys end all sessions, whenever the trust changes.
+    tickets: Arc<dyn ProducesTickets>,
+    connector: Connector,
 }
 
 impl Acceptor {
@@ -38,72 +50,140 @@ impl Acceptor {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn load(files: Files, clients: Clients) -> Result<Self, TlsError> {
-        let current = Current::of(&files, clients, files.read()?)?;
-        Ok(Self { files, clients, current: RwLock::new(current) })
+        let files = files.or_key_store();
+        Self::of(files.read()?, files, clients, Revoked::default())
     }
 
-    /// Reads the files again. New connections get the new certificate; those that are open stay.
-    /// Returns whether anything changed.
+    fn of(
+        contents: Contents,
+        files: Files,
+        clients: Clients,
+        revoked: Revoked,
+    ) -> Result<Self, TlsError> {
+        let own = Arc::new(identity::read(&files, &contents)?);
+        if Certificate::read(&own.cert[0]).is_none() {
+            return Err(TlsError::NoCertificate { path: files.certificate });
+        }
+        let trust = Arc::new(Trust::read(&files, &contents, revoked)?);
+        let connector = Connector::new(Arc::clone(&trust.roots), Some(Arc::clone(&own)));
+        let current = Current {
+            contents,
+            path: flaws::path(&own.cert, &trust),
+            own,
+            tickets: new_keys(),
+            connector,
+        };
+        Ok(Self { files, clients, current: RwLock::new(current), trust: watch::Sender::new(trust) })
+    }
+
+    /// What the files have now, if they have changed.
     ///
     /// # Errors
-    /// [`TlsError`]; then the earlier certificate stays in use.
-    pub fn reload(&self) -> Result<bool, TlsError> {
-        let contents = self.files.read()?;
+    /// [`TlsError`] names the file.
+    pub fn changed(&self) -> Result<Option<Self>, TlsError> {
+        let (contents, revoked) = (self.files.read()?, Arc::clone(&self.trust.borrow().revoked));
         if self.current.read().contents == contents {
-            return Ok(false);
+            return Ok(None);
         }
-        // All of it is new, also the keys of session tickets: otherwise a client could resume a
-        // session of an authority that is no longer trusted.
-        let current = Current::of(&self.files, self.clients, contents)?;
-        *self.current.write() = current;
-        Ok(true)
+        Self::of(contents, self.files.clone(), self.clients, revoked).map(Some)
     }
 
-    /// The certificate that clients see.
-    pub fn certificate(&self) -> Certificate {
-        self.current.read().certificate.clone()
+    /// Uses what [`Acceptor::changed`] has read. Open connections stay while they are trusted.
+    pub fn replace(&self, new: &Self) {
+        self.trust.send_replace(Arc::clone(&new.trust.borrow()));
+        *self.current.write() = new.current.read().clone();
     }
 
-    /// Performs the handshake. Returns the certificate that the client has shown, if any.
+    /// Refuses the certificates with these serial numbers, instead of the earlier ones.
+    pub fn set_revoked(&self, serials: &BTreeSet<String>) {
+        let have_changed = self.trust.send_if_modified(|trust| {
+            std::mem::replace(&mut *trust.revoked.write(), serials.clone()) != *serials
+        });
+        if have_changed {
+            self.current.write().tickets = new_keys();
+        }
+    }
+
+    pub const fn files(&self) -> &Files {
+        &self.files
+    }
+
+    /// The certificate that clients see, and then its issuers.
+    pub fn path(&self) -> Vec<Certificate> {
+        self.current.read().path.clone()
+    }
+
+    /// Why others would refuse the certificate now, if they connect to these hosts.
+    pub fn flaws(&self, hosts: &[String]) -> Vec<Flaw> {
+        let (own, trust) = (Arc::clone(&self.current.read().own), Arc::clone(&self.trust.borrow()));
+        flaws::of(&own.cert, &trust, hosts, self.clients == Clients::MustShow)
+    }
+
+    /// Performs the handshake. Returns the certificate that the client has proved, if any.
     ///
     /// # Errors
     /// The client ended the connection, or does not accept the certificate, or the other way round.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<(Stream, Option<Certificate>)> {
-        let config = Arc::clone(&self.current.read().config);
-        let stream = TlsAcceptor::from(config).accept(Socket::new(stream)).await?;
-        let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let shown = shown.and_then(|certificate| Certificate::read(certificate));
-        Ok((Stream::from(tokio_rustls::TlsStream::from(stream)), shown))
+        self.accept_from(self.clients, stream).await
+    }
+
+    /// The same for a port that asks something else of its clients.
+    ///
+    /// # Errors
+    /// As [`Acceptor::accept`].
+    pub async fn accept_from(
+        &self,
+        clients: Clients,
+        stream: TcpStream,
+    ) -> io::Result<(Stream, Option<Certificate>)> {
+        let stream = TlsAcceptor::from(self.config(clients)).accept(Socket::new(stream)).await;
+        self.admit(clients, stream.map_err(explained)?.into())
+    }
+
+    /// Performs the handshake with another node, whatever its address is.
+    ///
+    /// # Errors
+    /// One side does not accept the other, or the connection failed.
+    pub async fn connect_to_peer(&self, stream: TcpStream) -> io::Result<Stream> {
+        let connector = self.current.read().connector.clone();
+        Ok(self.admit(self.clients, connector.handshake(PEER_NAME, stream).await?)?.0)
+    }
+
+    /// For one connection.
+    fn config(&self, clients: Clients) -> Arc<ServerConfig> {
+        let (trust, current) = (Arc::clone(&self.trust.borrow()), self.current.read());
+        let handshake = Arc::new(Handshake::new(trust, clients, Arc::clone(&current.tickets)));
+        let mut config = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .expect("the provider has them")
+            .with_client_cert_verifier(Arc::<Handshake>::clone(&handshake))
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&current.own))));
+        (config.ticketer, config.session_storage) =
+            (handshake, Arc::new(NoServerSessionStorage {}));
+        Arc::new(config)
+    }
+
+    /// Decides who the other side is, also for a resumed session, whose handshake checks no chain.
+    fn admit(
+        &self,
+        clients: Clients,
+        mut stream: TlsStream<Socket>,
+    ) -> io::Result<(Stream, Option<Certificate>)> {
+        let (socket, session) = stream.get_mut();
+        let mut proved = None;
+        if let Some(chain @ [own, ..]) = session.peer_certificates() {
+            match Admitted::new(chain, self.trust.subscribe()) {
+                Ok(admitted) => {
+                    (socket.admitted, proved) = (Some(admitted), Certificate::read(own));
+                }
+                Err(why) if clients.go_on(&self.trust.borrow(), chain, &why) => {}
+                Err(why) => return Err(Failure(why).into()),
+            }
+        }
+        Ok((stream.into(), proved))
     }
 }
 
-impl Current {
-    fn of(files: &Files, clients: Clients, contents: Contents) -> Result<Self, TlsError> {
-        let chain = files.chain(&contents)?;
-        let roots = files.roots(&contents)?;
-        let refused = |error| TlsError::Refused { path: files.certificate.clone(), error };
-        // A client that is told whom the node trusts shows no other certificate, and never learns that
-        // its own is not accepted.
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider())
-            .clear_root_hint_subjects();
-        let verifier = match clients {
-            Clients::MayShow => verifier.allow_unauthenticated(),
-            Clients::MustShow => verifier,
-        };
-        let verifier = verifier.build().map_err(|why| TlsError::Authority {
-            path: files.authority.clone(),
-            why: why.to_string(),
-        })?;
-        let no_certificate = || TlsError::NoCertificate { path: files.certificate.clone() };
-        let certificate = chain.first().and_then(|first| Certificate::read(first));
-        let certificate = certificate.ok_or_else(no_certificate)?;
-        let mut config = ServerConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
-            .map_err(refused)?
-            .with_client_cert_verifier(verifier)
-            .with_single_cert(chain, files.key(&contents)?)
-            .map_err(refused)?;
-        config.ticketer = rustls::crypto::aws_lc_rs::Ticketer::new().map_err(refused)?;
-        Ok(Self { contents, config: Arc::new(config), certificate })
-    }
+fn new_keys() -> Arc<dyn ProducesTickets> {
+    Ticketer::new().expect("the system has random numbers")
 }

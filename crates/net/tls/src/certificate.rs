@@ -1,14 +1,13 @@
 //! What a certificate says about its owner.
 
-use std::{net::IpAddr, path::Path, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use x509_cert::{
     attr::AttributeTypeAndValue,
     der::{Decode as _, Encode as _, oid::ObjectIdentifier},
     ext::pkix::{SubjectAltName, name::GeneralName},
+    name::Name,
 };
-
-use crate::{TlsError, files};
 
 /// `O`, the organisation.
 const ORGANISATION: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.10");
@@ -30,6 +29,10 @@ const WITH_KEYWORD: [ObjectIdentifier; 9] = [
 pub struct Certificate {
     /// The whole name as Kafka writes it (RFC 2253): the most specific part first.
     pub subject: String,
+    /// The subject of its CA.
+    pub issuer: String,
+    /// As [`serial_number`] returns it.
+    pub serial: String,
     /// The organisations in the name.
     pub organisations: Vec<String>,
     /// The host names and addresses that it is valid for.
@@ -39,26 +42,10 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Reads the first certificate of a file in PEM form.
-    ///
-    /// # Errors
-    /// [`TlsError`] names the file.
-    pub fn read_file(path: &Path) -> Result<Self, TlsError> {
-        let chain = files::certificates(path, &files::read(path)?)?;
-        let first = chain.first().and_then(|first| Self::read(first));
-        first.ok_or_else(|| TlsError::NoCertificate { path: path.into() })
-    }
-
     /// Reads a certificate in DER form. `None` if it is malformed.
     pub fn read(der: &[u8]) -> Option<Self> {
         let certificate = x509_cert::Certificate::from_der(der).ok()?;
         let body = &certificate.tbs_certificate;
-        // RFC 2253 writes the last part first.
-        let parts = body.subject.0.iter().rev().map(|part| {
-            let values: Vec<String> = part.0.iter().map(written).collect();
-            values.join("+")
-        });
-        let subject = parts.collect::<Vec<_>>().join(",");
         let attributes = body.subject.0.iter().flat_map(|part| part.0.iter());
         let organisations = attributes.filter(|one| one.oid == ORGANISATION);
         let organisations = organisations
@@ -68,7 +55,9 @@ impl Certificate {
         let names = names.into_iter().flat_map(|(_critical, names)| names.0);
         let validity = &body.validity;
         Some(Self {
-            subject,
+            subject: whole_name(&body.subject),
+            issuer: whole_name(&body.issuer),
+            serial: serial_of(body.serial_number.as_bytes()),
             organisations,
             names: names.filter_map(|name| shown(&name)).collect(),
             valid: (validity.not_before.to_unix_duration(), validity.not_after.to_unix_duration()),
@@ -95,14 +84,38 @@ impl Certificate {
     }
 }
 
+/// A serial number as `openssl x509 -serial` prints it, from the forms of other tools too.
+pub fn serial_number(given: &str) -> Option<String> {
+    let given = given.trim().to_uppercase().replace(':', "");
+    let digits = given.trim_start_matches("SERIAL=").trim_start_matches("0X");
+    let is_number = !digits.is_empty() && digits.bytes().all(|one| one.is_ascii_hexdigit());
+    let digits = digits.trim_start_matches('0');
+    is_number.then(|| format!("{digits:0>width$}", width = digits.len().next_multiple_of(2).max(2)))
+}
+
+pub(crate) fn serial_of(bytes: &[u8]) -> String {
+    serial_number(&hex(bytes)).unwrap_or_default()
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// RFC 2253 writes the last part first.
+pub(crate) fn whole_name(name: &Name) -> String {
+    let parts = name.0.iter().rev().map(|part| {
+        let values: Vec<String> = part.0.iter().map(written).collect();
+        values.join("+")
+    });
+    parts.collect::<Vec<_>>().join(",")
+}
+
 /// An attribute as RFC 2253 writes it.
 fn written(attribute: &AttributeTypeAndValue) -> String {
     if WITH_KEYWORD.contains(&attribute.oid) {
         return attribute.to_string();
     }
-    let value = attribute.value.to_der().unwrap_or_default();
-    let digits: String = value.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("{}=#{digits}", attribute.oid)
+    format!("{}=#{}", attribute.oid, hex(&attribute.value.to_der().unwrap_or_default()))
 }
 
 fn shown(name: &GeneralName) -> Option<String> {
@@ -115,5 +128,18 @@ fn shown(name: &GeneralName) -> Option<String> {
             address.ok().map(|address| address.to_string())
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_serial_number_is_the_same_as_each_tool_prints_it() {
+        for given in ["0AF1", "af1", "00:0a:f1", "serial=0AF1\r\n", "0xaf1"] {
+            assert_eq!(serial_number(given), Some(serial_of(&[0, 10, 0xf1])), "{given}");
+        }
+        assert_eq!(["", "alice.pem", "0"].map(serial_number), [None, None, Some("00".into())]);
     }
 }

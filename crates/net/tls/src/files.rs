@@ -2,13 +2,14 @@
 
 use std::{
     fs,
+    io::ErrorKind,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use rustls::{
     RootCertStore,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    pki_types::{CertificateDer, pem::PemObject as _},
 };
 
 use crate::TlsError;
@@ -16,7 +17,7 @@ use crate::TlsError;
 /// The files of one side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Files {
-    /// The own certificate, followed by those between it and the authority.
+    /// The own certificate, with those between it and the authority; or a PKCS#12 key store.
     pub certificate: PathBuf,
     pub key: PathBuf,
     /// The certificates that the other side's must come from.
@@ -29,6 +30,8 @@ pub(crate) struct Contents {
     pub(crate) certificate: Vec<u8>,
     pub(crate) key: Vec<u8>,
     pub(crate) authority: Vec<u8>,
+    pub(crate) password: Option<Vec<u8>>,
+    pub(crate) revocations: Option<Vec<u8>>,
 }
 
 impl std::fmt::Debug for Contents {
@@ -38,28 +41,38 @@ impl std::fmt::Debug for Contents {
 }
 
 impl Files {
+    /// The same with `NAME.p12` for certificate and key, if only that file exists.
+    #[must_use]
+    pub fn or_key_store(self) -> Self {
+        let store = self.certificate.with_extension("p12");
+        if self.certificate.is_file() || !store.is_file() {
+            return self;
+        }
+        Self { certificate: store.clone(), key: store, ..self }
+    }
+
+    /// Has the password of an encrypted key or of a key store.
+    pub(crate) fn password(&self) -> PathBuf {
+        self.key.with_extension("password")
+    }
+
+    /// Has the revocation lists of the authorities.
+    pub(crate) fn revocations(&self) -> PathBuf {
+        self.authority.with_extension("crl")
+    }
+
     pub(crate) fn read(&self) -> Result<Contents, TlsError> {
         Ok(Contents {
             certificate: read(&self.certificate)?,
             key: read(&self.key)?,
             authority: read(&self.authority)?,
+            // Most keys need none, and the others name the file.
+            password: read(&self.password()).ok(),
+            revocations: match read(&self.revocations()) {
+                Err(TlsError::Unread { error, .. }) if error.kind() == ErrorKind::NotFound => None,
+                read => Some(read?),
+            },
         })
-    }
-
-    pub(crate) fn chain(
-        &self,
-        contents: &Contents,
-    ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        certificates(&self.certificate, &contents.certificate)
-    }
-
-    pub(crate) fn key(&self, contents: &Contents) -> Result<PrivateKeyDer<'static>, TlsError> {
-        let key = PrivateKeyDer::from_pem_slice(&contents.key);
-        key.map_err(|_not_pem| TlsError::NoKey { path: self.key.clone() })
-    }
-
-    pub(crate) fn roots(&self, contents: &Contents) -> Result<Arc<RootCertStore>, TlsError> {
-        roots(&self.authority, &contents.authority)
     }
 }
 
@@ -81,9 +94,9 @@ pub(crate) fn certificates(
 pub(crate) fn roots(path: &Path, pem: &[u8]) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path, pem)? {
-        roots
-            .add(certificate)
-            .map_err(|why| TlsError::Authority { path: path.into(), why: why.to_string() })?;
+        roots.add(certificate).map_err(|_malformed| {
+            TlsError::unusable(path, "has a damaged certificate", "copy it again")
+        })?;
     }
     Ok(Arc::new(roots))
 }

@@ -7,6 +7,8 @@
 //! | `server.pem`, `server.key` | the node's certificate for clients and operators | the node |
 //! | `peer.pem`, `peer.key` | the node's certificate for other nodes | the node |
 //! | `admin.pem`, `admin.key` | the certificate of an administrator | `walrusctl`, `walrus-tui` |
+//!
+//! `docs/certificates.md` has the further files that another CA may need.
 
 use std::path::Path;
 

@@ -1,34 +1,40 @@
 //! TLS for every port: what the rest of Walrus sees of rustls.
 //!
-//! [`Acceptor`] is the side of a server and [`Connector`] that of a client. Both read their files
-//! again when the contents change. [`Stream`] is a connection with or without TLS, so that plaintext
-//! costs nothing more. [`Certificate`] tells what a certificate says about its owner.
+//! [`Acceptor`] is the side of a server and [`Connector`] that of a client. [`Stream`] is a connection
+//! with or without TLS, so that plaintext costs nothing more. [`Certificate`] tells what a certificate
+//! says about its owner. `trust.rs` decides which certificates get in and for how long, `flaws.rs`
+//! checks a node's own, and `words.rs` has the messages.
 //!
 //! [`folder`] names the files of a `--tls-dir`; the crate `walrus-authority` makes them.
 
 mod acceptor;
 mod certificate;
+mod clients;
 mod connector;
+mod dial;
 mod error;
 mod files;
+mod flaws;
 pub mod folder;
+mod identity;
 mod low_watermark;
+mod provider;
 mod socket;
 mod stream;
+mod trust;
+mod words;
 
-pub use acceptor::{Acceptor, Clients};
-pub use certificate::Certificate;
+pub use acceptor::Acceptor;
+pub use certificate::{Certificate, serial_number};
+pub use clients::Clients;
 pub use connector::Connector;
+pub use dial::dial;
 pub use error::TlsError;
 pub use files::Files;
+pub use flaws::{Flaw, FlawKind};
 pub use socket::Socket;
 pub use stream::{ReadHalf, Stream, WriteHalf, close};
-
-use std::sync::Arc;
+pub use words::{Failure, failure_in};
 
 /// The first byte of every TLS connection.
 pub const FIRST_BYTE: u8 = 0x16;
-
-fn provider() -> Arc<rustls::crypto::CryptoProvider> {
-    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
-}

@@ -14,12 +14,15 @@ use tokio::{
     net::TcpStream,
 };
 
+use crate::trust::Admitted;
+
 const READ_AHEAD_BYTES: usize = 128 << 10;
 
-/// A TCP connection that reads ahead.
+/// A TCP connection that reads ahead, and fails when the certificate of the other side ends.
 #[derive(Debug)]
 pub struct Socket {
     pub(crate) tcp: TcpStream,
+    pub(crate) admitted: Option<Admitted>,
     ahead: Vec<u8>,
     /// Bytes of `ahead` that were passed on.
     taken: usize,
@@ -29,7 +32,12 @@ pub struct Socket {
 
 impl Socket {
     pub(crate) fn new(tcp: TcpStream) -> Self {
-        Self { tcp, ahead: Vec::new(), taken: 0, is_busy: false }
+        Self { tcp, admitted: None, ahead: Vec::new(), taken: 0, is_busy: false }
+    }
+
+    fn checked(&mut self) -> io::Result<Pin<&mut TcpStream>> {
+        self.admitted.as_mut().map(Admitted::check).transpose()?;
+        Ok(Pin::new(&mut self.tcp))
     }
 }
 
@@ -39,8 +47,9 @@ impl AsyncRead for Socket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Self { tcp, ahead, taken, is_busy } = self.get_mut();
+        let Self { tcp, admitted, ahead, taken, is_busy } = self.get_mut();
         if ahead.is_empty() {
+            admitted.as_mut().map(Admitted::check).transpose()?;
             if !std::mem::take(is_busy) {
                 ready!(Pin::new(tcp).poll_read(context, buffer))?;
                 *is_busy = buffer.remaining() == 0;
@@ -66,7 +75,7 @@ impl AsyncWrite for Socket {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write(context, bytes)
+        self.checked()?.poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -74,7 +83,7 @@ impl AsyncWrite for Socket {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.tcp).poll_write_vectored(context, pieces)
+        self.checked()?.poll_write_vectored(context, pieces)
     }
 
     fn is_write_vectored(&self) -> bool {

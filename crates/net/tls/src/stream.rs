@@ -17,7 +17,7 @@ use tokio::{
 };
 use tokio_rustls::TlsStream;
 
-use crate::{Socket, low_watermark::LowWatermark};
+use crate::{Certificate, Socket, low_watermark::LowWatermark, words::explained};
 
 /// A connection.
 #[derive(Debug)]
@@ -95,6 +95,12 @@ impl Stream {
         matches!(self, Self::Tls(_))
     }
 
+    /// What the other side has shown, trusted or not: only for messages.
+    pub fn unverified_certificate(&self) -> Option<Certificate> {
+        let Self::Tls(stream) = self else { return None };
+        Certificate::read(stream.get_ref().1.peer_certificates()?.first()?)
+    }
+
     /// The connection below.
     pub fn tcp(&self) -> &TcpStream {
         match self {
@@ -167,7 +173,7 @@ macro_rules! reads {
                 context: &mut Context<'_>,
                 buffer: &mut ReadBuf<'_>,
             ) -> Poll<io::Result<()>> {
-                either!(self, stream => Pin::new(stream).poll_read(context, buffer))
+                either!(self, stream => Pin::new(stream).poll_read(context, buffer)).map_err(explained)
             }
         }
     };

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fmt, path::Path, sync::Arc};
 use serde_json::Value;
 
 use super::{
-    HostPort, Login, Logins, NotAnAddress, Problem, Source, Tls,
+    ClientAuth, HostPort, Login, Logins, NotAnAddress, Problem, Source, Tls,
     setting::{Conflict, Section, Setting, Slot},
     yaml::YamlValue,
 };
@@ -27,8 +27,10 @@ const ADVERTISE: &str = "advertise";
 /// The keywords before what differs from `security.tls` and `security.login`.
 const TLS: &str = "tls";
 const LOGIN: &str = "login";
+const CLIENT_AUTH: &str = "client-auth";
 const ALLOWED: &str = "NAME=HOST:PORT[,advertise=HOST:PORT][,tls=off|optional|required]\
-                       [,login=scram+plain+oauthbearer+none], several separated by commas; a name \
+                       [,login=scram+plain+oauthbearer+none][,client-auth=none|requested|required], \
+                       several separated by commas; a name \
                        has up to 32 letters, digits, - and _, and is not client or advertise";
 
 /// An additional port for clients.
@@ -44,6 +46,8 @@ pub struct ClientListener {
     pub tls: Option<Tls>,
     /// `None`: as `security.login`.
     pub login: Option<Logins>,
+    /// `None`: as `security.client-auth`.
+    pub client_auth: Option<ClientAuth>,
 }
 
 impl ClientListener {
@@ -57,13 +61,16 @@ impl ClientListener {
 
 impl fmt::Display for ClientListener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, bind, advertise, tls, login } = self;
+        let Self { name, bind, advertise, tls, login, client_auth } = self;
         write!(f, "{name}={bind}")?;
         if let Some(at) = advertise {
             write!(f, ",{ADVERTISE}={at}")?;
         }
         if let Some(tls) = tls {
             write!(f, ",{TLS}={tls}")?;
+        }
+        if let Some(asked) = client_auth {
+            write!(f, ",{CLIENT_AUTH}={asked}")?;
         }
         let Some(Logins(logins)) = login else { return Ok(()) };
         let logins: Vec<String> = logins.iter().map(Login::to_string).collect();
@@ -148,13 +155,23 @@ fn read(given: &str) -> Result<Vec<ClientListener>, NotAnAddress> {
         match name {
             ADVERTISE => set(&mut last?.advertise, at.parse()?)?,
             TLS if !at.contains(':') => set(&mut last?.tls, at.parse().ok().ok_or(NotAnAddress)?)?,
+            CLIENT_AUTH if !at.contains(':') => {
+                set(&mut last?.client_auth, at.parse().ok().ok_or(NotAnAddress)?)?;
+            }
             LOGIN if !at.contains(':') => {
                 let logins: Result<Vec<Login>, ()> = at.split('+').map(str::parse).collect();
                 set(&mut last?.login, Logins(logins.ok().ok_or(NotAnAddress)?))?;
             }
             name => {
                 let (name, bind) = (checked(name)?.to_owned(), HostPort::to_bind(at)?);
-                read.push(ClientListener { name, bind, advertise: None, tls: None, login: None });
+                read.push(ClientListener {
+                    name,
+                    bind,
+                    advertise: None,
+                    tls: None,
+                    login: None,
+                    client_auth: None,
+                });
             }
         }
     }
@@ -206,14 +223,17 @@ pub(super) fn of_file(
         match (field, value) {
             (_, Err(why)) => problems.push(problem(line, &key, why)),
             ("bind", Ok(at)) => entry.bind = Some(at),
-            (ADVERTISE | TLS | LOGIN, Ok(given)) if given.is_empty() => {}
-            (ADVERTISE | TLS, Ok(given)) => entry.further += &format!(",{field}={given}"),
+            (ADVERTISE | TLS | LOGIN | CLIENT_AUTH, Ok(given)) if given.is_empty() => {}
+            (ADVERTISE | TLS | CLIENT_AUTH, Ok(given)) => {
+                entry.further += &format!(",{field}={given}");
+            }
             (LOGIN, Ok(given)) => {
                 entry.further +=
                     &format!(",{field}={}", given.replace(", ", "+").replace(',', "+"));
             }
             (_, Ok(_)) => {
-                let why = "is not a setting; a listener has bind, advertise, tls and login";
+                let why =
+                    "is not a setting; a listener has bind, advertise, tls, login and client-auth";
                 problems.push(problem(line, &key, why.into()));
             }
         }

@@ -83,6 +83,20 @@ impl Config {
                 );
                 found.push(Conflict { key, why });
             }
+            if tls != Tls::Required
+                && listener.client_auth.unwrap_or(self.security.client_auth)
+                    == crate::ClientAuth::Required
+            {
+                let key = if listener.client_auth.is_some() {
+                    "listeners"
+                } else {
+                    "security.client-auth"
+                };
+                let why = format!(
+                    "requires certificates at the listener {name}: require TLS there too, or give it client-auth=none"
+                );
+                found.push(Conflict { key, why });
+            }
             takes_tokens |= logins.has(Login::OauthBearer);
         }
         let why = "must be set, because clients log in with oauthbearer";

@@ -70,7 +70,7 @@ pub use problem::{ConfigError, Problem};
 pub use recover_command::RecoverCommand;
 pub use repair::RepairConfig;
 pub use scrub::ScrubConfig;
-pub use security::{Login, Logins, Rules, SecurityConfig, Tls};
+pub use security::{ClientAuth, Login, Logins, Rules, SecurityConfig, Tls};
 pub use source::Source;
 pub use storage::{MemoryConfig, StorageConfig, WalRing};
 pub use storage_commands::{StorageCommand, StorageOutput};

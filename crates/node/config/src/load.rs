@@ -191,6 +191,7 @@ impl Config {
             advertise: self.client.advertise.clone(),
             tls: None,
             login: None,
+            client_auth: None,
         };
         [client].into_iter().chain(self.listeners.further.iter().cloned()).collect()
     }

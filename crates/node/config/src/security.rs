@@ -82,6 +82,34 @@ impl FromStr for Login {
     }
 }
 
+/// Whether clients are asked for a certificate, as Kafka's `ssl.client.auth`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum ClientAuth {
+    None,
+    #[default]
+    Requested,
+    Required,
+}
+
+impl fmt::Display for ClientAuth {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::None => "none",
+            Self::Requested => "requested",
+            Self::Required => "required",
+        })
+    }
+}
+
+impl FromStr for ClientAuth {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        let all = [Self::None, Self::Requested, Self::Required];
+        all.into_iter().find(|one| one.to_string().eq_ignore_ascii_case(given)).ok_or(())
+    }
+}
+
 /// The logins of a listener.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Logins(pub Vec<Login>);
@@ -148,6 +176,8 @@ pub struct SecurityConfig {
     pub tls: Option<Tls>,
     /// Of every listener that has no other.
     pub login: Logins,
+    /// Whether clients are asked for a certificate, on every listener that does not say so itself.
+    pub client_auth: ClientAuth,
     pub rules: Rules,
     /// Principals that may do all, such as `User:admin`.
     pub super_users: Vec<String>,
@@ -200,6 +230,7 @@ impl Section for SecurityConfig {
             tls_dir,
             tls,
             login,
+            client_auth,
             rules,
             super_users,
             principal_rules,
@@ -235,6 +266,13 @@ impl Section for SecurityConfig {
             )
             .flag("--login")
             .env("WALRUS_LOGIN"),
+            Setting::new(
+                "security.client-auth",
+                "Whether clients are asked for a certificate: none, requested or required",
+                "With requested, a client logs in with a certificate or in another way. Use none if \
+                 clients with passwords show old certificates. The admin port always requests one.",
+                parsed(client_auth, "none, requested or required"),
+            ),
         ];
         settings.push(
             Setting::new(
@@ -242,7 +280,7 @@ impl Section for SecurityConfig {
                 "How the name in a client certificate becomes the name of its user",
                 "The default takes the whole name, such as CN=alice,O=Example. With \
                  RULE:^CN=([^,]+).*$/$1/,DEFAULT the user is alice.",
-                parsed(principal_rules, "DEFAULT, or rules like RULE:^CN=([^,]+).*$/$1/L,DEFAULT"),
+                parsed(principal_rules, "DEFAULT, or rules like RULE:^CN=([^,]+).*$/$1/L,DEFAULT, without look-around and \\p classes"),
             )
             .kafka("ssl.principal.mapping.rules", KafkaKind::String),
         );
@@ -355,6 +393,7 @@ mod tests {
         let bearer = "security: {tls-dir: d, login: oauthbearer}";
         for (given, expected) in [
             ("listeners: {a: {bind: 'h:1', tls: required}}", Some("set security.tls-dir")),
+            ("listeners: {a: {bind: 'h:1', client-auth: required}}", Some("require TLS")),
             ("listeners: {a: {bind: 'h:1', login: plain}}", Some("only over TLS")),
             (&format!("security: {{login: oauthbearer}}\n{oauth}"), Some("only over TLS")),
             (&format!("{bearer}\noauth: {{key-set: k, issuer: i}}"), Some("oauth.audience")),

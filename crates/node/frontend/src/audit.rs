@@ -27,7 +27,8 @@ const QUEUE_MAX: usize = 4_096;
 /// Something that happened. Empty fields are left out.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub struct Event<'a> {
-    /// `login`, `access` for what a rule denied, or `request` for a change.
+    /// `login`, `access` for what a rule denied, `request` for a change that was asked for, or
+    /// `change` for one that has happened.
     pub event: &'a str,
     /// `ok`, `refused`, or `logged` for what the rules would have denied.
     pub result: &'a str,
@@ -44,6 +45,9 @@ pub struct Event<'a> {
     pub resource: &'a str,
     #[serde(skip_serializing_if = "str::is_empty")]
     pub why: &'a str,
+    /// What has changed, as the journal has it.
+    #[serde(skip_serializing_if = "str::is_empty")]
+    pub change: &'a str,
     /// How often it happened since the last line about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<u64>,

@@ -202,7 +202,7 @@ impl Frontend {
             return None;
         }
         let identity = client.session.identity();
-        if identity.is_administrator() || !self.authorizer.is_on() {
+        if identity.is_administrator(metadata.security()) || !self.authorizer.is_on() {
             return Some(Access::default());
         }
         Some(self.authorizer.access(
@@ -397,6 +397,11 @@ impl Frontend {
     /// Whether connections of a listener are encrypted, and how its clients log in.
     pub fn security_of(&self, listener: ListenerId) -> (Tls, Logins) {
         self.broker.config.security_of(&self.listeners[listener.0])
+    }
+
+    /// Whether the clients of a listener are asked for a certificate.
+    pub(crate) fn client_auth(&self, listener: ListenerId) -> walrus_config::ClientAuth {
+        self.listeners[listener.0].client_auth.unwrap_or(self.broker.config.security.client_auth)
     }
 
     /// The controller id in responses.

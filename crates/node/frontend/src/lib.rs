@@ -17,7 +17,7 @@ mod coordinator;
 mod deleted_topics;
 mod frontend;
 pub mod groups;
-mod log_limit;
+pub mod log_limit;
 pub mod login;
 mod missing_listeners;
 pub mod net;

@@ -16,5 +16,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("usage", crate::usage::run(Arc::clone(operator)));
     tasks.spawn("history", crate::history::run(Arc::clone(operator)));
     tasks.spawn("limits", crate::limits::run(Arc::clone(operator)));
+    tasks.spawn("other nodes", Arc::clone(&operator.reach).run(Arc::clone(&operator.broker)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

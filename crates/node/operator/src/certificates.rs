@@ -1,30 +1,47 @@
-//! The certificates of this node: loaded at the start, and again when the files change.
+//! The certificates of this node: loaded at the start, and again when the files change. Files that
+//! work are never replaced by files that do not.
 
 use std::{
-    sync::Arc,
-    time::{Duration, SystemTime},
+    sync::{Arc, Weak},
+    time::{Duration, Instant, SystemTime},
 };
 
+use futures::future::join_all;
 use parking_lot::Mutex;
+use tokio::{sync::Notify, time::timeout};
 use tracing::{info, warn};
-use walrus_broker::peer::PeerTls;
-use walrus_config::{Config, HostPort, Tls};
-use walrus_tls::{Acceptor, Certificate, Clients, TlsError, folder};
+use walrus_broker::{Broker, peer::PeerTls};
+use walrus_config::{Config, Tls};
+use walrus_metadata::security::Security;
+use walrus_tls::{Acceptor, Certificate, Clients, Flaw, FlawKind, TlsError, folder};
 
 /// The interval of the checks whether the files have changed.
 const LOOK: Duration = Duration::from_secs(30);
-/// From this number of days left on, each check warns once a day.
+/// The same while files are refused, which may be half written or wait for another node.
+const LOOK_AGAIN: Duration = Duration::from_secs(5);
+/// From this number of days left on, the log has a warning each day.
 const WARN_DAYS: u64 = 30;
+const DAY: Duration = Duration::from_secs(86_400);
 
-/// The certificates of the ports.
+/// The certificates of the ports. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Certificates {
     /// For clients and operators.
     pub server: Arc<Acceptor>,
     /// For other nodes.
     pub peers: Arc<PeerTls>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    /// The addresses that clients and operators get.
+    hosts: Vec<String>,
     /// Why files that have changed cannot be used.
-    problem: Arc<Mutex<Option<String>>>,
+    problem: Mutex<Option<String>>,
+    /// Knows the other nodes, while this one runs.
+    broker: Mutex<Weak<Broker>>,
+    requested: Notify,
 }
 
 impl Certificates {
@@ -37,86 +54,183 @@ impl Certificates {
         if config.security.tls() == Tls::Off {
             return Ok(None);
         }
-        let server = Acceptor::load(folder::server(dir), Clients::MayShow)?;
-        let peers = PeerTls::load(dir, config.security.tls() == Tls::Required)?;
-        warn_of_names(config, &server.certificate());
-        let loaded =
-            Self { server: Arc::new(server), peers: Arc::new(peers), problem: Arc::default() };
-        loaded.warn_of_end();
+        let loaded = Self {
+            server: Arc::new(Acceptor::load(folder::server(dir), Clients::MayShow)?),
+            peers: Arc::new(PeerTls::load(dir, config.security.tls() == Tls::Required)?),
+            shared: Arc::new(Shared { hosts: hosts(config), ..Shared::default() }),
+        };
+        loaded.warn();
         Ok(Some(loaded))
     }
 
-    /// Days until the first of the certificates expires.
+    fn both(&self) -> [&Acceptor; 2] {
+        [&self.server, self.peers.acceptor()]
+    }
+
+    /// Days until the first certificate of both chains expires.
     pub fn days_left(&self) -> u64 {
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        let ends = [self.server.certificate(), self.peers.acceptor().certificate()];
-        ends.iter().map(|one| one.days_left(now)).min().unwrap_or(0)
+        self.both().iter().flat_map(|one| one.path()).map(|one| days_left(&one)).min().unwrap_or(0)
+    }
+
+    /// Whether this node shows the certificate with this serial number.
+    pub fn shows(&self, serial: &str) -> bool {
+        self.both().iter().any(|one| one.path()[0].serial == serial)
     }
 
     /// Why files that have changed cannot be used. The earlier certificates are still in use.
     pub fn problem(&self) -> Option<String> {
-        self.problem.lock().clone()
+        self.shared.problem.lock().clone()
+    }
+
+    /// Why others refuse a certificate that is in use. Which CAs and names clients accept, the node
+    /// cannot know.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let of_server = self.server.flaws(&[]).into_iter().find(|one| one.kind != FlawKind::Chain);
+        let peers = self.peers.acceptor();
+        let of_peers = || peers.flaws(&peer_names()).first().map(|one| named(peers, one));
+        of_server.map(|one| named(&self.server, &one)).or_else(of_peers)
+    }
+
+    /// Applies the revocations of this broker's cluster now; the result goes on until it stops.
+    pub fn attach(&self, broker: &Arc<Broker>) -> impl Future<Output = ()> + use<> {
+        *self.shared.broker.lock() = Arc::downgrade(broker);
+        let (this, broker, mut views) = (self.clone(), Arc::clone(broker), broker.raft.watch());
+        let mut known = Arc::clone(views.borrow().security());
+        self.revoke(&known);
+        async move {
+            loop {
+                known = tokio::select! {
+                    Ok(view) = views.wait_for(|view| !Arc::ptr_eq(view.security(), &known)) => Arc::clone(view.security()),
+                    () = broker.draining() => return,
+                };
+                this.revoke(&known);
+            }
+        }
+    }
+
+    fn revoke(&self, security: &Security) {
+        let serials = security.revoked_serials().map(str::to_owned).collect();
+        for one in self.both() {
+            one.set_revoked(&serials);
+        }
+    }
+
+    /// Has the files read now.
+    pub fn request_reload(&self) {
+        self.shared.requested.notify_one();
     }
 
     /// Follows the files until the process ends.
     pub async fn follow(self) {
-        let mut looks = 0_u64;
+        let mut warned = Instant::now();
         loop {
-            tokio::time::sleep(LOOK).await;
-            self.reload();
-            looks += 1;
-            if looks.is_multiple_of(86_400 / LOOK.as_secs()) {
-                self.warn_of_end();
+            let pause = if self.problem().is_some() { LOOK_AGAIN } else { LOOK };
+            let _requested_or_due = timeout(pause, self.shared.requested.notified()).await;
+            let outcomes = [self.reload_server(), self.reload_peers().await];
+            let is_new = outcomes.contains(&Ok(true));
+            let problem = outcomes.into_iter().find_map(Result::err);
+            let earlier = std::mem::replace(&mut *self.shared.problem.lock(), problem.clone());
+            if let Some(why) = problem.filter(|why| earlier.as_ref() != Some(why)) {
+                warn!(%why, "new certificates cannot be used; the earlier ones stay in use");
+            }
+            if is_new {
+                info!(days_left = self.days_left(), "new certificates are in use");
+            }
+            if is_new || warned.elapsed() >= DAY {
+                warned = Instant::now();
+                self.warn();
             }
         }
     }
 
-    /// Reads files that have changed.
-    pub fn reload(&self) {
-        let read = self.server.reload().and_then(|server| Ok(self.peers.reload()? | server));
-        let mut problem = self.problem.lock();
-        match read {
-            Ok(false) => {}
-            Ok(true) => info!(days_left = self.days_left(), "new certificates are in use"),
-            Err(why) => {
-                let why = why.to_string();
-                if problem.as_ref() != Some(&why) {
-                    warn!(%why, "new certificates cannot be used; the earlier ones stay in use");
-                }
-                *problem = Some(why);
-                return;
-            }
+    fn reload_server(&self) -> Result<bool, String> {
+        let Some(new) = self.server.changed().map_err(|why| why.to_string())? else {
+            return Ok(false);
+        };
+        // A node that listens on all addresses does not know which names its clients use.
+        let (mut hosts, earlier) = (self.shared.hosts.clone(), self.server.path().remove(0).names);
+        if hosts.is_empty() && !earlier.iter().any(|name| new.path()[0].is_for(name)) {
+            hosts = earlier;
         }
-        *problem = None;
+        check_no_worse(&self.server, &new, &hosts)?;
+        self.server.replace(&new);
+        Ok(true)
     }
 
-    fn warn_of_end(&self) {
-        let days = self.days_left();
-        if days <= WARN_DAYS {
-            warn!(
-                days,
-                "a certificate of this node expires soon; next: walrusctl tls rotate, or replace the \
-                 files in --tls-dir; no restart is needed"
-            );
+    async fn reload_peers(&self) -> Result<bool, String> {
+        let old = self.peers.acceptor();
+        let Some(new) = old.changed().map_err(|why| why.to_string())? else { return Ok(false) };
+        check_no_worse(old, &new, &peer_names())?;
+        let (new, broker) = (self.peers.with(new), self.shared.broker.lock().upgrade());
+        if let Some(broker) = broker {
+            check_others_accept(&broker, &new).await?;
+        }
+        old.replace(new.acceptor());
+        Ok(true)
+    }
+
+    fn warn(&self) {
+        for (one, hosts) in self.both().into_iter().zip([&self.shared.hosts[..], &peer_names()]) {
+            for flaw in one.flaws(hosts) {
+                warn!("others may refuse this node: {}", named(one, &flaw));
+            }
+            for ends in one.path().iter().filter(|it| days_left(it) <= WARN_DAYS) {
+                warn!(
+                    days = days_left(ends), subject = ends.subject, chain_of = %one.files().certificate.display(),
+                    "a certificate of this node expires soon; next: walrusctl tls rotate, or replace \
+                     the files in --tls-dir; no restart is needed"
+                );
+            }
         }
     }
 }
 
-/// Warns about addresses that clients get and that the certificate does not have: they would refuse
-/// to connect.
-fn warn_of_names(config: &Config, certificate: &Certificate) {
+fn days_left(certificate: &Certificate) -> u64 {
+    certificate.days_left(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
+}
+
+fn peer_names() -> [String; 1] {
+    [folder::PEER_NAME.to_owned()]
+}
+
+fn named(of: &Acceptor, flaw: &Flaw) -> String {
+    format!("{}: {}", of.files().certificate.display(), flaw.text)
+}
+
+/// Refuses a flaw that the certificate in use does not have, unless that one has expired.
+fn check_no_worse(old: &Acceptor, new: &Acceptor, hosts: &[String]) -> Result<(), String> {
+    let known: Vec<_> = old.flaws(hosts).into_iter().map(|one| one.kind).collect();
+    match new.flaws(hosts).iter().find(|one| !known.contains(&one.kind)) {
+        Some(flaw) if !known.contains(&FlawKind::Dates) => Err(named(new, flaw)),
+        _ => Ok(()),
+    }
+}
+
+/// Refuses files with which this node cannot reach one that it reaches now, unless they revoke it.
+async fn check_others_accept(broker: &Broker, new: &PeerTls) -> Result<(), String> {
+    let metadata = broker.metadata();
+    let others = metadata
+        .nodes()
+        .iter()
+        .filter(|(id, it)| **id != broker.identity.node && it.state.serves());
+    let tries = others.map(|(id, node)| async move {
+        match broker.links.probe(node, Some(new)).await {
+            Err(why) if !why.is_revoked && broker.links.probe(node, None).await.is_ok() => {
+                Err(format!(
+                    "with the new peer.pem and node-ca.pem, {id} is out of reach at {}",
+                    why.text
+                ))
+            }
+            _ => Ok(()),
+        }
+    });
+    join_all(tries).await.into_iter().collect()
+}
+
+fn hosts(config: &Config) -> Vec<String> {
     let listeners = config.client_listeners().into_iter();
     let encrypted = listeners.filter(|one| config.security_of(one).0 != Tls::Off);
     let advertised = encrypted.filter_map(|one| one.advertised());
     let operators = Some(config.admin.listen()).filter(|at| !at.host.is_wildcard());
-    for HostPort { host, .. } in advertised.chain(operators) {
-        if !certificate.is_for(host.as_str()) {
-            warn!(
-                %host,
-                "clients that are sent to this address refuse the certificate, which is for {}; next: \
-                 walrusctl --tls-dir AUTHORITY tls issue node NAME --host {host}",
-                certificate.names.join(", ")
-            );
-        }
-    }
+    advertised.chain(operators).map(|at| at.host.as_str().to_owned()).collect()
 }

@@ -34,6 +34,7 @@ pub mod node_stats;
 pub mod obstacles;
 pub mod operations;
 mod operator;
+mod reach;
 mod state;
 pub mod topics;
 pub mod transactions;

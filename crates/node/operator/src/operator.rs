@@ -42,7 +42,9 @@ pub struct Operator {
     /// The port that the admin server listens on. The system may have chosen it.
     pub(crate) admin_port: u16,
     /// `None` without TLS.
-    certificates: Option<Certificates>,
+    /// `None` without TLS.
+    pub certificates: Option<Certificates>,
+    pub(crate) reach: Arc<crate::reach::Reach>,
 }
 
 impl Operator {
@@ -67,6 +69,7 @@ impl Operator {
             tasks,
             admin_port,
             certificates,
+            reach: Arc::default(),
         })
     }
 

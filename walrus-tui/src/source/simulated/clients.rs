@@ -89,5 +89,5 @@ pub(super) fn users() -> UserList {
         ("grafana", &both, "viewer"),
         ("orders", &both[..1], ""),
     ];
-    UserList { items: all.map(user).to_vec() }
+    UserList { tls: true, items: all.map(user).to_vec() }
 }

@@ -7,7 +7,6 @@ use std::{
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
     time::{sleep, timeout},
 };
 use walrus_admin_api::Endpoint;
@@ -146,7 +145,7 @@ impl<'a> Connection<'a> {
         let mut first = None;
         for address in last.chain(others.cloned()).collect::<Vec<_>>() {
             let connecting = async {
-                let stream = TcpStream::connect((address.host(), address.port())).await?;
+                let stream = walrus_tls::dial((address.host(), address.port())).await?;
                 // Otherwise Nagle's algorithm may delay a command until the last ACK arrives.
                 stream.set_nodelay(true)?;
                 self.credentials.begin(address.host(), stream).await

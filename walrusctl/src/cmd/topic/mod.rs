@@ -219,18 +219,30 @@ async fn list(
 ) -> Result<(), Failure> {
     let topics = connect(client, bootstrap).await?.topics().await?;
     let mut known = TopicList { next: Some(String::new()), ..TopicList::default() };
+    let mut is_counted = false;
     while let Some(after) = known.next.take()
         && let Some(page) =
             figures::<TopicList>(client, console, bootstrap, &format!("/v1/topics?after={after}"))
                 .await
     {
         known.items.extend(page.items);
-        known.next = page.next;
+        (known.next, is_counted) = (page.next, true);
+    }
+    // Kafka's protocol leaves them out without a word. Who has no role cannot even count them.
+    let hidden = known.items.len().saturating_sub(topics.len());
+    let has_login = client.credentials().has_tls() || client.credentials().login().is_some();
+    let may_hide = has_login && (hidden > 0 || !is_counted);
+    if may_hide {
+        let more =
+            if is_counted { format!("; the cluster has {hidden} more") } else { String::new() };
+        console.note(format_args!(
+            "the list has only the topics that ACLs let this user describe{more}"
+        ));
     }
     let topics = topics.iter().filter(|topic| internal || !topic.is_internal);
     let items = topics.map(|topic| Listed::of(topic, known.get(&topic.name).cloned()));
     let list = show::TopicList { items: items.collect() };
-    if list.items.is_empty() {
+    if list.items.is_empty() && !may_hide {
         console.note("there are no topics yet; to create one: walrusctl topic create NAME");
     }
     console.show(&list, show::list)

@@ -13,7 +13,7 @@
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `playbooks/` | `/v1/playbooks` |
-//! | `users.rs`, `rules.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules` |
+//! | `users.rs`, `rules.rs`, `revocations.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules`, `/v1/revocations` |
 //!
 //! Any node answers all requests. Most read its own metadata. For data that only other nodes have
 //! (groups, clients, plans), it asks them. Each change of the cluster starts with a plan and can be
@@ -34,6 +34,7 @@ mod operations;
 mod partitions;
 mod playbooks;
 mod raft;
+mod revocations;
 mod rules;
 mod snapshot;
 mod stream;
@@ -97,7 +98,8 @@ routes! {
     POST "/v1/topics/{topic}/partitions/{partition}/abort-hanging" Admin transactions::abort_hanging,
     GET "/v1/clients" Viewer clients::list,
     GET "/v1/gc" Viewer gc::status,
-    POST "/v1/gc/resume" Operator gc::resume,
+    // With a wrong clock it deletes records.
+    POST "/v1/gc/resume" Admin gc::resume,
     GET "/v1/bucket" Viewer bucket::status,
     POST "/v1/bucket/tasks" Admin bucket::start,
     GET "/v1/bucket/tasks/{task}" Viewer bucket::task,
@@ -118,6 +120,8 @@ routes! {
     GET "/v1/rules" Viewer rules::list,
     POST "/v1/rules" Admin rules::alter,
     POST "/v1/rules/test" Viewer rules::test,
+    GET "/v1/revocations" Viewer revocations::list,
+    POST "/v1/revocations" Admin revocations::alter,
     GET "/v1/tokens" Viewer users::tokens,
     PUT "/v1/tokens/{token}" Admin users::set_token,
     POST "/v1/tokens/{token}/delete" Admin users::delete_token,

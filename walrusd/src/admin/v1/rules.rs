@@ -72,6 +72,8 @@ pub(super) async fn alter(
         u64::try_from(changed).unwrap_or(u64::MAX)
     };
     let changed = RulesChanged { added: count(&add, false), removed: count(&remove, true) };
+    let removed = remove.iter().cloned().map(Change::RemoveRule);
+    change(&operator, removed.chain(add.iter().cloned().map(Change::AddRule)).collect()).await?;
     let by = who.actor(String::new());
     for rule in &add {
         tracing::info!(%rule, by, "a rule was added");
@@ -79,8 +81,6 @@ pub(super) async fn alter(
     for rule in &remove {
         tracing::info!(%rule, by, "a rule was removed");
     }
-    let removed = remove.into_iter().map(Change::RemoveRule);
-    change(&operator, removed.chain(add.into_iter().map(Change::AddRule)).collect()).await?;
     Ok(Reply(changed))
 }
 
@@ -98,7 +98,7 @@ pub(super) async fn test(
     let of = (read("resource", &resource)?, name.as_str());
     let who = Requester { principal: &principal, host };
     let operation = read("operation", &operation)?;
-    if login::is_administrator(&principal) {
+    if login::is_administrator(operator.broker.metadata().security(), &principal) {
         let because = format!("certificates with O={ADMINS} are above the rules");
         return Ok(Reply(RuleDecision { allowed: true, because, rule: None }));
     }

@@ -1,5 +1,7 @@
 //! Users and tokens.
 
+use std::sync::Arc;
+
 use axum::{
     Extension,
     extract::{Path, rejection::PathRejection},
@@ -10,7 +12,7 @@ use walrus_admin_api::{
     security::{DeleteRequest, Token, TokenList, TokenRequest, User, UserList, UserRequest},
 };
 use walrus_frontend::login;
-use walrus_metadata::security::{self, Change, Role};
+use walrus_metadata::security::{self, Change, Revoked, Role, Security, one_spelling};
 use walrus_operator::Operator;
 use walrus_types::TimestampMs;
 
@@ -54,7 +56,8 @@ pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<UserList> {
     parameters(&uri, &[])?;
     let metadata = operator.broker.metadata();
     let users = metadata.security().users().iter();
-    Ok(Reply(UserList { items: users.map(|(name, user)| shown(name, user)).collect() }))
+    let items = users.map(|(name, user)| shown(name, user)).collect();
+    Ok(Reply(UserList { items, tls: operator.certificates.is_some() }))
 }
 
 pub(super) async fn set(
@@ -77,13 +80,12 @@ pub(super) async fn set(
             |_aborted| ApiError::new(Code::Stopping, "the node is stopping; use another one");
         changes.extend(login::new_credentials(&name, password).await.map_err(stops)?);
     }
-    match role.as_deref() {
-        None => {}
-        Some("none") => changes.push(Change::SetRole { user: name.clone(), role: None }),
-        Some(role) => {
-            let role: Role = role.parse().map_err(|why| bad(format!("{why}")))?;
-            changes.push(Change::SetRole { user: name.clone(), role: Some(role) });
-        }
+    if let Some(role) = role {
+        let role = (role != "none")
+            .then(|| role.parse())
+            .transpose()
+            .map_err(|why| bad(format!("{why}")))?;
+        changes.extend(role_changes(&operator, &name, role)?);
     }
     if changes.is_empty() {
         return Err(bad("give a password, a role, or both").into());
@@ -96,6 +98,45 @@ pub(super) async fn set(
         || User { user: name.clone(), mechanisms: Vec::new(), role: None },
         |user| shown(&name, user),
     )))
+}
+
+/// What gives a user this role, whatever its certificate says and however its name was spelt.
+fn role_changes(
+    operator: &Operator,
+    name: &str,
+    role: Option<Role>,
+) -> Result<Vec<Change>, ApiError> {
+    let (security, issued) =
+        (Arc::clone(operator.broker.metadata().security()), login::issued_role(name));
+    let by_settings = login::role_of(
+        &operator.broker.config.security,
+        &Security::default(),
+        &security::user(name),
+    );
+    if issued.is_none() && role.is_none() && by_settings.is_some() {
+        return Err(ApiError::new(
+            Code::Refused,
+            format!("{name} is a super user, and so an administrator"),
+        )
+        .hint("remove it from security.super-users of all nodes"));
+    }
+    let mut users: Vec<_> = security
+        .users()
+        .keys()
+        .filter(|other| one_spelling(other) == one_spelling(name))
+        .cloned()
+        .collect();
+    // A certificate with a role needs no entry to lose it.
+    if users.is_empty() && (role.is_some() || issued.is_none()) {
+        users.push(name.to_owned());
+    }
+    let mut changes: Vec<_> =
+        users.into_iter().map(|user| Change::SetRole { user, role }).collect();
+    let revoked = Revoked::Role(one_spelling(name).into());
+    if issued.is_some() && (issued != role || security.revoked().contains(&revoked)) {
+        changes.push(Change::SetRevoked(revoked, issued != role));
+    }
+    Ok(changes)
 }
 
 pub(super) async fn delete(

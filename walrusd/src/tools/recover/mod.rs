@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use futures::future::join_all;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use walrus_broker::{TRANSACTIONS_TOPIC, clock::Clock};
 use walrus_config::{Config, RecoverCommand};
 use walrus_metadata::{Address, Command, Metadata, NodeState};
@@ -100,7 +100,7 @@ async fn check_stopped(metadata: &Metadata, me: NodeId) -> Result<()> {
     let others = nodes.filter(|(id, node)| **id != me && node.state != NodeState::Removed);
     let running = others.map(async |(id, node)| {
         let Address { host, port } = &node.addresses.peer;
-        let connected = timeout(CONNECT_MAX, TcpStream::connect((host.as_str(), *port))).await;
+        let connected = timeout(CONNECT_MAX, walrus_tls::dial((host.as_str(), *port))).await;
         matches!(connected, Ok(Ok(_))).then(|| format!("{id} at {host}:{port}"))
     });
     let running: Vec<String> = join_all(running).await.into_iter().flatten().collect();

@@ -40,7 +40,7 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
         }
     }
     // Every node reports the limits of the cluster.
-    for near in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.near_limits) {
+    for near in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.findings) {
         if !findings.iter().any(|one| (&one.code, &one.subject) == (&near.code, &near.subject)) {
             findings.push(near.clone());
         }
@@ -306,10 +306,13 @@ fn no_keys(id: NodeId, why: &str) -> Finding {
 
 /// A certificate that expires soon: nobody can connect to the node after that.
 fn expiring(id: NodeId, days: u64) -> Option<Finding> {
-    let next = "make a new one: walrusctl --tls-dir DIR tls rotate; the node needs no restart";
+    let next = "make a new one: walrusctl --tls-dir DIR tls rotate; the node needs no restart; if \
+                tls show names a CA: docs/certificates.md";
     match days {
         0 => {
-            let what = format!("a certificate of {id} has expired: nobody can connect to it");
+            let what = format!(
+                "a certificate of {id} has expired, or does within a day: then nobody can connect to it"
+            );
             Some(critical("certificate_expired", id, what).next(next))
         }
         1..=CERTIFICATE_DAYS_MIN => {
@@ -320,11 +323,12 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
     }
 }
 
-/// New certificate files that do not fit together.
+/// New certificate files that are worse than those in use.
 fn unfit(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
-    warning("certificate_unusable", id, what)
-        .next("replace certificate, key and authority in its --tls-dir by files that fit together")
+    warning("certificate_unusable", id, what).next(
+        "correct the files in its --tls-dir before it restarts: a start takes them as they are",
+    )
 }
 
 /// The clock of a node jumped ahead, so its time-based retention is paused.

@@ -72,7 +72,7 @@ fn answered(node: i32, state: &str) -> NodeCheck {
         key_set_problem: None,
         awaits_restore: false,
         slow_flush_us: None,
-        near_limits: Vec::new(),
+        findings: Vec::new(),
         troubles: Vec::new(),
     };
     let (answer, admin) = (Some(answer), "h:7071".into());
@@ -280,7 +280,7 @@ fn a_limit_is_a_warning_from_four_fifths_on_and_one_of_the_cluster_is_named_once
             let mut check = answered(node, "ready");
             let limits = [limits::Limit::Partitions, limits::Limit::OpenFiles(NodeId(node))];
             let near = limits.iter().filter_map(|limit| limit.near(used, 100));
-            check.answer.as_mut().unwrap().near_limits = near.collect();
+            check.answer.as_mut().unwrap().findings = near.collect();
             check
         };
         check(&cluster(3), vec![near(1), near(2)], verdict, codes);

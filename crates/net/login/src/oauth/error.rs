@@ -11,11 +11,15 @@ pub enum TokenError {
     Algorithm,
     #[error("the token is signed with a key that is not in the node's key set (oauth.key-set)")]
     UnknownKey,
+    #[error("the node cannot read oauth.key-set, so it does not know whether the token is valid")]
+    NoKeySet,
     #[error("the signature of the token is wrong")]
     Signature,
     #[error("the issuer of the token is not the node's oauth.issuer")]
     Issuer,
-    #[error("the audience of the token is not in the node's oauth.audience")]
+    #[error(
+        "the audience of the token (aud, or else client_id) is not in the node's oauth.audience"
+    )]
     Audience,
     #[error("the token has no time of expiry (exp)")]
     NoExpiry,

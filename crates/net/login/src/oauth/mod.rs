@@ -96,7 +96,8 @@ fn judge(claims: &Value, expected: Expected<'_>, now: Duration) -> Result<Bearer
     if claims["iss"] != expected.issuer {
         return Err(TokenError::Issuer);
     }
-    let audience = &claims["aud"];
+    // The access tokens of Amazon Cognito name only their client.
+    let audience = claims.get("aud").unwrap_or(&claims["client_id"]);
     let audiences = audience.as_array().map_or(std::slice::from_ref(audience), Vec::as_slice);
     if !audiences.iter().any(|one| expected.audiences.iter().any(|known| one == known)) {
         return Err(TokenError::Audience);

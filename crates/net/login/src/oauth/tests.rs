@@ -58,6 +58,23 @@ fn each_algorithm_accepts_the_token_of_another_library_and_no_changed_one() {
 }
 
 #[test]
+fn the_client_id_counts_only_where_a_token_has_no_audience() {
+    for (audience, client, expected) in [
+        (None, "walrus", Ok(90)),
+        (None, "other", Err(Audience)),
+        (Some("other"), "walrus", Err(Audience)),
+    ] {
+        let mut claims =
+            json!({"iss": "provider", "client_id": client, "sub": "alice", "exp": 1060});
+        if let Some(audience) = audience {
+            claims["aud"] = audience.into();
+        }
+        let token = token(&json!({"alg": "EdDSA"}), &claims, 1);
+        assert_eq!(checked(&message(&token), &keys()), expected, "{claims}");
+    }
+}
+
+#[test]
 fn no_check_of_a_claim_is_optional() {
     for (claim, value, expected) in [
         ("iss", json!("provider/"), Err(Issuer)),

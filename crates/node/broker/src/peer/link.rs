@@ -218,6 +218,23 @@ impl Links {
         }
     }
 
+    /// Tries a new connection to a broker, with the certificates in use or with `other` ones.
+    ///
+    /// # Errors
+    /// Why it has failed.
+    pub async fn probe(&self, node: &Node, other: Option<&PeerTls>) -> Result<(), Unreached> {
+        let (at, tls) = (&node.addresses.peer, other.or(self.tls.as_deref()));
+        // The end of a connection for heartbeats would look like the end of this process.
+        let connecting =
+            connect(self.me(), Arc::clone(&self.budget), tls, &at.host, at.port, Lane::Copy);
+        let opened =
+            timeout(CONNECT_MAX, Box::pin(connecting)).await.unwrap_or(Err(ConnectError::Late));
+        opened.map(drop).map_err(|why| Unreached {
+            is_revoked: walrus_tls::failure_in(&why).is_some_and(|tls| tls.is_revoked()),
+            text: format!("{}:{}: {why}", at.host, at.port),
+        })
+    }
+
     fn link(&self, place: LinkKey) -> Result<Arc<Link>, CallError> {
         let mut links = self.links.lock();
         if links.len() >= LINKS_MAX && !links.contains_key(&place) {
@@ -301,6 +318,14 @@ impl Transport for Links {
     }
 }
 
+/// Why [`Links::probe`] has failed.
+#[derive(Debug)]
+pub struct Unreached {
+    pub text: String,
+    /// This broker refuses the other's certificate on purpose.
+    pub is_revoked: bool,
+}
+
 /// Why a broker could not be identified.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GreetError {
@@ -343,7 +368,7 @@ async fn connect(
     lane: Lane,
 ) -> Result<Opened, ConnectError> {
     let dial = || async move {
-        let stream = TcpStream::connect((host, port)).await?;
+        let stream = walrus_tls::dial((host, port)).await?;
         frame::prepare(&stream)?;
         io::Result::Ok(stream)
     };
@@ -359,7 +384,12 @@ async fn connect(
     let mut reader = PeerReader::new(read_half, budget);
     let no_peer = |why: &dyn std::fmt::Display| ConnectError::NoPeer(why.to_string());
     let gone = || ConnectError::NoPeer("it closed the connection".into());
-    let answer = reader.next().await.map_err(|why| no_peer(&why))?.ok_or_else(gone)?;
+    let answer = reader.next().await.map_err(|why| {
+        // With TLS 1.3 the refusal of this broker's certificate arrives only now.
+        walrus_tls::failure_in(&why)
+            .map_or_else(|| no_peer(&why), |tls| ConnectError::Io(tls.into()))
+    });
+    let answer = answer?.ok_or_else(gone)?;
     if answer.kind != Kind::Welcome {
         return Err(no_peer(&format!(
             "received {:?} instead of a handshake response",

@@ -6,7 +6,7 @@ use std::{io, net::SocketAddr, path::Path, time::Duration};
 use tokio::{net::TcpStream, time::timeout};
 use tracing::warn;
 use walrus_tls::{
-    Acceptor, Clients, Connector, FIRST_BYTE, Stream, TlsError,
+    Acceptor, Clients, FIRST_BYTE, Stream, TlsError,
     folder::{self, PEER_NAME},
 };
 
@@ -17,7 +17,6 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct PeerTls {
     acceptor: Acceptor,
-    connector: Connector,
     is_required: bool,
 }
 
@@ -28,9 +27,7 @@ impl PeerTls {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn load(folder: &Path, is_required: bool) -> Result<Self, TlsError> {
-        let files = folder::peer(folder);
-        let acceptor = Acceptor::load(files.clone(), Clients::MustShow)?;
-        Ok(Self { acceptor, connector: Connector::load(files)?, is_required })
+        Ok(Self { acceptor: Acceptor::load(folder::peer(folder), Clients::MustShow)?, is_required })
     }
 
     /// The certificate that other brokers see.
@@ -38,12 +35,10 @@ impl PeerTls {
         &self.acceptor
     }
 
-    /// Reads the files again. Returns whether anything changed.
-    ///
-    /// # Errors
-    /// [`TlsError`]; then the earlier certificate stays in use.
-    pub fn reload(&self) -> Result<bool, TlsError> {
-        Ok(self.acceptor.reload()? | self.connector.reload()?)
+    /// The same with other files, to try them.
+    #[must_use]
+    pub const fn with(&self, acceptor: Acceptor) -> Self {
+        Self { acceptor, is_required: self.is_required }
     }
 
     /// The encrypted connection, or the plain one if this is allowed and the other side begins
@@ -94,7 +89,7 @@ impl PeerTls {
         stream: TcpStream,
         again: impl Future<Output = io::Result<TcpStream>>,
     ) -> io::Result<Stream> {
-        match self.connector.connect_to_peer(stream).await {
+        match self.acceptor.connect_to_peer(stream).await {
             Err(_no_tls) if !self.is_required => again.await.map(Stream::from),
             connected => connected,
         }

@@ -199,7 +199,9 @@ async fn dispatch(
         }
         Body::ListPartitionReassignments(body) => cluster::reassign::list(frontend, head, &body),
         Body::DescribeUserScramCredentials(body) => users::describe(frontend, &head, &body),
-        Body::AlterUserScramCredentials(body) => users::alter(frontend, &head, &body).await,
+        Body::AlterUserScramCredentials(body) => {
+            users::alter(frontend, client.session.identity(), &head, &body).await
+        }
         Body::DescribeQuorum(body) => cluster::quorum::begin(frontend, head, &body).await,
         Body::UpdateFeatures(body) => cluster::features::begin(frontend, head, &body).await,
         Body::DescribeProducers(body) => transactions::producers::begin(frontend, head, body).await,

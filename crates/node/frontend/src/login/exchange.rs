@@ -128,7 +128,7 @@ impl Exchange {
                 Ok(Step::Done(Proof::Password(user.to_owned()), Vec::new()))
             }
             Self::OauthBearer => {
-                let bearer = users.provider.check(message, users.now)?;
+                let bearer = users.provider.check(message, users.now).await?;
                 Ok(Step::Done(Proof::Token(bearer), Vec::new()))
             }
             Self::Scram(mechanism) => {

@@ -17,7 +17,7 @@ use walrus_types::{ClusterId, TimestampMs};
 pub use self::{
     exchange::{Exchange, LoginError, Proof, Step, check_password},
     provider::Provider,
-    session::{Identity, Session, is_administrator},
+    session::{Identity, Session, is_administrator, issued_role, role_of},
 };
 
 /// The users of the cluster when a message of a login arrives.

@@ -3,24 +3,34 @@
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use tokio::sync::Notify;
+use tokio::{sync::Notify, time::timeout};
 use walrus_config::OauthConfig;
 use walrus_login::oauth::{self, Bearer, Expected, KeySet, TokenError};
 use walrus_types::TimestampMs;
 
-/// Checks tokens. The node reads the keys in the background, so no login waits for the network.
+/// How long a token with an unknown key waits for the next read. A login has ten seconds.
+const READ_MAX: Duration = Duration::from_secs(8);
+
+/// Checks tokens. The node reads the keys in the background.
 #[derive(Debug)]
 pub struct Provider {
     config: OauthConfig,
     keys: RwLock<KeySet>,
     problem: RwLock<Option<String>>,
     refresh: Notify,
+    read: Notify,
 }
 
 impl Provider {
     /// Without keys: it accepts no token yet.
     pub fn new(config: OauthConfig) -> Self {
-        Self { config, keys: RwLock::default(), problem: RwLock::default(), refresh: Notify::new() }
+        Self {
+            config,
+            keys: RwLock::default(),
+            problem: RwLock::default(),
+            refresh: Notify::new(),
+            read: Notify::new(),
+        }
     }
 
     /// Replaces the keys. Returns whether they have changed.
@@ -33,9 +43,11 @@ impl Provider {
         self.problem.read().clone()
     }
 
-    /// Reports the outcome of a read of the keys. Returns the problem of the one before.
+    /// Reports the outcome of a read, after its keys are set. Returns the problem of the one before.
     pub fn set_problem(&self, problem: Option<String>) -> Option<String> {
-        std::mem::replace(&mut self.problem.write(), problem)
+        let earlier = std::mem::replace(&mut *self.problem.write(), problem);
+        self.read.notify_waiters();
+        earlier
     }
 
     /// Asks for the keys to be read again soon.
@@ -49,7 +61,25 @@ impl Provider {
     }
 
     /// Checks the OAUTHBEARER message of a client.
-    pub(super) fn check(&self, message: &[u8], now: TimestampMs) -> Result<Bearer, TokenError> {
+    pub(super) async fn check(
+        &self,
+        message: &[u8],
+        now: TimestampMs,
+    ) -> Result<Bearer, TokenError> {
+        let (read, began) = (self.read.notified(), std::time::Instant::now());
+        match self.check_now(message, now) {
+            Err(TokenError::UnknownKey) => self.request_refresh(),
+            decided => return decided,
+        }
+        let is_current = timeout(READ_MAX, read).await.is_ok() && self.problem().is_none();
+        let waited_ms = i64::try_from(began.elapsed().as_millis()).unwrap_or(i64::MAX);
+        match self.check_now(message, TimestampMs(now.0.saturating_add(waited_ms))) {
+            Err(TokenError::UnknownKey) if !is_current => Err(TokenError::NoKeySet),
+            decided => decided,
+        }
+    }
+
+    fn check_now(&self, message: &[u8], now: TimestampMs) -> Result<Bearer, TokenError> {
         let expected = Expected {
             issuer: self.config.issuer.as_deref().ok_or(TokenError::Issuer)?,
             audiences: &self.config.audience,
@@ -57,10 +87,6 @@ impl Provider {
             clock_skew: Duration::from_millis(self.config.clock_skew_ms),
         };
         let now = Duration::from_millis(u64::try_from(now.0).unwrap_or(0));
-        let checked = oauth::check(message, &self.keys.read(), expected, now);
-        if checked == Err(TokenError::UnknownKey) {
-            self.request_refresh();
-        }
-        checked
+        oauth::check(message, &self.keys.read(), expected, now)
     }
 }

@@ -5,9 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use walrus_config::{Login, Logins};
+use walrus_config::{Login, Logins, SecurityConfig};
 use walrus_login::{Mechanism, oauth::Bearer};
-use walrus_security::{PrincipalRules, Role, Security, user};
+use walrus_security::{PrincipalRules, Role, Security, one_spelling, user};
 use walrus_tls::{Certificate, folder};
 
 use super::exchange::{Exchange, LoginError, Proof};
@@ -23,8 +23,8 @@ const TOKEN_SESSION_MAX: Duration = Duration::from_secs(86_400);
 pub struct Identity {
     /// `User:` and the name.
     pub principal: Arc<str>,
-    /// The role that a certificate gives. Administrators are above the rules.
-    pub role: Option<Role>,
+    /// The subject of a certificate whose organisation gives a role, and that role.
+    role: Option<(Arc<str>, Role)>,
     /// Whether the user has a password in the cluster, which can be deleted.
     has_password: bool,
 }
@@ -36,16 +36,11 @@ impl Identity {
 
     /// The owner of a certificate. `None` if it has no role and no rule matches its name.
     pub fn of_certificate(certificate: &Certificate, rules: &PrincipalRules) -> Option<Self> {
-        let has = |name: &str| certificate.organisations.iter().any(|one| one == name);
-        let role = [
-            (folder::ADMINS, Role::Admin),
-            (folder::OPERATORS, Role::Operator),
-            (folder::VIEWERS, Role::Viewer),
-        ];
-        let role = role.into_iter().find(|(name, _)| has(name)).map(|(_, role)| role);
+        let role = role_by(|name| certificate.organisations.iter().any(|one| one == name));
         // Rules that were written for clients must not lock the operators out.
         let whole = || role.map(|_| certificate.subject.clone());
         let name = rules.apply(&certificate.subject).or_else(whole)?;
+        let role = role.map(|role| (certificate.subject.as_str().into(), role));
         Some(Self { principal: user(&name).into(), role, has_password: false })
     }
 
@@ -54,9 +49,22 @@ impl Identity {
         self.has_password
     }
 
+    /// The role in its certificate, whatever the cluster has made of it.
+    pub fn issued_role(&self) -> Option<Role> {
+        self.role.as_ref().map(|(_, role)| *role)
+    }
+
+    /// Its role in the admin API.
+    pub fn role(&self, config: &SecurityConfig, security: &Security) -> Option<Role> {
+        match &self.role {
+            Some((subject, issued)) => security.certificate_role(subject, *issued),
+            None => role_of(config, security, &self.principal),
+        }
+    }
+
     /// Whether no rule applies.
-    pub fn is_administrator(&self) -> bool {
-        self.role == Some(Role::Admin)
+    pub fn is_administrator(&self, security: &Security) -> bool {
+        matches!(&self.role, Some((subject, Role::Admin)) if is_still_administrator(security, subject))
     }
 
     /// Whether the user may have been deleted meanwhile.
@@ -67,9 +75,36 @@ impl Identity {
     }
 }
 
+fn role_by(has_organisation: impl Fn(&str) -> bool) -> Option<Role> {
+    let roles = [
+        (folder::ADMINS, Role::Admin),
+        (folder::OPERATORS, Role::Operator),
+        (folder::VIEWERS, Role::Viewer),
+    ];
+    roles.into_iter().find(|(name, _)| has_organisation(name)).map(|(_, role)| role)
+}
+
+/// The role that a certificate with this subject is issued with.
+pub fn issued_role(subject: &str) -> Option<Role> {
+    role_by(|name| subject.split([',', '+']).any(|part| part.strip_prefix("O=") == Some(name)))
+}
+
+fn is_still_administrator(security: &Security, subject: &str) -> bool {
+    security.certificate_role(subject, Role::Admin) == Some(Role::Admin)
+}
+
 /// Whether a principal is the whole name of an administrator's certificate.
-pub fn is_administrator(principal: &str) -> bool {
-    principal.split(',').any(|part| part.strip_prefix("O=") == Some(folder::ADMINS))
+pub fn is_administrator(security: &Security, principal: &str) -> bool {
+    let subject = principal.strip_prefix("User:").unwrap_or(principal);
+    issued_role(subject) == Some(Role::Admin) && is_still_administrator(security, subject)
+}
+
+/// The role of a user in the admin API: a super user is an administrator.
+pub fn role_of(config: &SecurityConfig, security: &Security, principal: &str) -> Option<Role> {
+    if config.super_users.iter().any(|one| one_spelling(one) == one_spelling(principal)) {
+        return Some(Role::Admin);
+    }
+    security.role(principal.strip_prefix("User:")?)
 }
 
 /// The login of a connection.

@@ -4,8 +4,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{net::TcpStream, time::timeout};
 use tracing::info;
-use walrus_config::Tls;
-use walrus_tls::{Acceptor, Certificate, FIRST_BYTE, Stream};
+use walrus_config::{ClientAuth, Tls};
+use walrus_tls::{Acceptor, Certificate, Clients, FIRST_BYTE, Stream};
 
 use crate::{
     frontend::Frontend,
@@ -32,7 +32,16 @@ pub(crate) async fn begin(
         return None;
     }
     if first == [FIRST_BYTE] {
-        let (stream, shown) = encrypted(frontend, acceptor, stream, peer).await?;
+        let clients = match frontend.client_auth(listener) {
+            ClientAuth::None => Clients::ShowNone,
+            ClientAuth::Requested if logins.are_possible() => Clients::MayShowAny,
+            ClientAuth::Requested => Clients::MayShow,
+            ClientAuth::Required => Clients::MustShow,
+        };
+        let (stream, shown) = encrypted(frontend, acceptor, clients, stream, peer).await?;
+        if shown.is_none() {
+            note_foreign(frontend, &stream, peer);
+        }
         let shown = shown.and_then(|shown| identify(frontend, &shown, peer));
         return Some((stream, Session::new(logins, true, shown)));
     }
@@ -53,6 +62,19 @@ pub(crate) async fn begin(
     None
 }
 
+/// A client that has nothing but this certificate sees only that its connection ends.
+fn note_foreign(frontend: &Frontend, stream: &Stream, peer: SocketAddr) {
+    let Some(Certificate { subject, issuer, .. }) = stream.unverified_certificate() else { return };
+    let (address, now) = (peer.ip().to_canonical(), frontend.broker.clock.uptime());
+    if let Some(count) = frontend.failed_logins.note(format!("{address} foreign"), now) {
+        info!(
+            %address, subject, issuer, count,
+            "a client's certificate has no chain to ca.pem and is ignored; the client can still log \
+             in with SASL"
+        );
+    }
+}
+
 /// The owner of a certificate. Without one the client has not logged in, and still can with SASL.
 fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Option<Identity> {
     let identity =
@@ -68,10 +90,11 @@ fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Optio
 async fn encrypted(
     frontend: &Frontend,
     acceptor: &Arc<Acceptor>,
+    clients: Clients,
     stream: TcpStream,
     peer: SocketAddr,
 ) -> Option<(Stream, Option<Certificate>)> {
-    let why = match timeout(HANDSHAKE_MAX, handshakes::accept(acceptor, stream)).await {
+    let why = match timeout(HANDSHAKE_MAX, handshakes::accept(acceptor, clients, stream)).await {
         Ok(Ok(accepted)) => return Some(accepted),
         Ok(Err(why)) => why.to_string(),
         Err(_elapsed) => format!("it was not finished within {HANDSHAKE_MAX:?}"),

@@ -17,8 +17,8 @@ use tokio::{
     runtime::{Builder, Handle, Runtime},
     task::JoinSet,
 };
-use tracing::{debug, warn};
-use walrus_tls::{Acceptor, Certificate, Stream};
+use tracing::warn;
+use walrus_tls::{Acceptor, Certificate, Clients, Stream};
 
 /// There is one thread for this number of cores.
 const CORES_PER_THREAD: usize = 4;
@@ -34,7 +34,7 @@ static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
         .on_thread_start(|| {
             // Linux applies it to this thread alone.
             if let Err(error) = rustix::process::nice(NICENESS) {
-                debug!(%error, "TLS handshakes keep the priority of requests");
+                warn!(%error, "TLS handshakes keep the priority of requests; next: allow the system call setpriority");
             }
         })
         .build()
@@ -42,14 +42,15 @@ static THREADS: LazyLock<Option<Runtime>> = LazyLock::new(|| {
         .ok()
 });
 
-/// [`Acceptor::accept`] on those threads. Dropping the future ends the handshake.
+/// [`Acceptor::accept_from`] on those threads. Dropping the future ends the handshake.
 pub(super) async fn accept(
     acceptor: &Arc<Acceptor>,
+    clients: Clients,
     stream: TcpStream,
 ) -> io::Result<(Stream, Option<Certificate>)> {
     let threads = THREADS.as_ref().map_or_else(Handle::current, |own| own.handle().clone());
     let acceptor = Arc::clone(acceptor);
     let mut task = JoinSet::new();
-    task.spawn_on(async move { acceptor.accept(stream).await }, &threads);
+    task.spawn_on(async move { acceptor.accept_from(clients, stream).await }, &threads);
     task.join_next().await.expect("the set has one task")?
 }

@@ -73,6 +73,7 @@ pub async fn run(operator: Arc<Operator>) {
         let seen = Seen { version: view.applied(), at_ms: operator.broker.clock.now() };
         let Some(mut events) = differences(&operator, &known, &view, seen).await else { return };
         for event in events.iter().filter(|one| one.by.is_some() || one.severity > Severity::Info) {
+            audit(&operator, event);
             unlogged.push(event);
             log_at.get_or_insert_with(|| Instant::now() + LOG_EVERY);
         }
@@ -91,6 +92,20 @@ pub async fn run(operator: Arc<Operator>) {
         }
         known = view;
     }
+}
+
+/// Writes what somebody has changed to the audit log.
+fn audit(operator: &Operator, event: &Event) {
+    let Some(by) = &event.by else { return };
+    let line = walrus_frontend::audit::Event {
+        event: "change",
+        result: "ok",
+        principal: by,
+        resource: &event.subject,
+        change: &event.message,
+        ..Default::default()
+    };
+    operator.frontend.audit.record(operator.broker.clock.now(), line);
 }
 
 /// The events between two metadata versions; `None` if the node is stopping.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use walrus_admin_api::{
     cluster::{Identity, SelfStatus},
-    health::troubles,
+    health::{Finding, reported, troubles},
 };
 use walrus_broker::gc;
 use walrus_metadata::features::FeatureLevel;
@@ -66,8 +66,18 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
         key_set_problem: operator.frontend.provider.problem(),
         awaits_restore: operator.frontend.awaits_restore(&broker.metadata()),
         slow_flush_us: slow_flush_us.max(hangs.and_then(|age| age.as_micros().try_into().ok())),
-        near_limits: limits::near(operator),
+        findings: findings(operator),
         troubles: troubles::merged(found),
         ..bare(state)
     }
+}
+
+fn findings(operator: &Operator) -> Vec<Finding> {
+    let (broker, mut all) = (&operator.broker, limits::near(operator));
+    let refusal =
+        operator.certificates.as_ref().and_then(crate::certificates::Certificates::refusal);
+    all.extend(refusal.map(|why| reported::certificate_refused(broker.identity.node, &why)));
+    // Without the quorum nobody fences the nodes that have stopped.
+    all.extend(operator.reach.finding(broker).filter(|_| operator.silent_ms().is_none()));
+    all
 }

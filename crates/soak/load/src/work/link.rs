@@ -90,7 +90,7 @@ fn connector(config: &ClientConfig) -> Result<Option<Connector>> {
         None => Connector::trusting(ca.as_ref())?,
         Some((certificate, key)) => {
             let (certificate, key, authority) = (certificate.into(), key.into(), ca.into());
-            Connector::load(Files { certificate, key, authority })?
+            Connector::load(&Files { certificate, key, authority })?
         }
     }))
 }

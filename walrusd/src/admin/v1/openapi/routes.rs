@@ -17,8 +17,8 @@ use walrus_admin_api::{
     playbook::{PlaybookList, PlaybookRun, StopRequest},
     raft::RaftStatus,
     security::{
-        DeleteRequest, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged, Token,
-        TokenList, TokenRequest, User, UserList, UserRequest,
+        DeleteRequest, RevocationList, RevocationRequest, RuleDecision, RuleList, RuleQuestion,
+        RuleRequest, RulesChanged, Token, TokenList, TokenRequest, User, UserList, UserRequest,
     },
     snapshot::{NodeStats, NodeStatsList, Snapshot},
     topic::{TopicList, TopicStatus},
@@ -126,7 +126,7 @@ fn of_the_cluster() -> Vec<Route> {
 fn of_the_bucket() -> Vec<Route> {
     vec![
         Route::get("/v1/bucket", "What the bucket has, and what a loss of all nodes would cost").returns::<BucketStatus>(),
-        Route::post("/v1/bucket/tasks", "Starts a task on this node: adds, checks or verifies a bucket, restores, forks or purges").takes::<TaskRequest>().returns::<BucketTask>(),
+        Route::post("/v1/bucket/tasks", "Starts a task on this node: adds, checks, verifies, replaces or removes a bucket, restores, forks, purges or skips").takes::<TaskRequest>().returns::<BucketTask>(),
         Route::get("/v1/bucket/tasks/{task}", "The progress or the result of a task of this node").returns::<BucketTask>(),
     ]
 }
@@ -140,6 +140,8 @@ fn of_security() -> Vec<Route> {
         Route::get("/v1/rules", "Rules (ACLs): who may do what").returns::<RuleList>(),
         Route::post("/v1/rules", "Adds and removes rules").takes::<RuleRequest>().returns::<RulesChanged>(),
         Route::post("/v1/rules/test", "Tells whether a user may do something, and which rule decides; changes nothing").takes::<RuleQuestion>().returns::<RuleDecision>(),
+        Route::get("/v1/revocations", "Certificates that the cluster has revoked").returns::<RevocationList>(),
+        Route::post("/v1/revocations", "Revokes a certificate on every port and ends its connections, or takes that back").takes::<RevocationRequest>().returns::<RevocationList>(),
         Route::get("/v1/tokens", "Tokens of the admin API, without their secrets").returns::<TokenList>(),
         Route::put("/v1/tokens/{token}", "Creates a token, or replaces the one with this name; only this response has the secret").takes::<TokenRequest>().returns::<Token>(),
         Route::post("/v1/tokens/{token}/delete", "Deletes a token").takes::<DeleteRequest>().returns::<Token>(),

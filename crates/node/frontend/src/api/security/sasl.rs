@@ -11,7 +11,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use walrus_login::Secret;
+use walrus_login::{Secret, oauth::TokenError};
 use walrus_wire::{
     Api,
     kafka_protocol::{
@@ -75,6 +75,8 @@ pub(crate) async fn authenticate(
             let response = response.with_auth_bytes(answer.into()).with_error_message(None);
             head.ready(&response.with_session_lifetime_ms(lifetime))
         }
+        // Clients give up after any error code, and try again after a closed connection.
+        Err(LoginError::Token(TokenError::NoKeySet)) => Reply::Close,
         Err(LoginError::State) => {
             let why = "SaslHandshake has to come first";
             let response = response.with_error_code(ResponseError::IllegalSaslState.code());

@@ -3,11 +3,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use walrus_config::Tls;
 use walrus_login::{
     Mechanism,
     credential::{ITERATIONS, of_salted},
 };
-use walrus_security::{Change, Security, User};
+use walrus_security::{Change, Role, Security, User};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -22,7 +23,13 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use crate::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
+use crate::{
+    Frontend,
+    api::Head,
+    codes::Refusal,
+    login::{Identity, role_of},
+    net::replies::Reply,
+};
 
 /// Lists users with the mechanisms of their passwords, but nothing of the passwords.
 pub(crate) fn describe(
@@ -90,10 +97,26 @@ fn shown(name: StrBytes, user: &User) -> DescribeUserScramCredentialsResult {
 /// are refused.
 pub(crate) async fn alter(
     frontend: &Arc<Frontend>,
+    by: &Identity,
     head: &Head,
     request: &AlterUserScramCredentialsRequest,
 ) -> Reply {
-    let (names, mut outcomes) = changes(frontend.broker.metadata().security(), request);
+    let (config, security) =
+        (&frontend.broker.config.security, Arc::clone(frontend.broker.metadata().security()));
+    let (names, mut outcomes) = changes(&security, request);
+    // An admin port without TLS obeys everybody anyway.
+    if config.tls() == Tls::Required && by.role(config, &security) != Some(Role::Admin) {
+        for (name, outcome) in names.iter().zip(&mut outcomes) {
+            let principal = walrus_security::user(name);
+            let is_own = by.has_password() && *by.principal == principal;
+            if let Some(role) = role_of(config, &security, &principal).filter(|_| !is_own) {
+                let why = format!(
+                    "{name} has the role {role} in the admin API: only an administrator changes its password"
+                );
+                *outcome = Err(Refusal::new(ResponseError::ClusterAuthorizationFailed, why));
+            }
+        }
+    }
     frontend.change_security(&mut outcomes).await;
     let results = names.into_iter().zip(outcomes).map(|(user, outcome)| {
         let result = AlterUserScramCredentialsResult::default().with_user(user);

@@ -89,7 +89,7 @@ pub(super) const CLIENTS: &[Family] = &[
     ),
     Family::gauge(
         "walrus_certificate_days",
-        "Days until the certificate for clients expires",
+        "Days until the first certificate of the node or of its CAs expires",
         |node, out| out.known(node.facts.certificate_days),
     ),
     Family::counter(
