@@ -11,16 +11,16 @@ use std::{
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
 use object_store::{
-    Error, GetOptions, GetRange, MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreExt as _,
-    PutMode, PutPayload, path::Path,
+    Error, GetOptions, GetRange, MultipartUpload, ObjectMeta, ObjectStore as _,
+    ObjectStoreExt as _, PutMode, PutPayload, path::Path,
 };
 use tokio::runtime::{Builder, Runtime};
 use walrus_types::TimestampMs;
 
-use crate::{Access, BucketError, Url};
+use crate::{
+    Access, BucketError, Url, error::is_not_implemented, http::READ_BYTES_MAX, prefix::Prefixed,
+};
 
-/// The most that one request reads.
-pub(crate) const READ_BYTES_MAX: usize = 512 << 20;
 /// The most objects of one list.
 const LISTED_MAX: usize = 8 << 20;
 /// The size of a part of an upload. Some stores need parts of one size.
@@ -70,7 +70,7 @@ pub enum Part {
 #[derive(Debug, Clone)]
 pub struct Bucket {
     url: Arc<Url>,
-    store: Arc<dyn ObjectStore>,
+    store: Arc<Prefixed>,
     counts: Arc<Counts>,
 }
 
@@ -104,20 +104,20 @@ impl Bucket {
         let task = task.map_err(|why| format!("its threads cannot start: {why}"));
         Box::pin(async move {
             let ended = task.map_err(BucketError::Failed)?.await;
-            let ended = ended.map_err(|why| BucketError::Failed(why.to_string()))?;
+            let ended = ended.map_err(|_panicked| BucketError::Setup("no request can be made with the store's variables in the environment of walrusd: check them for spaces and line ends".into()))?;
             counts.errors.fetch_add(u64::from(ended.is_err()), Ordering::Relaxed);
             Ok(ended?)
         })
     }
 
-    fn at(&self, name: &str) -> (Arc<dyn ObjectStore>, Path) {
+    fn at(&self, name: &str) -> (Arc<Prefixed>, Path) {
         (Arc::clone(&self.store), Path::from(name))
     }
 
     /// Writes an object, and replaces one of that name.
     pub fn put(&self, name: &str, bytes: Vec<Bytes>) -> Begun<()> {
         let ((store, path), payload) = (self.at(name), PutPayload::from_iter(bytes));
-        self.begin(async move { store.put(&path, payload).await.map(drop) }.boxed())
+        self.begin(async move { store.get().await?.put(&path, payload).await.map(drop) }.boxed())
     }
 
     /// Writes an object unless one of that name exists. Returns what the object has then.
@@ -126,9 +126,22 @@ impl Bucket {
         loop {
             let ((store, path), payload) = (self.at(name), PutPayload::from(bytes.clone()));
             let created = async move {
-                match store.put_opts(&path, payload, PutMode::Create.into()).await {
+                match store
+                    .get()
+                    .await?
+                    .put_opts(&path, payload.clone(), PutMode::Create.into())
+                    .await
+                {
                     // Also if an earlier attempt was stored and answered with an error.
                     Ok(_) | Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(()),
+                    Err(why) if is_not_implemented(&why) => {
+                        match store.get().await?.head(&path).await {
+                            Err(Error::NotFound { .. }) => {
+                                store.get().await?.put(&path, payload).await.map(drop)
+                            }
+                            found => found.map(drop),
+                        }
+                    }
                     Err(other) => Err(other),
                 }
             };
@@ -140,6 +153,18 @@ impl Bucket {
         }
     }
 
+    /// Whether the store refuses to create an object that exists. If not, it may be replaced.
+    pub fn has_conditions(&self, existing: &str) -> Begun<bool> {
+        let (store, path) = self.at(existing);
+        self.begin(Box::pin(async move {
+            match store.get().await?.put_opts(&path, "other".into(), PutMode::Create.into()).await {
+                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(true),
+                Err(why) if !is_not_implemented(&why) => Err(why),
+                Ok(_) | Err(_) => Ok(false),
+            }
+        }))
+    }
+
     pub fn get(&self, name: &str, part: Part) -> Begun<Bytes> {
         let (store, path) = self.at(name);
         let (range, length) = match part {
@@ -148,7 +173,11 @@ impl Bucket {
             Part::From(start) => (Some(GetRange::Offset(start)), None),
         };
         self.begin(Box::pin(async move {
-            let got = store.get_opts(&path, GetOptions { range, ..GetOptions::default() }).await?;
+            let got = store
+                .get()
+                .await?
+                .get_opts(&path, GetOptions { range, ..GetOptions::default() })
+                .await?;
             let found = got.range.end - got.range.start;
             if found > READ_BYTES_MAX as u64 || length.is_some_and(|length| length != found) {
                 return Err(unfit(format!("{path} has an unexpected size")));
@@ -159,7 +188,7 @@ impl Bucket {
 
     pub fn head(&self, name: &str) -> Begun<Listed> {
         let (store, path) = self.at(name);
-        self.begin(async move { store.head(&path).await.map(Listed::from) }.boxed())
+        self.begin(async move { store.get().await?.head(&path).await.map(Listed::from) }.boxed())
     }
 
     /// All objects below a folder, by name.
@@ -175,7 +204,7 @@ impl Bucket {
     ) -> Begun<Vec<Listed>> {
         let (store, path) = self.at(folder);
         self.begin(Box::pin(async move {
-            let all = store.list(Some(&path)).map_ok(Listed::from);
+            let all = store.get().await?.list(Some(&path)).map_ok(Listed::from);
             let all =
                 all.try_filter(move |one| std::future::ready(is_wanted(one))).take(LISTED_MAX + 1);
             let mut all: Vec<_> = all.try_collect().await?;
@@ -191,7 +220,7 @@ impl Bucket {
     pub fn folders(&self) -> Begun<Vec<String>> {
         let store = Arc::clone(&self.store);
         self.begin(Box::pin(async move {
-            let listed = store.list_with_delimiter(None).await?;
+            let listed = store.get().await?.list_with_delimiter(None).await?;
             Ok(listed.common_prefixes.into_iter().map(String::from).collect())
         }))
     }
@@ -201,7 +230,7 @@ impl Bucket {
         let paths = stream::iter(names).map(|name| Ok(Path::from(name))).boxed();
         let store = Arc::clone(&self.store);
         self.begin(Box::pin(async move {
-            let mut deleted = store.delete_stream(paths);
+            let mut deleted = store.get().await?.delete_stream(paths);
             while let Some(one) = deleted.next().await {
                 match one {
                     Ok(_) | Err(Error::NotFound { .. }) => {}
@@ -261,7 +290,7 @@ impl Upload {
             Some(parts) => parts,
             none => {
                 let (store, path) = self.bucket.at(&self.name);
-                let begun = async move { store.put_multipart(&path).await };
+                let begun = async move { store.get().await?.put_multipart(&path).await };
                 none.insert(self.bucket.begin(begun.boxed()).await?)
             }
         };

@@ -12,8 +12,10 @@ use object_store::{
     },
 };
 
-use crate::bucket::READ_BYTES_MAX;
+use crate::BucketError;
 
+/// The most that one request reads.
+pub(crate) const READ_BYTES_MAX: usize = 512 << 20;
 /// For a request with its body and its response: a tail of 64 MiB needs 1 MiB/s.
 const REQUEST_MAX: Duration = Duration::from_secs(64);
 /// Stores close idle connections after 20 s.
@@ -36,11 +38,18 @@ pub(crate) fn default_options() -> ClientOptions {
 pub(crate) struct Connector {
     /// The only CAs to trust. `None`: those of the system.
     pub(crate) trusted: Option<Vec<object_store::Certificate>>,
+    /// CAs to trust beside those.
+    pub(crate) further: Vec<object_store::Certificate>,
 }
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let connect = |options: &ClientOptions| ReqwestConnector::default().connect(options);
+        let options = &self
+            .further
+            .iter()
+            .cloned()
+            .fold(options.clone(), ClientOptions::with_root_certificate);
         let trusting_none = options.clone().with_no_system_certificates(true);
         let client = match self.trusted.clone() {
             Some(all) => {
@@ -59,16 +68,28 @@ struct WholeResponses(HttpClient);
 #[async_trait]
 impl HttpService for WholeResponses {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let host = request.uri().host().unwrap_or_default().to_owned();
         let response = self.0.execute(request).await;
-        let (head, body) = response.map_err(|why| failed(&why))?.into_parts();
+        let (head, body) = response.map_err(|why| failed(&host, &why))?.into_parts();
         let body = Limited::new(body, READ_BYTES_MAX).collect().await;
-        Ok(HttpResponse::from_parts(head, body.map_err(|why| failed(&*why))?.to_bytes().into()))
+        Ok(HttpResponse::from_parts(
+            head,
+            body.map_err(|why| failed(&host, &*why))?.to_bytes().into(),
+        ))
     }
 }
 
 /// Keeps the first cause, such as a refused connection: the library prints only the outermost error.
-fn failed(why: &(dyn std::error::Error + 'static)) -> HttpError {
+fn failed(host: &str, why: &(dyn std::error::Error + 'static)) -> HttpError {
     let kind = if why.is::<LengthLimitError>() { HttpErrorKind::Decode } else { REPEATED };
     let cause = std::iter::successors(Some(why), |why| why.source()).last().unwrap_or(why);
-    HttpError::new_boxed(kind, cause.to_string().into())
+    let error = match walrus_tls::failure_in(why) {
+        Some(tls) if tls.is_unknown_ca() => BucketError::Setup(format!(
+            "TLS with {host} failed: {}; next: name its CA in SSL_CERT_FILE or AWS_CA_BUNDLE",
+            tls.cause()
+        )),
+        Some(tls) => BucketError::Setup(format!("TLS with {host} failed: {tls}")),
+        None => BucketError::Failed(format!("{host}: {cause}")),
+    };
+    HttpError::new(kind, error)
 }

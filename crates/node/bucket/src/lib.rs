@@ -8,7 +8,9 @@
 mod bucket;
 mod error;
 mod http;
+mod lifecycle;
 mod open;
+mod prefix;
 mod url;
 
 pub use bucket::{Bucket, Counts, Listed, Part, Upload};

@@ -3,13 +3,19 @@
 use std::{collections::BTreeMap, fmt, path::Path, sync::Arc, time::Duration};
 
 use object_store::{
-    Certificate, ObjectStore, RetryConfig, aws::AmazonS3Builder, azure::MicrosoftAzureBuilder,
-    gcp::GoogleCloudStorageBuilder, local::LocalFileSystem, prefix::PrefixStore,
+    Certificate, ObjectStore, RetryConfig,
+    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    azure::MicrosoftAzureBuilder,
+    client::HttpConnector as _,
+    gcp::GoogleCloudStorageBuilder,
+    local::LocalFileSystem,
 };
 
 use crate::{
     BucketError,
     http::{Connector, default_options},
+    lifecycle,
+    prefix::Prefixed,
     url::{Scheme, Url},
 };
 
@@ -85,33 +91,74 @@ impl Access {
             )));
         }
         let ours = self.variables.iter().filter(|(name, _)| name.starts_with(prefix));
-        Ok(ours
-            .filter_map(|(name, value)| Some((name.to_lowercase().parse().ok()?, value)))
-            .collect())
+        let known = ours.filter_map(|(name, value)| {
+            let key = name.to_lowercase().parse().ok()?;
+            Some(check_value(name, value).map(|()| (key, value)))
+        });
+        known.collect()
     }
 
     fn connector(&self) -> Result<Connector, BucketError> {
-        let read = |path: &String| {
+        let read = |name: &str| {
+            let Some(path) = self.variables.get(name) else { return Ok(None) };
             let unusable = |why: &dyn fmt::Display| {
-                BucketError::Setup(format!("cannot use {path} as SSL_CERT_FILE: {why}"))
+                BucketError::Setup(format!("cannot use {path} as {name}: {why}"))
             };
             let pem = std::fs::read(path).map_err(|why| unusable(&why))?;
             let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
-            let trusted = Certificate::from_pem_bundle(pem).map_err(|why| unusable(&why))?;
+            let trusted = Certificate::from_pem_bundle(pem).unwrap_or_default();
             if trusted.is_empty() {
                 Err(unusable(&"it has no certificate in PEM format"))
             } else {
-                Ok(trusted)
+                Ok(Some(trusted))
             }
         };
-        Ok(Connector { trusted: self.variables.get("SSL_CERT_FILE").map(read).transpose()? })
+        Ok(Connector {
+            trusted: read("SSL_CERT_FILE")?,
+            further: read("AWS_CA_BUNDLE")?.unwrap_or_default(),
+        })
     }
 
-    pub(crate) fn open(&self, url: &Url) -> Result<Arc<dyn ObjectStore>, BucketError> {
+    fn s3(&self, url: &Url) -> Result<AmazonS3Builder, BucketError> {
+        let options = self.options("AWS_", S3_CREDENTIALS)?.into_iter();
+        if self.variables.contains_key("AWS_ACCESS_KEY_ID")
+            && !self.variables.contains_key("AWS_SECRET_ACCESS_KEY")
+        {
+            return Err(BucketError::Setup(
+                "walrusd has AWS_ACCESS_KEY_ID: set AWS_SECRET_ACCESS_KEY too".into(),
+            ));
+        }
+        let new = AmazonS3Builder::new().with_client_options(default_options());
+        let new = options.fold(new, |it, (k, v)| it.with_config(k, v));
+        Ok(new.with_bucket_name(&url.bucket).with_http_connector(self.connector()?))
+    }
+
+    /// The lifecycle rules that would delete or archive objects in this folder of the bucket.
+    ///
+    /// # Errors
+    /// They cannot be read.
+    pub async fn harmful_rules(&self, url: &Url, folder: &str) -> Result<Vec<String>, BucketError> {
+        if url.scheme != Scheme::S3 {
+            return Err(BucketError::Setup("Walrus reads only those of S3".into()));
+        }
+        let (store, client) = (self.s3(url)?, self.connector()?.connect(&default_options())?);
+        let region = store.get_config_value(&AmazonS3ConfigKey::Region);
+        let xml =
+            lifecycle::read(&store.build()?, region.as_deref().unwrap_or("us-east-1"), &client)
+                .await?;
+        lifecycle::harms(&xml, &url.key(folder))
+    }
+
+    pub(crate) fn open(&self, url: &Url) -> Result<Arc<Prefixed>, BucketError> {
         // Retries repeat a signature, which expires. The caller tries again later.
         let retry_timeout = Duration::from_secs(120);
         let retry = RetryConfig { max_retries: 4, retry_timeout, ..RetryConfig::default() };
-        let invalid = |why: object_store::Error| BucketError::Setup(format!("{url}: {why}"));
+        let invalid = |why: object_store::Error| {
+            let cause = std::error::Error::source(&why).unwrap_or(&why);
+            BucketError::Setup(format!(
+                "the variables of walrusd for {url} are wrong ({cause}): docs/bucket.md lists them"
+            ))
+        };
         let store: Arc<dyn ObjectStore> = match url.scheme {
             Scheme::Folder => {
                 let path = Path::new("/").join(&url.prefix);
@@ -120,17 +167,12 @@ impl Access {
                     return Err(BucketError::Setup(what));
                 }
                 let folder = LocalFileSystem::new_with_prefix(path).map_err(invalid)?;
-                return Ok(Arc::new(folder.with_fsync(true).with_automatic_cleanup(false)));
+                return Ok(Prefixed::new(
+                    Arc::new(folder.with_fsync(true).with_automatic_cleanup(false)),
+                    "",
+                ));
             }
-            Scheme::S3 => {
-                let options = self.options("AWS_", S3_CREDENTIALS)?.into_iter();
-                let new = options.fold(
-                    AmazonS3Builder::new().with_client_options(default_options()),
-                    |it, (k, v)| it.with_config(k, v),
-                );
-                let new = new.with_bucket_name(&url.bucket).with_retry(retry);
-                Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
-            }
+            Scheme::S3 => Arc::new(self.s3(url)?.with_retry(retry).build().map_err(invalid)?),
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();
                 let new = GoogleCloudStorageBuilder::new().with_client_options(default_options());
@@ -146,8 +188,25 @@ impl Access {
                 Arc::new(new.with_http_connector(self.connector()?).build().map_err(invalid)?)
             }
         };
-        Ok(Arc::new(PrefixStore::new(store, url.prefix.as_str())))
+        Ok(Prefixed::new(store, &url.prefix))
     }
+}
+
+/// The message never has the value, which may be a secret.
+fn check_value(name: &str, value: &str) -> Result<(), BucketError> {
+    let is_url = |uri: http::Uri| matches!(uri.scheme_str(), Some("http" | "https"));
+    let is_endpoint = name.contains("ENDPOINT") && !name.contains("_USE_");
+    let why =
+        if ['"', '\''].iter().any(|quote| value.starts_with(*quote) && value.ends_with(*quote)) {
+            "stands in quotes: remove them"
+        } else if is_endpoint && !value.parse().is_ok_and(is_url) {
+            "is no URL: write https://HOST:PORT, or http://HOST:PORT for a store without TLS"
+        } else {
+            return Ok(());
+        };
+    let alias =
+        ALIASES.iter().find(|(_, usual)| *usual == name).map(|(alias, _)| format!(" (or {alias})"));
+    Err(BucketError::Setup(format!("{name}{} of walrusd {why}", alias.unwrap_or_default())))
 }
 
 impl fmt::Debug for Access {
@@ -166,9 +225,19 @@ mod tests {
             ("s3://b", &[][..], Some("AWS_ACCESS_KEY_ID")),
             ("s3://b", &[("AWS_ACCESS_KEY_ID", "")], Some("no credentials")),
             ("s3://b", &[("AWS_WEB_IDENTITY_TOKEN_FILE", "/t")], Some("no credentials")),
-            ("s3://b", &[("AWS_ACCESS_KEY_ID", "hunter2")], Some("SecretAccessKey")),
+            ("s3://b", &[("AWS_ACCESS_KEY_ID", "hunter2")], Some("AWS_SECRET_ACCESS_KEY")),
+            ("s3://b", &[("AWS_ACCESS_KEY_ID", "'hunter2'")], Some("in quotes")),
+            (
+                "s3://b",
+                &[("S3_ACCESS_KEY", "a"), ("S3_ENDPOINT", "host:9000")],
+                Some("S3_ENDPOINT"),
+            ),
             ("s3://b", &[("S3_ACCESS_KEY", "a"), ("S3_SECRET_KEY", "hunter2")], None),
-            ("s3://b", &[("S3_ACCESS_KEY", "a"), ("SSL_CERT_FILE", "/dev/null")], Some("PEM")),
+            (
+                "s3://b",
+                &[("S3_ACCESS_KEY", "a"), ("S3_SECRET_KEY", "b"), ("SSL_CERT_FILE", "/dev/null")],
+                Some("PEM"),
+            ),
             ("gs://b", &[("AWS_ACCESS_KEY_ID", "a")], Some("GOOGLE_APPLICATION_CREDENTIALS")),
             ("az://b", &[("AZURE_CLIENT_SECRET", "hunter2")], Some("no credentials")),
         ] {

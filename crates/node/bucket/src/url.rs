@@ -31,6 +31,33 @@ impl Url {
     pub fn is_folder(&self) -> bool {
         self.scheme == Scheme::Folder
     }
+
+    /// The whole key of a name below the prefix.
+    pub(crate) fn key(&self, name: &str) -> String {
+        if self.prefix.is_empty() { name.into() } else { format!("{}/{name}", self.prefix) }
+    }
+
+    /// What the credentials of the nodes must allow, in the terms of the store.
+    pub fn rights(&self) -> String {
+        let allow = |actions: &[&str], of: String| serde_json::json!({"Effect": "Allow", "Action": actions, "Resource": format!("arn:aws:s3:::{of}")});
+        match self.scheme {
+            Scheme::S3 => {
+                let on_objects =
+                    ["s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload"];
+                let all = [
+                    allow(&["s3:ListBucket", "s3:GetLifecycleConfiguration"], self.bucket.clone()),
+                    allow(&on_objects, format!("{}/{}", self.bucket, self.key("*"))),
+                ];
+                format!(
+                    "this policy: {}",
+                    serde_json::json!({"Version": "2012-10-17", "Statement": all})
+                )
+            }
+            Scheme::Gcs => "the role roles/storage.objectUser on the bucket.".into(),
+            Scheme::Azure => "the role Storage Blob Data Contributor on the container.".into(),
+            Scheme::Folder => "to read and write the folder.".into(),
+        }
+    }
 }
 
 impl FromStr for Url {
