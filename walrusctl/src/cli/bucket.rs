@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use clap::Subcommand;
 use walrus_types::TimestampMs;
 
-use super::{consume::Start, kafka::topic, order::Consent};
+use super::{consume::Start, kafka::topic, order::Consent, segment::Place};
 use crate::pace::duration;
 
 /// `walrusctl bucket`.
@@ -13,8 +13,7 @@ use crate::pace::duration;
 pub enum Bucket {
     /// Check a bucket, and upload all topics to it from now on
     ///
-    /// The nodes take the credentials from their environment. A cluster has one bucket, which cannot
-    /// be removed again.
+    /// The nodes take the credentials from their environment. A cluster has one bucket.
     #[command(after_help = "\
 Examples:
   walrusctl bucket add s3://backups/walrus
@@ -33,7 +32,7 @@ Examples:
   walrusctl bucket status
   walrusctl bucket status -o json | jq .exposed")]
     Status,
-    /// Try what the store does, from every node, and show the rules that the bucket needs
+    /// Try what the store does, from every node, read its lifecycle rules, and show the rights that it needs
     #[command(after_help = "\
 Examples:
   walrusctl bucket check
@@ -67,6 +66,45 @@ Example:
         /// The id of the cluster to restore, if the bucket has several
         #[arg(long, value_name = "ID", allow_hyphen_values = true)]
         cluster: Option<String>,
+    },
+    /// Move to another bucket; what only the old one has is copied, and nothing is deleted there
+    #[command(after_help = "\
+Examples:
+  walrusctl bucket replace s3://new-backups/walrus --dry-run
+  walrusctl bucket replace s3://new-backups/walrus")]
+    Replace {
+        /// The new bucket, as for walrusctl bucket add
+        url: String,
+        /// Delete the records that only the old bucket has from their topics, instead of copying them
+        #[arg(long)]
+        discard: bool,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Stop using the bucket; nothing is deleted there
+    #[command(after_help = "\
+Example:
+  walrusctl bucket remove --dry-run")]
+    Remove {
+        /// Delete the records that only the bucket has from their topics
+        #[arg(long)]
+        discard: bool,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Let consumers go past segments that are lost in the bucket, by deleting all records up to them
+    #[command(after_help = "\
+Example:
+  walrusctl bucket skip orders/0 --dry-run")]
+    Skip {
+        /// Partition, like orders/0
+        #[arg(value_name = "TOPIC/PARTITION")]
+        partition: Place,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
     },
     /// Delete the records of a deleted topic from the bucket now; no undelete is possible then
     #[command(after_help = "\

@@ -1,6 +1,6 @@
 //! `walrusctl bucket`, and the commands that get records back from the bucket.
 
-use std::{fmt::Write as _, time::Duration};
+use std::{collections::BTreeSet, fmt::Write as _, time::Duration};
 
 use walrus_admin_api::{
     bucket::{
@@ -10,11 +10,11 @@ use walrus_admin_api::{
     printable,
 };
 use walrus_admin_client::Client;
-use walrus_types::time::Utc;
+use walrus_types::{PartitionIndex, time::Utc};
 
 use super::drill;
 use crate::{
-    cli::{Bucket, FromBucket, Restore},
+    cli::{Bucket, Consent, FromBucket, Place, Restore},
     consent::confirm,
     failure::Failure,
     out::{Console, Flush, age, bytes, table},
@@ -47,6 +47,15 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
         Bucket::Drill { url, cluster } => {
             return drill::run((url, cluster), client.answer_max(), console).await;
         }
+        Bucket::Replace { url, discard, consent } => {
+            return replace(client, console, Some(url), discard, consent).await;
+        }
+        Bucket::Remove { discard, consent } => {
+            return replace(client, console, None, discard, consent).await;
+        }
+        Bucket::Skip { partition, consent } => {
+            return skip(client, console, &partition, consent).await;
+        }
         Bucket::Purge { topic, yes } => {
             confirm(
                 console,
@@ -58,6 +67,44 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
     };
     let task = carry_out(client, console, &request).await?;
     console.show(&task, |task| task_text(task, done))
+}
+
+async fn replace(
+    client: &Client,
+    console: &Console,
+    url: Option<String>,
+    discard: bool,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let (question, done) = match url {
+        Some(_) => (
+            "Replace the bucket?",
+            "The bucket is replaced. Keep the old one until nothing waits in walrusctl bucket status.",
+        ),
+        None => ("Remove the bucket?", "The cluster has no bucket any more."),
+    };
+    let how = FromBucket { at: None, plan: consent.dry_run, yes: consent.yes };
+    let request = |only_plan| TaskRequest::Replace { url: url.clone(), discard, only_plan };
+    planned(client, console, how, request, question, done).await
+}
+
+async fn skip(
+    client: &Client,
+    console: &Console,
+    place: &Place,
+    consent: Consent,
+) -> Result<(), Failure> {
+    let (topic, partition) = super::segment::one(place, "bucket skip")?;
+    let request =
+        |to| TaskRequest::Skip { topic: topic.into(), partition: PartitionIndex(partition), to };
+    let plan = carry_out(client, console, &request(None)).await?;
+    if consent.dry_run {
+        return console.show(&plan, |task| task_text(task, "Nothing was changed."));
+    }
+    console.note(task_text(&plan, "").trim_end());
+    confirm(console, consent.yes, "Delete these records?")?;
+    let task = carry_out(client, console, &request(plan.skip_to)).await?;
+    console.show(&task, |task| task_text(task, "The records are deleted."))
 }
 
 pub(super) async fn purge(
@@ -228,6 +275,17 @@ fn status_text(status: &BucketStatus) -> String {
         amount(status.only_stored),
         amount(status.waiting),
     );
+    let views = || status.nodes.iter().filter_map(|node| node.view.as_ref());
+    let sampled = count(views().map(|view| view.sampled).sum::<u64>(), "object");
+    let _written = writeln!(
+        text,
+        "sampled     {sampled} since the nodes started; all: walrusctl bucket verify --all"
+    );
+    for one in
+        views().flat_map(|view| &view.unreadable).map(ToString::to_string).collect::<BTreeSet<_>>()
+    {
+        let _written = writeln!(text, "unreadable  {}", printable(&one));
+    }
     if let Some(until) = status.retention_held_until_ms {
         let _written = writeln!(text, "retention   deletes nothing before {}", Utc::from(until));
     }
@@ -248,7 +306,8 @@ fn status_text(status: &BucketStatus) -> String {
                 "no response".into(),
             ];
         };
-        let state = view.problem.clone().unwrap_or_else(|| "ok".into());
+        let state = if view.unreadable.is_empty() { "ok" } else { "cannot read objects" };
+        let state = view.problem.clone().unwrap_or_else(|| state.into());
         let (requests, errors) = (view.requests.to_string(), view.errors.to_string());
         vec![node.to_string(), bytes(view.uploaded.bytes), requests, errors, state]
     };
@@ -269,8 +328,18 @@ fn loss_text(status: &BucketStatus) -> String {
     if status.nodes.iter().any(|node| node.view.is_none()) {
         parts.push("an unknown part of what nodes without a response lead".into());
     }
+    let views = || status.nodes.iter().filter_map(|node| node.view.as_ref());
+    if views().any(|view| !view.unreadable.is_empty()) {
+        parts.push("the unreadable segments, and what follows them in their partitions".into());
+    }
+    if views().any(|view| view.problem.is_some()) {
+        parts.push("an unknown part, while nodes cannot use the bucket".into());
+    }
+    if parts.is_empty() && status.waiting.segments > 0 {
+        parts.push("the segments that wait".into());
+    }
     if parts.is_empty() {
-        return "If every node were lost now, the bucket would have all records of its topics."
+        return "All records of the bucket's topics were uploaded, and no read of them has failed."
             .into();
     }
     format!("If every node were lost now, this would be missing: {}.", parts.join(", "))

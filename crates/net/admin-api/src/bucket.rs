@@ -15,7 +15,7 @@ pub struct BucketStatus {
     /// Missing if the cluster has no bucket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// Sealed segments that the bucket has.
+    /// Sealed segments that were uploaded. The nodes name those that cannot be read.
     pub stored: Amount,
     /// Those of them that no node has.
     pub only_stored: Amount,
@@ -90,12 +90,45 @@ pub struct BucketView {
     /// Manifests that it has written.
     #[serde(default)]
     pub manifests: u64,
+    /// Objects that it has checked in the background.
+    #[serde(default)]
+    pub sampled: u64,
+    /// What it has failed to read, and the cluster still needs; 100 at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unreadable: Vec<UnreadableSegment>,
     /// Only the controller: for how long the metadata has had changes that the bucket lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot_lag_ms: Option<u64>,
     /// Why the node cannot use the bucket now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
+}
+
+/// A segment, or a manifest of segments, that is missing, archived, forbidden or damaged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct UnreadableSegment {
+    pub topic: String,
+    pub partition: PartitionIndex,
+    /// Its first offset.
+    pub from: Offset,
+    /// The offset after its last one.
+    pub to: Offset,
+    /// Its name, below the URL of the bucket.
+    pub object: String,
+    pub why: String,
+    /// Whether a node has it, and uploads it again.
+    pub has_replica: bool,
+}
+
+impl std::fmt::Display for UnreadableSegment {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (Self { topic, partition, from, object, why, .. }, last) = (self, self.to.plus(-1));
+        write!(
+            f,
+            "offsets {from} to {last} of {topic}/{partition} cannot be read from the bucket's object {object}: {why}"
+        )
+    }
 }
 
 /// `POST /v1/bucket/tasks`.
@@ -147,6 +180,22 @@ pub enum TaskRequest {
     },
     /// Delete the objects of all deleted topics of this name now.
     Purge { topic: String },
+    /// Use another bucket; without a URL, none. Nothing is deleted in the old one.
+    Replace {
+        #[serde(default)]
+        url: Option<String>,
+        /// Give up the records that only the old bucket has, instead of copying them.
+        discard: bool,
+        only_plan: bool,
+    },
+    /// Delete the records of a partition up to its last segment that cannot be read.
+    Skip {
+        topic: String,
+        partition: PartitionIndex,
+        /// The `skip_to` of an earlier task. Without it the task only plans.
+        #[serde(default)]
+        to: Option<Offset>,
+    },
 }
 
 /// A task of one node. It ends if that node stops.
@@ -166,6 +215,9 @@ pub struct BucketTask {
     /// Of a restore or a fork: what it gets back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<RestorePlan>,
+    /// Of a planned skip: the new log start offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip_to: Option<Offset>,
     /// Set if it has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,

@@ -19,6 +19,8 @@ pub struct BucketConfig {
     pub snapshot_ms: u64,
     /// The time for which deleted records stay in the bucket.
     pub window_ms: u64,
+    /// The time between two samples of the objects; 0 for none.
+    pub sample_ms: u64,
     /// Concurrent uploads.
     pub uploads: u32,
     /// The rate of all uploads, in MiB per second; 0 for automatic.
@@ -36,6 +38,7 @@ impl Default for BucketConfig {
             roll_ms_max: 0,
             snapshot_ms: 60_000,
             window_ms: DAY_MS,
+            sample_ms: 60_000,
             uploads: 2,
             upload_mib_per_second: 0,
             cache_bytes: 1 << 30,
@@ -52,6 +55,7 @@ impl Section for BucketConfig {
             roll_ms_max,
             snapshot_ms,
             window_ms,
+            sample_ms,
             uploads,
             upload_mib_per_second,
             cache_bytes,
@@ -91,12 +95,14 @@ impl Section for BucketConfig {
                 bytes(cache_bytes, 64 << 20..=1 << 40),
             ),
         ];
-        all.extend(times([tail_ms, roll_ms_max, snapshot_ms, window_ms]));
+        all.extend(times([tail_ms, roll_ms_max, snapshot_ms, window_ms, sample_ms]));
         all
     }
 }
 
-fn times([tail_ms, roll_ms_max, snapshot_ms, window_ms]: [&mut u64; 4]) -> [Setting<'_>; 4] {
+fn times(
+    [tail_ms, roll_ms_max, snapshot_ms, window_ms, sample_ms]: [&mut u64; 5],
+) -> [Setting<'_>; 5] {
     [
         Setting::new(
             "bucket.tail-ms",
@@ -125,6 +131,13 @@ fn times([tail_ms, roll_ms_max, snapshot_ms, window_ms]: [&mut u64; 4]) -> [Sett
             "How long deleted records stay in the bucket, in milliseconds",
             "walrusctl topic undelete and cluster restore --at reach back this far.",
             millis(window_ms, 2_000..=3_660 * DAY_MS),
+        ),
+        Setting::new(
+            "bucket.sample-ms",
+            "How often the node checks that two objects of one of its partitions can be read, in \
+             milliseconds; 0: never",
+            "It takes the oldest one, which a lifecycle rule hits first, and a random one.",
+            millis(sample_ms, 0..=DAY_MS),
         ),
     ]
 }

@@ -17,5 +17,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("history", crate::history::run(Arc::clone(operator)));
     tasks.spawn("limits", crate::limits::run(Arc::clone(operator)));
     tasks.spawn("other nodes", Arc::clone(&operator.reach).run(Arc::clone(&operator.broker)));
+    tasks.spawn("samples of the bucket", crate::bucket::sample::run(Arc::clone(&operator.broker)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

@@ -14,6 +14,7 @@ pub fn on_behalf_of<F: Future>(name: String, work: F) -> impl Future<Output = F:
     NAME.scope(name, work)
 }
 
-pub(crate) fn current() -> Author {
+/// Who has asked for the work of this task.
+pub fn current() -> Author {
     Author { name: NAME.try_with(String::clone).unwrap_or_default(), at: SystemTime::now().into() }
 }

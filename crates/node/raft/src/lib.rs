@@ -38,7 +38,7 @@ mod trim;
 mod types;
 mod watch;
 
-pub use author::on_behalf_of;
+pub use author::{current as author, on_behalf_of};
 pub use config::RaftConfig;
 pub use file::FileError;
 pub use identity::{Identity, IdentityError};

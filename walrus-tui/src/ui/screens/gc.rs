@@ -86,7 +86,13 @@ fn at_risk(snapshot: &Snapshot) -> String {
     if views().next().is_none() {
         return String::new();
     }
-    let fails = if views().any(|view| view.problem.is_some()) { "; uploads fail" } else { "" };
+    let fails = if views().any(|view| view.problem.is_some()) {
+        "; uploads fail"
+    } else if views().any(|view| !view.unreadable.is_empty()) {
+        "; reads fail"
+    } else {
+        ""
+    };
     match views().flat_map(|view| &view.exposed).max_by_key(|one| one.age_ms) {
         Some(one) => {
             format!(": the bucket lacks {} of {}{fails}", text::span(one.age_ms), one.topic)

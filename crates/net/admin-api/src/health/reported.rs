@@ -3,7 +3,8 @@
 use walrus_types::NodeId;
 
 use crate::{
-    finding::{Finding, warning},
+    bucket::UnreadableSegment,
+    finding::{Finding, critical, warning},
 };
 
 /// `why` ends with the next step.
@@ -23,3 +24,19 @@ pub fn peers_unreachable(id: NodeId, others: &[(NodeId, &str)]) -> Option<Findin
     Some(warning("peer_unreachable", id, what).next(next))
 }
 
+/// The worst first.
+pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
+    const CODE: &str = "bucket_segment_unreadable";
+    let first = all.first()?;
+    let more = if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() };
+    let what = format!("{first}{more}");
+    Some(if first.has_replica {
+        warning(CODE, id, what).next("it is uploaded again; find the cause: walrusctl bucket check")
+    } else {
+        critical(CODE, id, what).next(format!(
+            "consumers wait there: make the object readable again in the store; if it is lost for \
+             good: walrusctl bucket skip {}/{}",
+            first.topic, first.partition
+        ))
+    })
+}

@@ -5,13 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use tokio::{task::spawn_blocking, time::Instant};
 use walrus_bucket::Bucket;
-use walrus_metadata::{BucketChange, Command, Reply};
+use walrus_metadata::{BucketChange, Command, Feature, Reply};
 use walrus_types::{Offset, SegmentId, TopicPartition, planted};
 
-use crate::{
-    Broker,
-    bucket::{BucketFailure, claims},
-};
+use crate::{Broker, bucket::BucketFailure};
 
 /// The longest time for which a broker trusts that its cluster has the highest claim.
 const CLAIM_MS_MAX: u64 = 60_000;
@@ -50,7 +47,7 @@ impl<'a> Backup<'a> {
         let (bucket, now) = (bucket.store()?, Instant::now());
         if self.claim_seen.lock().is_none_or(|seen| now - seen >= trusted) {
             if !planted::is("written-without-claim") {
-                claims::check(&bucket, identity.cluster, identity.cluster).await?;
+                super::reclaim::check(self.broker, &bucket, identity.cluster).await?;
             }
             *self.claim_seen.lock() = Some(now);
         }
@@ -82,6 +79,23 @@ pub async fn propose(broker: &Broker, change: BucketChange) -> Result<(), Bucket
         }
     }
     Ok(())
+}
+
+/// The same for a change that names objects which were just written to `bucket`.
+///
+/// # Errors
+/// Also if the bucket was replaced meanwhile.
+pub async fn record(
+    broker: &Broker,
+    bucket: &Bucket,
+    change: BucketChange,
+) -> Result<(), BucketFailure> {
+    let may_be_replaced = broker.metadata().features().allows(Feature::OtherBucket);
+    propose(
+        broker,
+        if may_be_replaced { change.written_to(bucket.url().to_string()) } else { change },
+    )
+    .await
 }
 
 /// Runs `work` on a thread that may block.

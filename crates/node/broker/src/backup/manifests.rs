@@ -13,7 +13,7 @@ use walrus_bucket::Bucket;
 use walrus_metadata::{BucketChange, Feature, Refold};
 use walrus_types::TopicPartition;
 
-use super::common::{Backup, blocking, propose};
+use super::common::{Backup, blocking, record};
 use crate::{
     Broker,
     bucket::{BucketFailure, read_manifest},
@@ -50,7 +50,7 @@ async fn round(backup: &Backup<'_>) -> Result<(), BucketFailure> {
     let written = ready.iter().filter(|step| matches!(step, Refold::Fold(..))).count();
     backup.broker.bucket.count(|view| view.manifests += written as u64);
     if !ready.is_empty() {
-        propose(backup.broker, BucketChange::Refold(ready)).await?;
+        record(backup.broker, &bucket, BucketChange::Refold(ready)).await?;
     }
     results.into_iter().try_for_each(|result| result.map(drop))
 }

@@ -16,6 +16,7 @@ mod follow;
 mod led;
 mod manifests;
 pub mod placed;
+pub mod reclaim;
 mod snapshots;
 mod sweeper;
 mod tails;
@@ -30,28 +31,37 @@ use crate::Broker;
 
 /// Runs until the broker stops. Does nothing while the cluster has no bucket.
 pub async fn run(broker: Arc<Broker>) {
-    let work = async {
-        if broker.raft.watch().wait_for(|metadata| metadata.bucket().is_some()).await.is_err() {
-            return;
+    let mut views = broker.raft.watch();
+    loop {
+        let bucket = views.borrow().bucket().cloned();
+        let work = async {
+            use_bucket(&broker, bucket.as_deref()).await;
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            () = work => {}
+            Ok(_) = views.wait_for(|metadata| metadata.bucket() != bucket.as_ref()) => {}
+            () = broker.draining() => return,
         }
-        if let Some(read_only) = broker.metadata().bucket().and_then(|bucket| bucket.read_only) {
-            if read_only.follows {
-                follow::run(&broker, read_only.source).await;
-            }
-            return;
-        }
-        let backup = &Backup::new(&broker);
-        tokio::join!(
-            uploads::run(backup),
-            tails::run(backup),
-            led::run(backup),
-            manifests::run(backup),
-            snapshots::run(backup),
-            sweeper::run(backup),
-        );
-    };
-    tokio::select! {
-        () = work => {}
-        () = broker.draining() => {}
+        broker.bucket.forget_problems();
     }
+}
+
+async fn use_bucket(broker: &Arc<Broker>, bucket: Option<&walrus_metadata::Bucket>) {
+    let Some(bucket) = bucket else { return };
+    if let Some(read_only) = bucket.read_only {
+        if read_only.follows {
+            follow::run(broker, read_only.source).await;
+        }
+        return;
+    }
+    let backup = &Backup::new(broker);
+    tokio::join!(
+        uploads::run(backup),
+        tails::run(backup),
+        led::run(backup),
+        manifests::run(backup),
+        snapshots::run(backup),
+        sweeper::run(backup),
+    );
 }

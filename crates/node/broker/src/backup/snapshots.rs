@@ -4,6 +4,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 use walrus_backup::names::{self, Area};
+use walrus_bucket::Part;
 use walrus_metadata::{Difference, Metadata};
 
 use super::common::{Backup, blocking};
@@ -65,7 +66,13 @@ async fn upload(backup: &Backup<'_>, uploaded: &mut Uploaded) -> Result<(), Buck
     }
     if uploaded.alive.is_none_or(|at| now - at >= ALIVE_EVERY) {
         let alive = vec![identity.node.to_string().into()];
-        backup.owned().await?.put(&names::alive(identity.cluster), alive).await?;
+        let bucket = backup.owned().await?;
+        bucket.put(&names::alive(identity.cluster), alive).await?;
+        // A lifecycle rule may have taken the only snapshot of a quiet cluster.
+        if let Some((last, ..)) = &uploaded.snapshot {
+            let name = Area::Snapshots.numbered(identity.cluster, last.applied());
+            bucket.get(&name, Part::Range(0..1)).await.inspect_err(|_| uploaded.snapshot = None)?;
+        }
         uploaded.alive = Some(now);
     }
     Ok(())

@@ -111,7 +111,8 @@ impl Sweeper<'_> {
         let (bucket, me) = (self.bucket, self.broker.identity.cluster);
         let Some(oldest) = self.snapshots.first() else { return Ok(0) };
         // A restore that chose the wrong time can be repeated for one window.
-        let is_kept = folder != me && self.window.has(claims::check(bucket, folder, me).await?.at);
+        let is_kept = folder != me
+            && self.window.has(super::reclaim::check(self.broker, bucket, folder).await?.at);
         let objects = contents::objects(bucket, folder, self.broker.metadata()).await?;
         let objects =
             objects.map(|(name, one)| (name, if is_kept { self.window.now } else { one.at }));

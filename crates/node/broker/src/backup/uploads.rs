@@ -17,7 +17,7 @@ use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
 use walrus_types::{Offset, SegmentId, planted};
 
 use super::{
-    common::{Backup, blocking, propose},
+    common::{Backup, blocking, record},
     writer::ObjectWriter,
 };
 use crate::{Broker, bucket::BucketFailure, partition::aborted::sealed_state, replica::Pace};
@@ -160,7 +160,7 @@ async fn upload_one(
     let digest = digest_of(&held, &sealed).await?;
     let name = ObjectName { folder: broker.identity.cluster, segment: id, digest };
     if planted::is("recorded-before-upload") {
-        propose(broker, BucketChange::Uploaded { segment: id, digest }).await?;
+        record(broker, &bucket, BucketChange::Uploaded { segment: id, digest }).await?;
     }
     let (mut writer, mut from) = (ObjectWriter::new(&bucket, name), id.base);
     while from < end {
@@ -175,7 +175,7 @@ async fn upload_one(
     let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder: 0 };
     writer.complete(archived, topic, state).await?;
     broker.bucket.count(|view| view.uploaded.add(1, bytes));
-    propose(broker, BucketChange::Uploaded { segment: id, digest }).await
+    record(broker, &bucket, BucketChange::Uploaded { segment: id, digest }).await
 }
 
 /// At least one batch.

@@ -5,7 +5,7 @@ use walrus_backup::{
     footer::Damage,
     names::{Area, last_part},
 };
-use walrus_bucket::{Bucket, BucketError, Part};
+use walrus_bucket::{Bucket, Part};
 use walrus_types::{ClusterId, TimestampMs};
 
 use super::BucketFailure;
@@ -46,7 +46,7 @@ pub async fn check(
     match highest(bucket, folder).await? {
         Some(claim) if claim.owner == me => Ok(claim),
         Some(claim) => Err(BucketFailure::TakenOver(claim.owner)),
-        None => Err(BucketError::NotFound(Area::Claims.numbered(folder, 1)).into()),
+        None => Err(BucketFailure::NoClaim),
     }
 }
 
@@ -60,6 +60,15 @@ pub async fn take(bucket: &Bucket, folder: ClusterId, me: ClusterId) -> Result<u
         Some(claim) => claim.number.saturating_add(1),
         None => 1,
     };
+    create(bucket, folder, me, number).await
+}
+
+pub(crate) async fn create(
+    bucket: &Bucket,
+    folder: ClusterId,
+    me: ClusterId,
+    number: u64,
+) -> Result<u64, BucketFailure> {
     let name = Area::Claims.numbered(folder, number);
     let owner = owner_in(&name, &bucket.create(&name, me.to_string().into()).await?)?;
     if owner == me { Ok(number) } else { Err(BucketFailure::TakenOver(owner)) }

@@ -19,6 +19,11 @@ pub enum BucketFailure {
          deletes nothing there, and should be switched off"
     )]
     TakenOver(ClusterId),
+    #[error(
+        "the bucket has lost the claim of this cluster; if it is the right bucket, and a folder is \
+         mounted, walrusctl bucket check takes the claim again"
+    )]
+    NoClaim,
     /// This node's disk, or another node, did not give what was needed.
     #[error("{0}")]
     Local(String),
@@ -31,6 +36,16 @@ pub enum BucketFailure {
 impl BucketFailure {
     pub fn local(why: impl std::fmt::Display) -> Self {
         Self::Local(why.to_string())
+    }
+
+    /// What is wrong with the object that was read; `None` if the store or this node has failed.
+    pub fn of_object(&self) -> Option<String> {
+        match self {
+            Self::Store(BucketError::NotFound(_)) => Some("it is missing".into()),
+            Self::Store(why @ BucketError::Refused { .. }) => Some(why.to_string()),
+            Self::Damaged { damage, .. } => Some(format!("it is damaged: {damage}")),
+            _ => None,
+        }
     }
 
     /// For `map_err`.

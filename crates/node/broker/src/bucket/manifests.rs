@@ -47,10 +47,13 @@ impl ClusterBucket {
             && let Some(sealed) = chain.sealed().get(&key).filter(|sealed| sealed.is_folded())
         {
             let object = Object::in_chain(&self.metadata.borrow(), id, &chain, key, sealed);
-            let (name, store) = (object.ok_or(BucketFailure::NoBucket)?.name, self.store()?);
+            let object = object.ok_or(BucketFailure::NoBucket)?;
+            let (name, store) = (object.name, self.store()?);
             let read = async move { Ok(read_manifest(&store, name).await?.into()) };
             let wanted = self.manifests.want(name, 0, || Box::pin(read));
-            let Some(listed) = self.manifests.wait(name, wanted, until).await? else {
+            let read = self.manifests.wait(name, wanted, until).await;
+            self.note_read(id, object, &read);
+            let Some(listed) = read? else {
                 return Ok(None);
             };
             let unfolded = Arc::make_mut(&mut chain).unfold(&listed);

@@ -1,13 +1,14 @@
 //! This broker's access to the cluster's bucket, and reads of the segments in it.
 //!
 //! `read.rs` reads through the cache of `cache.rs`. `claims.rs` checks that the cluster may still
-//! write. What writes is in `backup/`.
+//! write. `unreadable.rs` keeps what is missing. What writes is in `backup/`.
 
 mod cache;
 pub mod claims;
 mod error;
 mod manifests;
 mod read;
+mod unreadable;
 
 use std::{
     collections::BTreeMap,
@@ -29,6 +30,7 @@ pub use self::{
     error::BucketFailure,
     manifests::{entry_at, read_manifest},
     read::{Reader, footer, read_end},
+    unreadable::Unreadable,
 };
 
 /// Takes the credentials from the environment of the process.
@@ -50,9 +52,10 @@ pub fn open_uncached(config: &Config, url: &str) -> Result<Bucket, BucketFailure
 #[derive(Debug)]
 pub struct ClusterBucket {
     metadata: watch::Receiver<Arc<Metadata>>,
-    access: Access,
+    pub access: Access,
     counts: Arc<Counts>,
-    opened: Mutex<Option<Bucket>>,
+    opened: Mutex<Option<(String, Bucket)>>,
+    unreadable: Mutex<BTreeMap<(TopicPartition, ObjectName), Unreadable>>,
     pub reader: Reader,
     manifests: Cache<ObjectName, Arc<[Archived]>>,
     view: Mutex<BucketView>,
@@ -73,6 +76,7 @@ impl ClusterBucket {
             opened: Mutex::default(),
             reader: Reader::new(cache, config.bucket.cache_bytes),
             manifests: Cache::new(manifests::CACHED_MAX * cache::BYTES_MIN),
+            unreadable: Mutex::default(),
             view: Mutex::default(),
             problems: Mutex::default(),
             rewritten: Mutex::default(),
@@ -92,12 +96,19 @@ impl ClusterBucket {
     /// # Errors
     /// It has none, or as [`ClusterBucket::open`].
     pub fn store(&self) -> Result<Bucket, BucketFailure> {
-        if let Some(bucket) = &*self.opened.lock() {
+        let url = self.metadata.borrow().bucket().ok_or(BucketFailure::NoBucket)?.url.clone();
+        if let Some((_, bucket)) = self.opened.lock().as_ref().filter(|(opened, _)| *opened == url)
+        {
             return Ok(bucket.clone());
         }
-        let named = self.metadata.borrow().bucket().cloned().ok_or(BucketFailure::NoBucket)?;
-        let bucket = self.open(named.url.parse()?)?;
-        Ok(self.opened.lock().insert(bucket).clone())
+        let bucket = self.open(url.parse()?)?;
+        *self.opened.lock() = Some((url, bucket.clone()));
+        Ok(bucket)
+    }
+
+    /// The bucket was replaced or removed.
+    pub(crate) fn forget_problems(&self) {
+        self.problems.lock().clear();
     }
 
     pub fn count(&self, change: impl FnOnce(&mut BucketView)) {
@@ -134,6 +145,7 @@ impl ClusterBucket {
             cache_hits,
             cache_misses,
             problem: self.problem(),
+            unreadable: self.unreadable_segments(),
             ..view
         })
     }

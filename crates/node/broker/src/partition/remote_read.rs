@@ -110,8 +110,9 @@ pub async fn read_until(
     let object = object.filter(|it| it.name.segment.revision == id.revision).ok_or(failure)?;
     let offsets = from..place.end.min(object.end);
     let store = bucket.store().map_err(from_bucket)?;
-    let read = bucket.reader.read(&store, object, offsets, bytes_max, until);
-    read.await.map_err(from_bucket)
+    let read = bucket.reader.read(&store, object, offsets, bytes_max, until).await;
+    bucket.note_read(id.partition, object, &read);
+    read.map_err(from_bucket)
 }
 
 /// The chain in which the entry at `offset` is a segment, and no manifest.
@@ -151,7 +152,9 @@ pub async fn search_start(
     let object = key.and_then(|key| Object::at(&metadata, id.partition, &chain, key.base));
     let Some(object) = object else { return Ok(id.base) };
     let store = bucket.store().map_err(from_bucket)?;
-    bucket.reader.before_time(&store, object, at).await.map_err(from_bucket)
+    let read = bucket.reader.before_time(&store, object, at).await;
+    bucket.note_read(id.partition, object, &read);
+    read.map_err(from_bucket)
 }
 
 /// Never an error after which a client would skip records.

@@ -103,6 +103,7 @@ impl Replicas {
             return Ok(None);
         };
         let footer = async { bucket::footer(&bucket.store()?, object).await }.await;
+        bucket.note_read(id, object, &footer);
         let state = footer.map_err(|why| PeerError::NotReady(why.to_string()))?.state;
         let mut table = ProducerTable::decode(&state).map_err(PeerError::failed)?;
         if chain.inherited().iter().any(|one| one.end == object.end) {
@@ -139,8 +140,12 @@ impl Replicas {
     ) -> Option<ProducerTable> {
         let mut unread: Vec<(Arc<Segment>, Offset)> = Vec::new();
         let mut next = base;
+        let mut inherited = chain.inherited_state().and_then(|it| ProducerTable::decode(it).ok());
         let mut table = loop {
-            if let Some(table) = known.take_if(|table| table.end() == next) {
+            if let Some(table) = [&mut known, &mut inherited]
+                .into_iter()
+                .find_map(|it| it.take_if(|table| table.end() == next))
+            {
                 break table;
             }
             if is_first(chain, next) {

@@ -20,16 +20,20 @@ use walrus_backup::{
 };
 use walrus_broker::{
     Broker,
-    backup::{common::blocking, placed, writer::ObjectWriter},
+    backup::{
+        common::{blocking, propose},
+        placed,
+        writer::ObjectWriter,
+    },
     bucket::{self, BucketFailure},
 };
 use walrus_bucket::Part;
-use walrus_metadata::{AdoptedTopic, Archived, Reason, Topic};
+use walrus_metadata::{AdoptedTopic, Archived, BucketChange, Feature, Reason, Topic};
 use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, TopicId, TopicPartition, batch, time::believed};
 
 use super::{
-    reader::{each, usable},
+    reader::{each, for_all, usable},
     survey::{Planned, Survey},
 };
 use crate::bucket::tasks::Task;
@@ -213,5 +217,35 @@ impl<'a> Adopter<'a> {
                 .boxed()
         });
         Ok(each(task, "checking tails", checks.collect()).await?.into_iter().flatten().collect())
+    }
+}
+
+/// Puts the producer state of new topics into the metadata, so that they take writes while the store
+/// is down. The topics exist whether or not this succeeds.
+pub(super) async fn record_states(broker: &Broker, task: &Task, is_new: impl Fn(TopicId) -> bool) {
+    let metadata = broker.metadata();
+    if !metadata.features().allows(Feature::InheritedState) {
+        return;
+    }
+    let new = metadata
+        .partitions()
+        .filter(|(id, chain)| is_new(id.topic) && chain.remote().next().is_some());
+    let cuts: Vec<_> =
+        new.filter_map(|(id, chain)| Some((id, chain.inherited().last()?.end))).collect();
+    let total = cuts.len();
+    task.step("reading the state of producers", total);
+    let read = for_all(cuts, |(id, end)| {
+        let table = broker.replicas.fetch_producers(id, end).inspect(|_| task.advance());
+        table.map(move |table| Ok(table.ok().map(|it| (id, it.into_inherited().encode())))).boxed()
+    });
+    let states: Vec<_> = read.await.into_iter().flatten().flatten().collect();
+    let read = states.len();
+    let recorded =
+        propose(broker, BucketChange::InheritedStates(states)).await.map_or(0, |()| read);
+    if recorded < total {
+        task.note(format!(
+            "{} of {total} partitions need the bucket for their first write: see walrusctl cluster health.",
+            total - recorded
+        ));
     }
 }

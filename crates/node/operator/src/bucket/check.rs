@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use walrus_admin_api::{Code, event::Severity};
 use walrus_broker::{
-    backup::common::propose,
-    bucket::{BucketFailure, claims},
+    backup::{common::propose, reclaim},
+    bucket::BucketFailure,
     node_events,
     rpc::NodeRequest,
 };
@@ -28,10 +28,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(60);
 const LARGE_BYTES: usize = 17 << 20;
 /// Stores refuse signatures that are 15 minutes off.
 const CLOCK_OFF_MS_MAX: u64 = 300_000;
-const RULES: [&str; 3] = [
+const RULES: [&str; 2] = [
     "The bucket needs a rule that aborts incomplete multipart uploads after a day.",
-    "It must have no rule that expires objects or moves them to an bucket class: both break reads \
-     and restores.",
     "Against ransomware, use versioning with a rule that frees old versions, and give the nodes no \
      right to delete versions.",
 ];
@@ -48,13 +46,18 @@ pub(super) async fn add(operator: &Arc<Operator>, task: &Task, url: &str) -> Res
     if let Some(known) =
         operator.broker.metadata().bucket().filter(|known| known.url != url.to_string())
     {
-        return Err(BucketFailure::from(BucketRefusal::HasOne { url: known.url.clone() }).into());
+        let why = BucketRefusal::HasOne { url: known.url.clone() }.to_string();
+        return Err(Failed::new(
+            Code::Refused,
+            why,
+            "to move to another one: walrusctl bucket replace URL",
+        ));
     }
     Bucket::create_folder(&url)?;
     let (bucket, me) = (operator.broker.bucket.open(url)?, operator.broker.identity.cluster);
     try_all(operator, task, &bucket).await?;
+    reclaim::take(&operator.broker, &bucket, me).await?;
     if operator.broker.metadata().bucket().is_none() {
-        claims::take(&bucket, me, me).await?;
         propose(&operator.broker, BucketChange::Add { url: bucket.url().to_string() }).await?;
         let what = format!("an operator added the bucket {}", bucket.url());
         tracing::info!("{what}");
@@ -70,8 +73,8 @@ pub(super) async fn check(
 ) -> Result<(), Failed> {
     let Some(url) = url else {
         let (bucket, me) = (operator.broker.bucket.store()?, operator.broker.identity.cluster);
-        claims::check(&bucket, me, me).await?;
-        return try_all(operator, task, &bucket).await;
+        try_all(operator, task, &bucket).await?;
+        return Ok(reclaim::take(&operator.broker, &bucket, me).await.map(drop)?);
     };
     try_all(operator, task, &operator.broker.bucket.open(url.parse()?)?).await
 }
@@ -80,18 +83,42 @@ fn probe_name(operator: &Operator) -> String {
     format!("{}/probe/{:016x}", operator.broker.identity.cluster, rand::random::<u64>())
 }
 
-async fn try_all(operator: &Operator, task: &Task, bucket: &Bucket) -> Result<(), Failed> {
+pub(super) async fn try_all(
+    operator: &Operator,
+    task: &Task,
+    bucket: &Bucket,
+) -> Result<(), Failed> {
     task.step("trying the store", 0);
     let name = probe_name(operator);
     let tried = try_store(operator, task, bucket, &name).await;
     let deleted = bucket.delete(vec![name]).await;
+    // Also for those whom the store has just refused.
+    task.note(format!("The nodes need {}", bucket.url().rights()));
     tried.and(deleted.map_err(Failed::from))?;
     try_nodes(operator, task, bucket).await?;
     task.note("Every running node can write, read and delete there.");
-    for rule in RULES.into_iter().filter(|_| !bucket.url().is_folder()) {
-        task.note(rule);
+    if !bucket.url().is_folder() {
+        note_lifecycle(operator, task, bucket.url()).await;
     }
     Ok(())
+}
+
+async fn note_lifecycle(operator: &Operator, task: &Task, url: &Url) {
+    for rule in RULES {
+        task.note(rule);
+    }
+    let folder = format!("{}/", operator.broker.identity.cluster);
+    match operator.broker.bucket.access.harmful_rules(url, &folder).await {
+        Ok(rules) if rules.is_empty() => task.note("No lifecycle rule deletes or archives its objects."),
+        Ok(rules) => {
+            for rule in rules {
+                task.note(format!("WARNING: the lifecycle rule {rule}, which breaks reads and restores: remove it."));
+            }
+        }
+        Err(why) => task.note(format!(
+            "Make sure that no lifecycle rule deletes or archives its objects. The rules were not read: {why}."
+        )),
+    }
 }
 
 async fn try_store(
@@ -116,7 +143,7 @@ async fn try_store(
             Span(off_ms)
         ));
     }
-    task.note(if bucket.create(name, "second".into()).await? == "first" {
+    task.note(if bucket.has_conditions(name).await? {
         "The store creates an object only if it does not exist, so two restores cannot both succeed."
     } else {
         "The store ignores the condition that an object must not exist. Backup and tiering work; \

@@ -7,14 +7,17 @@ use walrus_admin_api::Code;
 use walrus_backup::restore::Adoption;
 use walrus_broker::{
     Broker, INTERNAL_TOPICS, backup,
-    backup::{common::propose, contents},
+    backup::{
+        common::{propose, record},
+        contents,
+    },
     bucket::{BucketFailure, claims},
 };
 use walrus_metadata::{BucketChange, Metadata, Topic};
 use walrus_types::{TimestampMs, TopicId};
 
 use super::{
-    adopt::adopt,
+    adopt::{adopt, record_states},
     survey::{Survey, Terms, newest_snapshot},
 };
 use crate::bucket::tasks::{Failed, Task};
@@ -75,8 +78,9 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, wanted: Wanted) -> Re
     let new = (TopicId(uuid::Uuid::new_v4()), name);
     let how = (Adoption { restore: 0, jumps: 0 }, known.own_number());
     for topic in adopt(broker, task, &mut survey, how, |_| new.clone()).await? {
-        propose(broker, BucketChange::Adopt(topic)).await?;
+        record(broker, &bucket, BucketChange::Adopt(topic)).await?;
     }
+    record_states(broker, task, |topic| topic == new.0).await;
     tracing::info!(source, topic = new.1, "an operator created a topic from the bucket");
     Ok(())
 }

@@ -8,6 +8,8 @@
 //! | `reader.rs` | the requests of such work, a few partitions at a time |
 //! | `survey.rs`, `adopt.rs` | plan what comes back, and turn a plan into topics |
 //! | `restore.rs`, `fork.rs`, `verify.rs` | the tasks that use these two |
+//! | `sample.rs`, `skip.rs` | find objects that cannot be read, and let consumers go past them |
+//! | `replace.rs` | moves to another bucket, or to none |
 //! | `inherited.rs` | aborts the transactions that were open where a partition was cut |
 
 mod adopt;
@@ -15,7 +17,10 @@ pub mod check;
 mod fork;
 pub mod inherited;
 mod reader;
+mod replace;
 mod restore;
+pub(crate) mod sample;
+mod skip;
 pub mod start;
 pub mod status;
 mod survey;

@@ -115,19 +115,67 @@ impl Reader {
         &self,
         objects: Vec<Object>,
     ) -> Result<Vec<ObjectName>, BucketFailure> {
+        let mut damaged = Vec::new();
+        for (object, why) in self.unreadable(objects, true).await? {
+            usable::<()>(&self.task, Err(why))?;
+            damaged.push(object.name);
+        }
+        Ok(damaged)
+    }
+
+    /// The same with the causes, and with archived and forbidden ones. Without `whole` it finds only
+    /// damage at the end of an object.
+    pub(super) async fn unreadable(
+        &self,
+        objects: Vec<Object>,
+        whole: bool,
+    ) -> Result<Vec<(Object, BucketFailure)>, BucketFailure> {
         let found = for_all(objects, |object| {
             Box::pin(async move {
                 let _turn = self.turns.acquire().await;
-                let read = usable(&self.task, read(&self.bucket, object).await)?;
+                let read = if whole {
+                    read(&self.bucket, object).await
+                } else {
+                    touch(&self.bucket, object).await
+                };
                 self.task.advance();
-                Ok(read.is_none().then_some(object.name))
+                match read {
+                    Err(why) if why.of_object().is_none() => Err(why),
+                    read => Ok(read.err().map(|why| (object, why))),
+                }
             })
         });
         Ok(found.await?.into_iter().flatten().collect())
     }
+
+    /// The segments and manifests of a partition that only the bucket has, oldest first.
+    pub(super) async fn only_stored(
+        &self,
+        metadata: &Metadata,
+        id: TopicPartition,
+        chain: &Chain,
+    ) -> Result<Vec<Object>, BucketFailure> {
+        let manifests = self.manifests(metadata, id, chain).await?;
+        let remote = chain.sealed().iter().filter(|(_, it)| it.replicas.is_empty());
+        let entries =
+            remote.filter_map(|(key, sealed)| Object::in_chain(metadata, id, chain, *key, sealed));
+        Ok(entries
+            .flat_map(|one| manifests.with_listed(one))
+            .filter(|one| one.end > chain.log_start())
+            .collect())
+    }
 }
 
-async fn read(bucket: &Bucket, object: Object) -> Result<(), BucketFailure> {
+/// Reads as little of an object as shows that the store gives it.
+pub(super) async fn touch(bucket: &Bucket, object: Object) -> Result<(), BucketFailure> {
+    if object.name.is_manifest() {
+        return read(bucket, object).await;
+    }
+    bucket::footer(bucket, object).await.map(drop)
+}
+
+/// Reads an object whole, and compares it with its digest.
+pub(super) async fn read(bucket: &Bucket, object: Object) -> Result<(), BucketFailure> {
     if object.name.is_manifest() {
         return bucket::read_manifest(bucket, object.name).await.map(drop);
     }

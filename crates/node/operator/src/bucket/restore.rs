@@ -18,13 +18,16 @@ use walrus_broker::{
     node_events,
 };
 use walrus_bucket::{Bucket, BucketError};
+use walrus_config::{Rules, Tls};
 use walrus_metadata::{
-    BucketChange, BucketRefusal, ReadOnly, Restore, Topic, recovery::PRODUCER_JUMP,
+    BucketChange, BucketRefusal, ReadOnly, Restore, Topic,
+    recovery::PRODUCER_JUMP,
+    security::{Change, Security},
 };
 use walrus_types::{ClusterId, Epoch, ProducerId, TimestampMs, time::Span};
 
 use super::{
-    adopt::adopt,
+    adopt::{adopt, record_states},
     check,
     survey::{Survey, Terms, newest_snapshot},
 };
@@ -78,6 +81,7 @@ pub(super) async fn run(
             "check the URL",
         )
     })?;
+    warn_if_open(operator, task, snapshot.0.security(), wanted.only_plan);
     let left_out: &[&str] = if wanted.read_only { &INTERNAL_TOPICS } else { &[TRANSACTIONS_TOPIC] };
     let is_wanted = |topic: &Topic| !left_out.contains(&&*topic.name);
     let terms = Terms { at: wanted.at, verified: wanted.verify, without_tails: wanted.read_only };
@@ -92,11 +96,46 @@ pub(super) async fn run(
     } else {
         check::try_nodes(operator, task, &bucket).await?;
         carry_out(operator, task, survey, wanted.hold_ms).await?;
+        record_states(&operator.broker, task, |_| true).await;
     }
     let what = format!("an operator restored cluster {source} from {}", bucket.url());
     tracing::info!("{what}");
     node_events::add_own(&operator.broker, Severity::Info, what);
     Ok(())
+}
+
+/// Users and ACLs are in the bucket, but the flags that apply them are not.
+fn warn_if_open(operator: &Operator, task: &Task, source: &Security, only_plan: bool) {
+    let config = &operator.broker.config;
+    let lacks = if source.users().values().any(|it| !it.credentials.is_empty())
+        && !config.security.login.are_required()
+    {
+        "users, but this node needs no login"
+    } else if !source.rules().is_empty() && config.rules() != Rules::Applied {
+        "ACLs, but this node applies none"
+    } else if !source.is_empty() && config.security.tls() != Tls::Required {
+        "users or tokens, but this node needs no TLS, so its admin port obeys everybody"
+    } else {
+        return;
+    };
+    let what = format!(
+        "the cluster in the bucket has {lacks}; to protect its records, start the nodes with --tls-dir and --login"
+    );
+    task.note(format!("WARNING: {what}."));
+    if !only_plan {
+        tracing::warn!("{what}");
+        node_events::add_own(&operator.broker, Severity::Warn, what);
+    }
+}
+
+/// Before the restore, so that no revoked certificate ever reads its records.
+async fn revoke(operator: &Operator, source: &Security) -> Result<(), BucketFailure> {
+    let mut changes: Vec<_> =
+        source.revoked().iter().map(|one| Ok(Change::SetRevoked(one.clone(), true))).collect();
+    operator.frontend.change_security(&mut changes).await;
+    changes
+        .into_iter()
+        .try_for_each(|one| one.map(drop).map_err(|why| BucketFailure::local(why.message)))
 }
 
 fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
@@ -169,10 +208,19 @@ async fn carry_out(
     let url = survey.reader.bucket.url().to_string();
     let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
-    let how = Adoption { restore: bucket.own_number(), jumps };
+    // The numbers of folders begin anew when a bucket is removed.
+    let is_used = |number: u8| {
+        snapshot.partitions().flat_map(|(_, it)| it.inherited()).any(|cut| cut.restore == number)
+    };
+    let restore = (bucket.own_number()..=u8::MAX).find(|number| !is_used(*number));
+    let restore =
+        restore.ok_or_else(|| BucketFailure::local("the cluster was restored 255 times"))?;
+    let how = Adoption { restore, jumps };
     let same = |topic: &Topic| (topic.id, topic.name.to_string());
-    let topics = adopt(&operator.broker, task, &mut survey, (how, how.restore), same).await?;
+    let topics =
+        adopt(&operator.broker, task, &mut survey, (how, bucket.own_number()), same).await?;
     task.step("changing the metadata", 0);
+    revoke(operator, snapshot.security()).await?;
     let next_producer =
         snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
     let restore = Restore {

@@ -9,7 +9,7 @@ use walrus_admin_api::{
 use walrus_broker::bucket::BucketFailure;
 use walrus_metadata::Feature;
 
-use super::{check, fork, restore, verify};
+use super::{check, fork, replace, restore, skip, verify};
 use crate::{
     Operator,
     bucket::tasks::{Failed, Task},
@@ -27,10 +27,11 @@ pub fn start(operator: &Arc<Operator>, request: TaskRequest) -> Result<BucketTas
     }
     let (task, runs) = (operator.bucket_tasks.add()?, Arc::clone(operator));
     let shown = task.shown();
+    let author = walrus_raft::author().name;
     operator.tasks.spawn("bucket task", async move {
         let work = async {
             let _turn = runs.bucket_tasks.turn.lock().await;
-            carry_out(&runs, &task, request).await
+            walrus_raft::on_behalf_of(author, Box::pin(carry_out(&runs, &task, request))).await
         };
         task.end(tokio::select! {
             result = work => result,
@@ -68,6 +69,12 @@ async fn carry_out(
         TaskRequest::Fork { source, name, deleted, at_ms, only_plan } => {
             let wanted = fork::Wanted { source, name, deleted, at: at_ms, only_plan };
             fork::run(broker, task, wanted).await
+        }
+        TaskRequest::Replace { url, discard, only_plan } => {
+            replace::run(operator, task, url.as_deref(), discard, only_plan).await
+        }
+        TaskRequest::Skip { topic, partition, to } => {
+            skip::run(broker, task, &topic, partition, to).await
         }
         TaskRequest::Purge { topic } => fork::purge(broker, task, &topic).await,
     }

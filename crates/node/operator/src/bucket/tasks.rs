@@ -81,6 +81,10 @@ impl Task {
         self.0.lock().plan = Some(plan);
     }
 
+    pub fn set_skip_to(&self, to: walrus_types::Offset) {
+        self.0.lock().skip_to = Some(to);
+    }
+
     pub fn end(&self, result: Result<(), Failed>) {
         let mut task = self.0.lock();
         (task.ended, task.error) = (true, result.err().map(|Failed(why)| why));
@@ -113,11 +117,24 @@ impl From<BucketFailure> for Failed {
             BucketFailure::Store(BucketError::Setup(_) | BucketError::Refused { .. })
             | BucketFailure::Damaged { .. }
             | BucketFailure::TakenOver(_)
+            | BucketFailure::NoClaim
             | BucketFailure::Propose(ProposeError::NotFinalised { .. })
             | BucketFailure::Refused(_) => Self(ApiError::new(Code::Refused, text)),
-            BucketFailure::Store(_) | BucketFailure::Local(_) | BucketFailure::Propose(_) => {
-                Self::new(Code::Unavailable, text, "run the command again")
-            }
+            BucketFailure::Store(BucketError::NotFound(_)) => Self::new(
+                Code::Unavailable,
+                text,
+                "see what else is missing: walrusctl bucket verify",
+            ),
+            BucketFailure::Store(BucketError::Failed(_)) => Self::new(
+                Code::Unavailable,
+                text,
+                "check that the store runs, and that the nodes reach its endpoint",
+            ),
+            BucketFailure::Local(_) | BucketFailure::Propose(_) => Self::new(
+                Code::Unavailable,
+                text,
+                "see what the cluster lacks: walrusctl cluster health",
+            ),
         }
     }
 }

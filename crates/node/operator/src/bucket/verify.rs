@@ -1,6 +1,6 @@
 //! Compares objects with their digests, and rehearses a restore without a second cluster.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::FutureExt as _;
 use tokio::time::Instant;
@@ -49,7 +49,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     Err(Failed::new(
         Code::Refused,
         why,
-        "put back an earlier version of these objects in the store",
+        "put back an earlier version of these objects in the store, or give them up: walrusctl bucket skip",
     ))
 }
 
@@ -95,9 +95,18 @@ impl Check<'_> {
                 number += 1;
             }
         }
-        let damaged = self.reader.damaged(chosen.iter().map(|(_, one)| *one).collect()).await?;
-        chosen.retain(|(_, one)| damaged.contains(&one.name));
+        let failed =
+            self.reader.unreadable(chosen.iter().map(|(_, one)| *one).collect(), true).await?;
+        let mut failed: BTreeMap<_, _> =
+            failed.into_iter().map(|(one, why)| (one.name, why)).collect();
         for (entry, object) in chosen {
+            let Some(why) = failed.remove(&object.name) else { continue };
+            self.reader.task.note(format!(
+                "{}: {}.",
+                object.name,
+                why.of_object().unwrap_or_default()
+            ));
+            self.broker.bucket.note_read::<()>(id, object, &Err(why));
             found.lost += u64::from(self.is_lost(entry, object).await?);
         }
         Ok(found)

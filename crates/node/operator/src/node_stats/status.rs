@@ -79,5 +79,6 @@ fn findings(operator: &Operator) -> Vec<Finding> {
     all.extend(refusal.map(|why| reported::certificate_refused(broker.identity.node, &why)));
     // Without the quorum nobody fences the nodes that have stopped.
     all.extend(operator.reach.finding(broker).filter(|_| operator.silent_ms().is_none()));
+    all.extend(reported::unreadable(broker.identity.node, &broker.bucket.unreadable_segments()));
     all
 }

@@ -70,6 +70,13 @@ pub(super) const BUCKET: &[Family] = &[
         },
     ),
     Family::gauge(
+        "walrus_bucket_unreadable_segments",
+        "Segments that the node has found missing, archived, forbidden or damaged in the bucket; 100 at most",
+        |node, out| {
+            out.known(node.facts.bucket.as_ref().map(|view| view.unreadable.len() as u64));
+        },
+    ),
+    Family::gauge(
         "walrus_bucket_snapshot_lag_seconds",
         "On the controller: for how long the metadata has had changes that the bucket lacks",
         |node, out| {

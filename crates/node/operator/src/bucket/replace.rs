@@ -1,0 +1,189 @@
+//! Moves the cluster to another bucket, or to none. Nothing is deleted in the old one.
+//!
+//! What only the old bucket has is copied before the change of the metadata, and what has left the
+//! nodes meanwhile after it. All other segments are uploaded again.
+
+use futures::FutureExt as _;
+use walrus_admin_api::{Code, event::Severity};
+use walrus_backup::names::Object;
+use walrus_broker::{
+    Broker,
+    backup::{common::propose, reclaim},
+    bucket::BucketFailure,
+    node_events,
+};
+use walrus_bucket::{Bucket, BucketError, Part, Url};
+use walrus_metadata::{BucketChange, Feature};
+use walrus_types::size::Size;
+
+use super::{
+    check,
+    reader::{Reader, for_all},
+    skip, status,
+    tasks::{Failed, Task},
+};
+use crate::Operator;
+
+const PIECE_BYTES: u64 = 8 << 20;
+/// Each takes up to 40 MiB.
+const COPIES_MAX: usize = 4;
+
+pub(super) async fn run(
+    operator: &Operator,
+    task: &Task,
+    url: Option<&str>,
+    discard: bool,
+    only_plan: bool,
+) -> Result<(), Failed> {
+    let (broker, metadata) = (&operator.broker, operator.broker.metadata());
+    let known = metadata.bucket().ok_or(BucketFailure::NoBucket)?;
+    let url: Option<Url> = url.map(str::parse).transpose()?;
+    plan(operator, task, url.as_ref(), discard)?;
+    let mut new = None;
+    if let Some(url) = url {
+        Bucket::create_folder(&url)?;
+        check::try_all(operator, task, new.insert(broker.bucket.open(url)?)).await?;
+    }
+    if only_plan {
+        return Ok(());
+    }
+    let old = broker.bucket.store();
+    if let Some(new) = &new {
+        for folder in &known.folders {
+            reclaim::take(broker, new, *folder).await?;
+        }
+    }
+    if discard {
+        task.step("giving up records", 0);
+        for (id, chain) in metadata.partitions().filter(|(_, it)| it.local_start() > it.log_start())
+        {
+            skip::delete_before(broker, id, chain.local_start()).await?;
+        }
+    }
+    copy_all(broker, task, &old, new.as_ref()).await.map_err(|why| {
+        let next = "the old bucket stays in use; to give up what is lost: walrusctl bucket skip, or --discard";
+        Failed::new(Code::Refused, format!("an object cannot be copied: {why}"), next)
+    })?;
+    let url = new.as_ref().map(|it| it.url().to_string());
+    let what = format!(
+        "an operator replaced the bucket {} by {}",
+        known.url,
+        url.as_deref().unwrap_or("none")
+    );
+    propose(broker, BucketChange::Replace { url }).await?;
+    tracing::info!("{what}");
+    node_events::add_own(broker, Severity::Info, what);
+    copy_all(broker, task, &old, new.as_ref()).await.map_err(|why| {
+        let next = "keep the old bucket, and copy the objects that walrusctl bucket verify names";
+        Failed::new(
+            Code::Unknown,
+            format!("the new bucket is in use, but may lack objects: {why}"),
+            next,
+        )
+    })
+}
+
+fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> Result<(), Failed> {
+    let (metadata, status) = (operator.broker.metadata(), status::of(operator));
+    let refuse = |why: String, next| Err(Failed::new(Code::Refused, why, next));
+    if !metadata.features().allows(Feature::OtherBucket) {
+        return Err(Failed::new(
+            Code::OlderNodes,
+            "this needs a finished upgrade",
+            "walrusctl cluster features",
+        ));
+    }
+    let only = format!(
+        "{} in {}",
+        Size(status.only_stored.bytes),
+        walrus_admin_api::health::count(status.only_stored.segments, "segment")
+    );
+    if let Some(url) = url {
+        if status.url == Some(url.to_string()) {
+            return refuse(format!("{url} is the bucket of the cluster"), "walrusctl bucket check");
+        }
+        task.note("The nodes upload their segments again. Until they have, a restore lacks these.");
+    } else if let Some(topic) =
+        metadata.topics().find(|it| operator.broker.view(it).config.is_tiered)
+    {
+        return refuse(
+            format!("topic {} is tiered", topic.name),
+            "walrusctl topic alter NAME --set remote.storage.enable=false",
+        );
+    } else if status.only_stored.segments > 0 && !discard {
+        return refuse(
+            format!("only the bucket has {only}"),
+            "wait until retention has deleted them, or give them up with --discard",
+        );
+    } else {
+        task.note("The cluster has no backup afterwards.");
+    }
+    task.note("Topics that were deleted before can no longer be undeleted.");
+    task.note(format!(
+        "What only the old bucket has is {}: {only}.",
+        if discard { "LOST" } else { "kept" }
+    ));
+    for topic in metadata.topics().filter(|_| discard) {
+        let lost: u64 =
+            topic.partitions().iter().map(|(_, it)| it.local_start().since(it.log_start())).sum();
+        if lost > 0 {
+            task.note(format!("{} loses its oldest {lost} offsets.", topic.name));
+        }
+    }
+    Ok(())
+}
+
+/// Gives `new` all objects that no node has. `old` is used only for those that it lacks.
+async fn copy_all(
+    broker: &Broker,
+    task: &Task,
+    old: &Result<Bucket, BucketFailure>,
+    new: Option<&Bucket>,
+) -> Result<(), BucketFailure> {
+    let Some(new) = new else { return Ok(()) };
+    // That the new bucket lacks a manifest is no finding here.
+    let (metadata, reader) = (broker.metadata(), Reader::new(&Task::default(), new));
+    let turns = tokio::sync::Semaphore::new(COPIES_MAX);
+    task.step("copying partitions", metadata.partitions_total());
+    for (id, chain) in metadata.partitions() {
+        // A manifest that was copied shows further objects.
+        let mut done = std::collections::BTreeSet::new();
+        loop {
+            let mut objects = reader.only_stored(&metadata, id, chain).await?;
+            objects.retain(|one| done.insert(one.name));
+            if objects.is_empty() {
+                break;
+            }
+            let turns = &turns;
+            for_all(objects, |one| {
+                async move {
+                    let _turn = turns.acquire().await;
+                    copy(old, new, one).await
+                }
+                .boxed()
+            })
+            .await?;
+        }
+        task.advance();
+    }
+    Ok(())
+}
+
+async fn copy(
+    old: &Result<Bucket, BucketFailure>,
+    new: &Bucket,
+    object: Object,
+) -> Result<(), BucketFailure> {
+    match super::reader::touch(new, object).await {
+        Err(BucketFailure::Store(BucketError::NotFound(_)) | BucketFailure::Damaged { .. }) => {}
+        found => return found,
+    }
+    let (old, name) = (old.clone()?, object.name.to_string());
+    let (size, mut upload) = (old.head(&name).await?.bytes, new.upload(name.clone()));
+    for piece in 0..size.div_ceil(PIECE_BYTES) {
+        let range = piece * PIECE_BYTES..size.min((piece + 1) * PIECE_BYTES);
+        upload.write(old.get(&name, Part::Range(range)).await?).await?;
+    }
+    upload.complete().await?;
+    super::reader::touch(new, object).await
+}

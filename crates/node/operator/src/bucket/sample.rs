@@ -1,0 +1,101 @@
+//! Checks a few objects in the background, and follows up those that could not be read: they are
+//! uploaded again if a node has them, and stay a finding until the store gives them.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use rand::seq::IteratorRandom as _;
+use tokio::time::sleep;
+use walrus_backup::names::{Object, ObjectName};
+use walrus_broker::{
+    Broker,
+    backup::common::propose,
+    bucket::{BucketFailure, Unreadable, entry_at},
+};
+use walrus_bucket::Listed;
+use walrus_metadata::BucketChange;
+use walrus_types::{Offset, SegmentId};
+
+use super::reader::{read, touch};
+
+const FOLLOW_UP_EVERY: Duration = Duration::from_secs(5);
+
+/// Runs until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let every = Duration::from_millis(broker.config.bucket.sample_ms);
+    let samples = async {
+        loop {
+            sleep(every).await;
+            sample(&broker).await;
+        }
+    };
+    let follow_ups = async {
+        let mut damaged = BTreeMap::new();
+        loop {
+            sleep(FOLLOW_UP_EVERY).await;
+            let all = broker.bucket.unreadable();
+            damaged.retain(|name, _| all.iter().any(|one| one.object.name == *name));
+            for one in &all {
+                // Otherwise it stays a finding.
+                if follow_up(&broker, one, &mut damaged).await.is_ok() {
+                    broker.bucket.forget_unreadable(one);
+                }
+            }
+        }
+    };
+    tokio::select! {
+        () = samples, if !every.is_zero() => {}
+        () = follow_ups => {}
+        () = broker.draining() => {}
+    }
+}
+
+/// A store that is down is reported by the uploads, which use it every minute.
+async fn sample(broker: &Broker) -> Option<()> {
+    let (bucket, metadata) = (broker.bucket.store().ok()?, broker.metadata());
+    let led = metadata.led_by(|leader| leader.node == broker.identity.node);
+    let uploaded =
+        led.filter(|(_, chain)| chain.sealed().first().is_some_and(|(_, it)| it.folder > 0));
+    let (id, _) = uploaded.choose(&mut rand::rng())?;
+    let chain = metadata.partition(id)?;
+    let (start, end) = (chain.log_start(), chain.bucket_end());
+    for offset in [start, Offset(rand::random_range(start.0..end.0.max(start.0 + 1)))] {
+        let chain = broker.bucket.unfolded(id, chain, entry_at(offset)).await.ok()?;
+        let object = Object::at(&metadata, id, &chain, offset)?;
+        let read = touch(&bucket, object).await;
+        broker.bucket.note_read(id, object, &read);
+        broker.bucket.count(|view| view.sampled += u64::from(read.is_ok()));
+    }
+    Some(())
+}
+
+/// `damaged` has the versions that were read whole in vain.
+async fn follow_up(
+    broker: &Broker,
+    Unreadable { partition, object, why }: &Unreadable,
+    damaged: &mut BTreeMap<ObjectName, Listed>,
+) -> Result<(), BucketFailure> {
+    let (bucket, id) =
+        (broker.bucket.store()?, SegmentId { partition: *partition, ..object.name.segment });
+    let mut outcome = touch(&bucket, *object).await;
+    if outcome.is_ok() && matches!(why, BucketFailure::Damaged { .. }) {
+        let version = bucket.head(&object.name.to_string()).await?;
+        outcome = if damaged.get(&object.name) == Some(&version) {
+            Err(why.clone())
+        } else {
+            read(&bucket, *object).await
+        };
+        if matches!(outcome, Err(BucketFailure::Damaged { .. })) {
+            damaged.insert(object.name, version);
+        }
+    }
+    let metadata = broker.metadata();
+    let sealed = metadata.partition(*partition).and_then(|chain| chain.sealed().get(&id.into()));
+    match outcome {
+        Err(why)
+            if why.of_object().is_some() && sealed.is_some_and(|it| !it.replicas.is_empty()) =>
+        {
+            propose(broker, BucketChange::Lost(id)).await
+        }
+        outcome => outcome,
+    }
+}
