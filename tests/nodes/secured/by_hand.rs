@@ -29,7 +29,7 @@ pub(crate) struct Secured {
     pub(crate) node: Node,
     pub(crate) admin: Operator,
     pub(crate) key_set: PathBuf,
-    certs: PathBuf,
+    pub(crate) certs: PathBuf,
     _dir: tempfile::TempDir,
 }
 
@@ -41,7 +41,8 @@ impl Secured {
         let (keys, config) = (dir.path().join("keys.json"), dir.path().join("walrus.yaml"));
         fs::write(&keys, key_set(1))?;
         let oauth = json!({"key-set": keys, "issuer": "i", "audience": "a", "clock-skew-ms": 0});
-        fs::write(&config, format!("security: {{{security}}}\noauth: {oauth}\n"))?;
+        let audit = json!({"file": certs.join("audit.log")});
+        fs::write(&config, format!("security: {{{security}}}\noauth: {oauth}\naudit: {audit}\n"))?;
         let settings = NodeSettings::default().flag("--tls-dir", certs.display());
         let node =
             Node::start(&dir.path().join("n1"), settings.flag("--config", config.display()))?;

@@ -66,13 +66,17 @@ fn a_new_key_is_read_without_a_restart_and_a_broken_key_set_changes_nothing() ->
             .is_ok()
     };
     fs::write(&secured.key_set, "{")?;
-    ensure!(!accepts(2));
+    let unknown = log_in(&mut secured.client(None)?, token(2, "alice", 600));
+    ensure!(
+        unknown.is_err_and(|why| !why.to_string().contains("login failed")),
+        "clients would not retry"
+    );
     until("the warning", || secured.node.log().contains("cannot read oauth.key-set"))?;
     ensure!(accepts(1));
     let health = || secured.admin.run("cluster health", "");
     ensure!(String::from_utf8(health()?.stdout)?.contains("cannot read oauth.key-set"));
     fs::write(&secured.key_set, key_set(2))?;
-    until("the new key", || accepts(2))?;
+    ensure!(accepts(2), "the first token of a new key is refused");
     ensure!(!String::from_utf8(health()?.stdout)?.contains("oauth.key-set"));
     ensure!(!accepts(1), "a withdrawn key is accepted");
     Ok(())

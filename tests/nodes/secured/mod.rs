@@ -1,6 +1,8 @@
 //! Clusters with TLS, logins and rights, driven by `walrusctl` as an operator would.
 
+mod access;
 mod by_hand;
+mod certificates;
 mod joining;
 mod logins;
 

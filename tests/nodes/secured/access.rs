@@ -1,0 +1,150 @@
+//! Access ends when an administrator says so, and no right leads to a greater one.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use walrus_tests::{Node, NodeSettings, folder, load::until};
+use walrus_wire::kafka_protocol::messages::{
+    AlterUserScramCredentialsRequest,
+    alter_user_scram_credentials_request::ScramCredentialUpsertion,
+};
+
+use super::{
+    Operator,
+    by_hand::{Secured, is_served, log_in},
+    context, make_certificates,
+};
+
+const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
+
+/// Issues the certificate `leaver` to an administrator. Returns its `walrusctl` and serial number.
+fn leaver(secured: &Secured) -> Result<(Operator, String)> {
+    let shown = secured.admin.ok("tls issue client leaver --role admin", "")?;
+    let own = secured.certs.join("own");
+    fs::create_dir(&own)?;
+    for (from, to) in
+        [("ca.pem", "ca.pem"), ("leaver.pem", "admin.pem"), ("leaver.key", "admin.key")]
+    {
+        fs::copy(secured.certs.join(from), own.join(to))?;
+    }
+    let serial = shown.split_whitespace().last().context("a serial number")?;
+    Ok((
+        Operator::at(std::slice::from_ref(&secured.node), &[("WALRUS_TLS_DIR", &own)]),
+        serial.into(),
+    ))
+}
+
+#[test]
+fn the_role_that_an_administrator_sets_replaces_that_of_a_certificate() -> Result<()> {
+    let secured = Secured::start("login: scram")?;
+    let (leaver, _) = leaver(&secured)?;
+    let by_kafka = format!("topic create t --bootstrap {}", secured.node.bootstrap());
+    for (role, expected) in
+        [("none", [false; 3]), ("viewer", [true, false, false]), ("admin", [true; 3])]
+    {
+        secured.admin.ok(&format!("user role CN=leaver,O=walrus-admins {role}"), "")?;
+        let may = ["user list", "user create bob", &by_kafka].map(|it| leaver.ok(it, "").is_ok());
+        ensure!(may == expected, "{role}: {may:?}");
+    }
+    secured.admin.fails("user role CN=leaver none", "").map(drop)
+}
+
+#[test]
+fn a_revoked_certificate_loses_its_connections_and_gets_no_new_one() -> Result<()> {
+    let mut secured = Secured::start("login: scram")?;
+    let (leaver, serial) = leaver(&secured)?;
+    let mut open = secured.client(Some("leaver"))?;
+    ensure!(is_served(&mut open));
+    secured.admin.ok(&format!("tls revoke {}", serial.to_lowercase()), "")?;
+    until("the end of its connection", || !is_served(&mut open))?;
+    secured.node.kill()?;
+    secured.node.restart()?;
+    ensure!(!secured.client(Some("leaver")).is_ok_and(|mut it| is_served(&mut it)));
+    leaver.fails("user list", "")?;
+    secured.admin.ok(&format!("tls revoke {serial} --undo"), "")?;
+    until("its return", || leaver.ok("user list", "").is_ok()).map(drop)
+}
+
+#[test]
+fn who_may_alter_the_cluster_cannot_take_a_role() -> Result<()> {
+    let secured = Secured::start("login: plain, super-users: 'User:root'")?;
+    secured.admin.ok("user create boss --role admin", "")?;
+    // With a byte-order mark, a no-break space and a space at its end.
+    let password = "a\u{a0}horse ";
+    secured.admin.ok(
+        "user create tool --role viewer --password-file -",
+        &format!("\u{feff}{password}\r\n"),
+    )?;
+    context(&secured.node, &secured.certs, "tool", password)?.ok("user list", "")?;
+    secured.admin.ok("acl allow tool alter cluster", "")?;
+    let (mut tool, mut admin) = (secured.client(None)?, secured.client(Some("admin"))?);
+    log_in(&mut tool, ("PLAIN", format!("\0tool\0{password}")))?;
+    for (user, expected) in [
+        ("boss", CLUSTER_AUTHORIZATION_FAILED),
+        ("root", CLUSTER_AUTHORIZATION_FAILED),
+        ("app", 0),
+        ("tool", 0),
+    ] {
+        let set = ScramCredentialUpsertion::default()
+            .with_name(user.into())
+            .with_mechanism(1)
+            .with_iterations(4096)
+            .with_salt("salt".into());
+        let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![set]);
+        ensure!(tool.ask(0, &request)?.results[0].error_code == expected, "{user}");
+        ensure!(admin.ask(0, &request)?.results[0].error_code == 0, "{user}");
+    }
+    Ok(())
+}
+
+#[test]
+fn rules_do_what_they_seem_to_do_and_the_audit_log_names_them() -> Result<()> {
+    let secured = Secured::start("login: scram")?;
+    let admin = &secured.admin;
+    for rule in ["alice read topic:*.salaries", "alice read topic:a*b*", "app-* read topic:a"] {
+        ensure!(admin.fails(&format!("acl deny {rule}"), "")?.1.contains("can match nothing"));
+    }
+    admin.ok("acl deny alice read topic:salaries", "")?;
+    ensure!(admin.ok("acl remove alice read topic:salaries", "")?.contains("--deny"));
+    admin.ok(r"acl allow CN=app,OU=env\=prod read topic:a", "")?;
+    admin.ok("acl test CN=app,OU=env=prod read topic:a", "")?;
+
+    let password = admin.ok("user create alice --role operator", "")?;
+    admin.ok("topic create salaries", "")?;
+    let listed =
+        context(&secured.node, &secured.certs, "alice", &password)?.run("topic list", "")?;
+    ensure!(String::from_utf8_lossy(&listed.stderr).contains("has 1 more"), "{listed:?}");
+    let audit = || fs::read_to_string(secured.certs.join("audit.log")).unwrap_or_default();
+    let has =
+        |words: [&str; 3]| audit().lines().any(|line| words.iter().all(|word| line.contains(word)));
+    until("both changes", || {
+        has(["CN=admin", "alice", "salaries"]) && has(["CN=admin", "alice", "operator"])
+    })?;
+    ensure!(!audit().contains(password.trim()));
+    Ok(())
+}
+
+#[test]
+fn a_restore_keeps_revocations_and_says_when_it_opens_the_cluster() -> Result<()> {
+    let (secured, dir) = (Secured::start("login: scram")?, folder()?);
+    let url = format!("file://{}/bucket", dir.path().display());
+    for command in ["tls revoke 5C0FFEE1", "user create alice", &format!("bucket add {url}")] {
+        secured.admin.ok(command, "")?;
+    }
+    let certs = make_certificates(dir.path())?;
+    let settings =
+        NodeSettings::default().flag("--tls-dir", certs.display()).flag("--tls", "optional");
+    let nodes = [Node::start(&dir.path().join("n1"), settings)?];
+    let (open, plan) = (Operator::at(&nodes, &[]), format!("cluster restore {url} --plan"));
+    until("a snapshot", || open.ok(&plan, "").is_ok())?;
+    ensure!(!secured.admin.ok(&plan, "")?.contains("WARNING"));
+    ensure!(
+        open.ok(&format!("cluster restore {url} --take-over --yes"), "")?
+            .contains("needs no login")
+    );
+    ensure!(open.ok("tls revoked", "")?.contains("5C0FFEE1"));
+    // The settings for clients are those that still work when TLS is required.
+    let said = String::from_utf8(open.run("user create alice", "")?.stderr)?;
+    ensure!(said.contains("=SASL_SSL") && said.contains("existed already"), "{said}");
+    Ok(())
+}
