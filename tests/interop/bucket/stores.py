@@ -74,6 +74,28 @@ def s3(_folder):
 
 
 @contextlib.contextmanager
+def seaweed(folder):
+    """A real S3 server, which checks signatures."""
+    def make(tools):
+        fetched.need("micromamba")
+        fetched.setup(["micromamba", "create", "-yq", "-p", str(tools / "env"), "-c", "conda-forge",
+                       "-f", str(HERE / "conda.txt")])
+
+    weed = fetched.once(HERE / "cache/seaweed", [HERE / "conda.txt"], make) / "env/bin/weed"
+    ports = {f"{part}.port{kind}": brokers.free_port()
+             for part in ("master", "volume", "filer", "s3") for kind in ("", ".grpc")}
+    env, data = s3_env(f"http://127.0.0.1:{ports['s3.port']}"), folder / "seaweed"
+    data.mkdir()
+    command = [weed, "server", f"-dir={data}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3", "-volume.max=100",
+               "-master.volumeSizeLimitMB=256", "-s3.port.iceberg=0", *(f"-{name}={port}" for name, port in ports.items())]
+    create = ["curl", "-fs", "--noproxy", "*", "-XPUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u",
+              "{AWS_ACCESS_KEY_ID}:{AWS_SECRET_ACCESS_KEY}".format(**env), f"{env['AWS_ENDPOINT_URL']}/{BUCKET}"]
+    with serving(command, ports["s3.port"], env=env, cwd=data):
+        until("the bucket", lambda: subprocess.run(create, capture_output=True).returncode == 0)
+        yield f"s3://{BUCKET}/wälrus~1", env
+
+
+@contextlib.contextmanager
 def gcs(_folder):
     """The XML API of Google Cloud Storage follows S3, so moto stands in. It ignores the conditions
     of that API, and has no login."""
@@ -146,6 +168,10 @@ class Passing(http.server.BaseHTTPRequestHandler):
             fault = "none"
         elif len(faults) > 1 and fault != "none":
             self.server.failed.add(same)
+        if fault == "basic" and ("If-None-Match" in self.headers or "?delete" in self.path):
+            return self.refuses(501, "NotImplemented")
+        if fault == "archived" and self.command == "GET" and "/seg/" in self.path:
+            return self.refuses(403, "InvalidObjectState")
         if fault in self.REFUSALS:
             return self.refuses(*self.REFUSALS[fault])
         headers = {name: value for name, value in self.headers.items()

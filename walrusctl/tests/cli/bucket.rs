@@ -1,5 +1,6 @@
 //! A bucket in a folder: tiering, restores, forks and deletion. `tests/interop/bucket/run` has the stores.
 
+mod losses;
 mod manifests;
 
 use std::{
@@ -489,6 +490,8 @@ fn a_drill_reads_from_a_node_of_its_own_and_fails_on_damage() -> Result<()> {
     let drill = || -> Result<Output> {
         let mut command = Command::new(env!("CARGO_BIN_EXE_walrusctl"));
         command.args(["bucket", "drill", &world.url(), "-o", "json", "--answer-timeout", "4s"]);
+        // The settings of the shell are not those of its node.
+        command.env("WALRUS_LOGIN", "scram");
         Ok(command.env("WALRUSD", program("walrusd")?).env("TMPDIR", &temporary).output()?)
     };
     world.ctl("topic create t --partitions 1")?.text()?;

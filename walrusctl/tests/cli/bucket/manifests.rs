@@ -34,6 +34,16 @@ fn folded() -> Result<(World, Vec<String>)> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_new_bucket_gets_the_manifests_and_their_segments() -> Result<()> {
+    let (world, committed) = folded()?;
+    world.ctl(&format!("bucket replace {}-new --yes", world.url()))?.text()?;
+    fs::rename(world.bucket(), world.folder.path().join("away"))?;
+    assert_eq!(values(&world, "t")?, committed);
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn reads_lookups_forks_restores_and_retention_find_the_segments() -> Result<()> {
     let (mut world, committed) = folded()?;
     let address = world.cluster.node(1).client_address();

@@ -1,0 +1,142 @@
+//! What the store loses is reported, and there is always a way on.
+
+use super::*;
+
+const TIERED: &str = "--set remote.storage.enable=true --set local.retention.bytes=1";
+
+/// Topic `t` has the records a to d in a segment each. Only the last one is on the node too.
+fn tiered(settings: &str) -> Result<World> {
+    let world = World::new(1, settings)?;
+    world.ctl(&format!("topic create t -p 1 {TIERED}"))?.text()?;
+    ["a", "b", "c", "d"].iter().try_for_each(|line| world.seal_with("t", line))?;
+    world.until_planned("t", 4)?;
+    until("the tiering", || world.status()["only_stored"]["segments"] == 3)?;
+    until("their deletion from the node", || files::files(&world.cluster, 1).len() <= 6)?;
+    Ok(world)
+}
+
+fn health(world: &World) -> Result<String> {
+    Ok(String::from_utf8(world.ctl("cluster health")?.out)?)
+}
+
+fn until_health(world: &World, text: &str) -> Result<()> {
+    until(text, || health(world).is_ok_and(|it| it.contains(text))).map(drop)
+}
+
+fn away(world: &World) -> Result<()> {
+    fs::rename(world.bucket(), world.folder.path().join("away"))?;
+    Ok(fs::write(world.bucket(), "not a folder")?)
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skipped() -> Result<()> {
+    let world = tiered("sample-ms: 0")?;
+    fails(&world.ctl("bucket skip t/0 --yes")?, "can be read")?;
+    let (object, kept) = (&world.objects("seg")[1], world.folder.path().join("kept"));
+    fs::rename(object, &kept)?;
+    let read = || fetch(world.cluster.node(1).client_address(), "t", 1, false);
+    until("an error", || read().is_ok_and(|it| it.error_code == KAFKA_STORAGE_ERROR))?;
+    let name = object.strip_prefix(world.bucket())?.display().to_string();
+    for said in [health(&world)?, world.ctl("bucket status")?.text()?, world.cluster.node(1).log()]
+    {
+        ensure!(said.contains("offsets 1 to 1 of t/0") && said.contains(&name), "{said}");
+    }
+    fs::rename(&kept, object)?;
+    until_health(&world, "OK")?;
+
+    fs::remove_file(object)?;
+    fails(&world.ctl("bucket verify")?, "bucket skip")?;
+    until_health(&world, "bucket skip t/0")?;
+    ensure!(
+        world.ctl("bucket skip t/0 --dry-run")?.text()?.contains("of which 1 can still be read")
+    );
+    world.ctl("bucket skip t/0 --yes")?.text()?;
+    assert_eq!(world.ctl("consume t")?.text()?, "c\nd\n");
+    until_health(&world, "OK")
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn samples_find_what_nobody_reads_and_a_replica_is_uploaded_again() -> Result<()> {
+    let world = tiered("sample-ms: 20")?;
+    let objects = world.objects("seg");
+    fs::remove_file(&objects[0]).and(fs::remove_file(&objects[3]))?;
+    until_health(&world, "offsets 0 to 0 of t/0")?;
+    until("the second upload", || objects[3].is_file()).map(drop)
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_lost_claim_is_taken_again_but_not_from_a_restored_cluster() -> Result<()> {
+    let mut world = tiered("")?;
+    world.objects("claims").iter().try_for_each(fs::remove_file)?;
+    until("the claim", || world.objects("claims").len() == 1)?;
+    let mut old = world.lose_all("")?;
+    world.restore("")?;
+    let folders = || world.objects("meta").chunk_by(|a, b| a.parent() == b.parent()).count();
+    until("a snapshot of the restored cluster", || folders() == 2)?;
+    world.cluster.node_mut(1).kill()?;
+    world.objects("claims").iter().try_for_each(fs::remove_file)?;
+    old.node_mut(1).restart()?;
+    fails(&world.ctl("bucket check")?, "taken it over")?;
+    ensure!(world.objects("claims").is_empty());
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_bucket_is_replaced_under_load_and_the_old_one_is_not_needed_again() -> Result<()> {
+    let world = World::new(3, "tail-ms: 200")?;
+    let writing = Load::start(&world.cluster, "orders", 1)?;
+    world.ctl(&format!("topic alter orders {TIERED} --yes"))?.text()?;
+    until("the tiering", || world.status()["only_stored"]["segments"].as_u64() >= Some(10))?;
+    world.ctl(&format!("bucket replace {}-new --yes", world.url()))?.text()?;
+    writing.goes_on("with the new bucket")?;
+    away(&world)?;
+    assert_eq!(writing.verify(&world.cluster.client())?.below_log_start, 0);
+    until("the uploads", || world.status()["waiting"]["segments"] == 0)?;
+    let verified = world.ctl("bucket verify --all")?.text()?;
+    ensure!(!verified.contains("it is missing"), "{verified}");
+    until_health(&world, "OK")
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_lost_bucket_is_removed_only_by_giving_up_its_records() -> Result<()> {
+    let world = tiered("")?;
+    away(&world)?;
+    fails(&world.ctl(&format!("bucket replace {}-new --yes", world.url()))?, "stays in use")?;
+    fails(&world.ctl("bucket remove --yes")?, "is tiered")?;
+    world.ctl("topic alter t --set remote.storage.enable=false --yes")?.text()?;
+    fails(&world.ctl("bucket remove --yes")?, "--discard")?;
+    ensure!(
+        world
+            .ctl("bucket remove --discard --dry-run")?
+            .text()?
+            .contains("t loses its oldest 3 offsets")
+    );
+    world.ctl("bucket remove --discard --yes")?.text()?;
+    assert_eq!(world.ctl("consume t")?.text()?, "d\n");
+    until_health(&world, "OK")?;
+    fs::remove_file(world.bucket())?;
+    world.ctl(&format!("bucket add {}", world.url()))?.text()?;
+    world.until_planned("t", 4)
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn restored_and_forked_partitions_take_writes_while_the_store_is_down() -> Result<()> {
+    let mut world = tiered("")?;
+    world.lose_all("")?;
+    world.restore("")?;
+    world.ctl("topic fork t f --yes")?.text()?;
+    world.cluster.node_mut(1).kill()?;
+    away(&world)?;
+    world.cluster.node_mut(1).restart()?;
+    for topic in ["t", "f"] {
+        world.seal_with(topic, "e")?;
+        assert_eq!(world.ctl(&format!("consume {topic} --from 4"))?.text()?, "e\n");
+    }
+    Ok(())
+}
