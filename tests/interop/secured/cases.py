@@ -31,7 +31,7 @@ ENDED = "closed|disconnected|reset|EOF"
 
 #: What the log of the node says about three of the cases.
 NODE_SAYS = {
-    "certificate of a stranger": "TLS handshake failed",
+    "certificate of a stranger": "has no chain to ca.pem and is ignored",
     "plaintext on the TLS port": "client without TLS was refused",
     "TLS without a login": "did not log in",
 }
@@ -80,10 +80,11 @@ def cases_for(secured):
         "no right for the group": Case(
             login(user="no-group"), "group.?authorization|not authorized to access this group",
             ("kafkajs",)),
+        "password, foreign certificate": Case(login(**strange)),
+        # It counts as none, so these clients see what those without a login see.
         "certificate of a stranger": Case(
-            strange, r"unknown.(ca\b|certificate authority)", LOG_CONNECTIONS,
-            # Its streams swallow the alert.
-            {"aiokafka": "closed"}),
+            strange, ENDED, (*LOG_CONNECTIONS, "java", "confluent-kafka"),
+            {"franz-go": "is SASL missing"}),
         "node of a stranger": Case(
             login(ca=str(secured.strange / "ca.pem")), NOT_CERTIFIED, LOG_CONNECTIONS,
             {"java": "PKIX path", "kafkajs": "unable to verify"}),
