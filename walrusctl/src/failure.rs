@@ -74,7 +74,11 @@ impl Failure {
     /// With a next step.
     #[must_use]
     pub fn next(mut self, next: impl Into<String>) -> Self {
-        self.next = Some(next.into());
+        // A cause that knows its remedy, as those of TLS do, knows it better than the caller.
+        (self.message, self.next) = match self.message.split_once("; next: ") {
+            Some((cause, own)) => (cause.into(), Some(own.into())),
+            None => (self.message, Some(next.into())),
+        };
         self
     }
 

@@ -60,7 +60,10 @@ fn a_revoked_certificate_loses_its_connections_and_gets_no_new_one() -> Result<(
     secured.node.kill()?;
     secured.node.restart()?;
     ensure!(!secured.client(Some("leaver")).is_ok_and(|mut it| is_served(&mut it)));
-    leaver.fails("user list", "")?;
+    // The reset of the connection can overtake the alert.
+    until("the remedy", || {
+        leaver.fails("user list", "").is_ok_and(|(_, said)| said.ends_with("next: get a new one\n"))
+    })?;
     secured.admin.ok(&format!("tls revoke {serial} --undo"), "")?;
     until("its return", || leaver.ok("user list", "").is_ok()).map(drop)
 }

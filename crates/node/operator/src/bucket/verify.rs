@@ -41,7 +41,7 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     let found = found.await?;
     let sum = |of: fn(&Found) -> u64| found.iter().map(of).sum::<u64>();
     let (read, bytes, lost) = (sum(|it| it.read), Size(sum(|it| it.bytes)), sum(|it| it.lost));
-    task.note(format!("{read} of {total} objects were read whole: {bytes}."));
+    task.note(format!("{read} of {total} objects were checked: {bytes}."));
     if lost == 0 {
         return Ok(());
     }
