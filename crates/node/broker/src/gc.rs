@@ -45,7 +45,7 @@ fn keep_limit(broker: &Broker, space: Option<Space>) -> RetainedLimit {
 /// Kept files may use a tenth of the disk while another tenth is free, and at least twice the
 /// reserve that producers cannot use.
 fn limit(since: TimestampMs, space: Option<Space>, reserve_bytes: u64) -> RetainedLimit {
-    let Some(Space { total_bytes, free_bytes }) = space else {
+    let Some(Space { total_bytes, free_bytes, .. }) = space else {
         return RetainedLimit { since, bytes_max: u64::MAX, bytes_missing: 0 };
     };
     let free_min = (total_bytes / 10).max(reserve_bytes.saturating_mul(2));
@@ -163,7 +163,8 @@ mod tests {
             (Some((1_000, 150)), 100, 100, 50),
             (Some((0, 0)), 0, 0, 0),
         ] {
-            let of = |(total_bytes, free_bytes)| Space { total_bytes, free_bytes };
+            let of =
+                |(total_bytes, free_bytes)| Space { total_bytes, free_bytes, reserved_bytes: 0 };
             let found = limit(since, space.map(of), reserve_bytes);
             assert_eq!(found, RetainedLimit { since, bytes_max, bytes_missing }, "{space:?}");
         }

@@ -57,7 +57,7 @@ pub(crate) async fn begin(
         .with_error_code(code)
         .with_log_dir(StrBytes::from_string(folder))
         .with_topics(topics)
-        .with_total_bytes(bytes(space.map(|space| space.total_bytes)))
+        .with_total_bytes(bytes(space.map(|space| space.total_bytes + space.reserved_bytes)))
         .with_usable_bytes(bytes(space.map(|space| space.free_bytes)));
     head.ready(&DescribeLogDirsResponse::default().with_results(vec![result]))
 }
