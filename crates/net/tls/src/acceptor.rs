@@ -90,7 +90,7 @@ impl Acceptor {
 
     /// Uses what [`Acceptor::changed`] has read. Open connections stay while they are trusted.
     pub fn replace(&self, new: &Self) {
-        self.trust.send_replace(Arc::clone(&new.trust.borrow()));
+        self.trust.send_replace(new.trust());
         *self.current.write() = new.current.read().clone();
     }
 
@@ -115,7 +115,8 @@ impl Acceptor {
 
     /// Why others would refuse the certificate now, if they connect to these hosts.
     pub fn flaws(&self, hosts: &[String]) -> Vec<Flaw> {
-        let (own, trust) = (Arc::clone(&self.current.read().own), Arc::clone(&self.trust.borrow()));
+        let own = Arc::clone(&self.current.read().own);
+        let trust = self.trust();
         flaws::of(&own.cert, &trust, hosts, self.clients == Clients::MustShow)
     }
 
@@ -149,9 +150,14 @@ impl Acceptor {
         Ok(self.admit(self.clients, connector.handshake(PEER_NAME, stream).await?)?.0)
     }
 
+    /// Keeps no lock: two that are held in different orders block each other once writers wait.
+    fn trust(&self) -> Arc<Trust> {
+        Arc::clone(&self.trust.borrow())
+    }
+
     /// For one connection.
     fn config(&self, clients: Clients) -> Arc<ServerConfig> {
-        let (trust, current) = (Arc::clone(&self.trust.borrow()), self.current.read());
+        let (trust, current) = (self.trust(), self.current.read());
         let handshake = Arc::new(Handshake::new(trust, clients, Arc::clone(&current.tickets)));
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
