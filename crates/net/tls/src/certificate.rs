@@ -90,7 +90,8 @@ pub fn serial_number(given: &str) -> Option<String> {
     let digits = given.trim_start_matches("SERIAL=").trim_start_matches("0X");
     let is_number = !digits.is_empty() && digits.bytes().all(|one| one.is_ascii_hexdigit());
     let digits = digits.trim_start_matches('0');
-    is_number.then(|| format!("{digits:0>width$}", width = digits.len().next_multiple_of(2).max(2)))
+    let zeros = if digits.is_empty() { 2 } else { digits.len() % 2 };
+    is_number.then(|| "0".repeat(zeros) + digits)
 }
 
 pub(crate) fn serial_of(bytes: &[u8]) -> String {
@@ -141,5 +142,10 @@ mod tests {
             assert_eq!(serial_number(given), Some(serial_of(&[0, 10, 0xf1])), "{given}");
         }
         assert_eq!(["", "alice.pem", "0"].map(serial_number), [None, None, Some("00".into())]);
+    }
+
+    #[test]
+    fn a_serial_number_of_any_length_is_read() {
+        assert_eq!(serial_of(&vec![1; 40_000]).len(), 80_000);
     }
 }
