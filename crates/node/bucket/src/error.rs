@@ -21,6 +21,8 @@ pub enum BucketError {
     Failed(String),
 }
 
+const TOO_SHORT: &str = "the object is too short: put a whole copy back";
+
 /// By the code in a response.
 const REMEDIES: [(&[&str], &str); 4] = [
     (&["RequestTimeTooSkewed"], "correct the clock of this node"),
@@ -67,6 +69,9 @@ impl BucketError {
             REMEDIES.iter().find(|(codes, _)| code.is_some_and(|code| codes.contains(&code)));
         let next = match (known, status.get(..3).and_then(|number| number.parse().ok())) {
             (Some((_, next)), _) => next,
+            // S3 sends it with the status 400.
+            _ if code == Some("RequestTimeout") => return Self::Failed(why),
+            (_, Some(416)) => TOO_SHORT,
             (_, Some(401 | 403)) => {
                 "check the credentials in the environment of walrusd, and their rights"
             }
@@ -98,11 +103,32 @@ impl From<Error> for BucketError {
             _ if text.contains("redirect without LOCATION") => {
                 Self::Refused { why: "an HTTP redirect".into(), next: REMEDIES[3].1 }
             }
+            _ if text.contains("Requested range was invalid") => {
+                Self::Refused { why: "a read past the end".into(), next: TOO_SHORT }
+            }
             _ if text.contains("Permission denied") => Self::Refused {
                 why: "permission denied".into(),
                 next: "let the user of walrusd read and write the folder",
             },
             (other, None) => Self::of_cause(&other),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_would_fail_again_is_a_refusal() {
+        for (status, code, lasts) in [
+            ("400", "RequestTimeout", false),
+            ("503", "SlowDown", false),
+            ("403", "InvalidObjectState", true),
+            ("416", "InvalidRange", true),
+        ] {
+            let error = BucketError::of_response(status, &format!("<Code>{code}</Code>"), false);
+            assert_eq!(matches!(error, BucketError::Refused { .. }), lasts, "{error}");
         }
     }
 }

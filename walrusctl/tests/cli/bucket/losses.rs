@@ -58,6 +58,17 @@ fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skippe
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_truncated_segment_is_a_finding_and_can_be_skipped() -> Result<()> {
+    let world = tiered("sample-ms: 20")?;
+    fs::write(&world.objects("seg")[1], "")?;
+    until_health(&world, "offsets 1 to 1 of t/0")?;
+    world.ctl("bucket skip t/0 --yes")?.text()?;
+    assert_eq!(world.ctl("consume t")?.text()?, "c\nd\n");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn samples_find_what_nobody_reads_and_a_replica_is_uploaded_again() -> Result<()> {
     let world = tiered("sample-ms: 20")?;
     let objects = world.objects("seg");

@@ -37,7 +37,8 @@ pub(super) async fn run(
         return Ok(delete_before(broker, id, to.min(chain.local_start())).await?);
     }
     // With wrong credentials, or a folder that is not mounted, everything would seem lost.
-    claims::check(&bucket, broker.identity.cluster, broker.identity.cluster).await?;
+    let check_access = || claims::check(&bucket, broker.identity.cluster, broker.identity.cluster);
+    check_access().await?;
     let reader = Reader::new(task, &bucket);
     let objects = reader.only_stored(&metadata, id, chain).await?;
     task.step("looking for objects that cannot be read", objects.len());
@@ -46,6 +47,8 @@ pub(super) async fn run(
         task.step("looking for damaged objects", objects.len());
         lost = reader.unreadable(objects, true).await?;
     }
+    // Credentials may have expired since.
+    check_access().await?;
     let (start, to) = (chain.log_start(), lost.iter().map(|(one, _)| one.end).max());
     let to = to.ok_or_else(|| {
         Failed::new(
