@@ -116,6 +116,10 @@ impl Metadata {
         &self.nodes
     }
 
+    pub fn serving_except(&self, me: NodeId) -> impl Iterator<Item = (&NodeId, &Arc<Node>)> {
+        self.nodes.iter().filter(move |(id, node)| **id != me && node.state.serves())
+    }
+
     /// The node that has this disk.
     pub fn node_of(&self, storage: StorageId) -> Option<NodeId> {
         let mut nodes = self.nodes.iter();

@@ -209,10 +209,7 @@ fn check_no_worse(old: &Acceptor, new: &Acceptor, hosts: &[String]) -> Result<()
 /// Refuses files with which this node cannot reach one that it reaches now, unless they revoke it.
 async fn check_others_accept(broker: &Broker, new: &PeerTls) -> Result<(), String> {
     let metadata = broker.metadata();
-    let others = metadata
-        .nodes()
-        .iter()
-        .filter(|(id, it)| **id != broker.identity.node && it.state.serves());
+    let others = metadata.serving_except(broker.identity.node);
     let tries = others.map(|(id, node)| async move {
         match broker.links.probe(node, Some(new)).await {
             Err(why) if !why.is_revoked && broker.links.probe(node, None).await.is_ok() => {

@@ -35,10 +35,7 @@ impl Reach {
 
     async fn try_all(&self, broker: &Broker) -> bool {
         let metadata = broker.metadata();
-        let others = metadata
-            .nodes()
-            .iter()
-            .filter(|(id, it)| **id != broker.identity.node && it.state.serves());
+        let others = metadata.serving_except(broker.identity.node);
         let tries = others.map(|(id, node)| async move {
             Some(((*id, node.broker_epoch), broker.links.probe(node, None).await.err()?.text))
         });

@@ -211,10 +211,7 @@ impl Cluster for BrokerCluster {
         let (stats, flush_age) = (broker.store.stats(), broker.flush_age());
         let (reserve, now) = (broker.config.storage.disk_reserve_bytes, broker.clock.uptime());
         let metadata = broker.metadata();
-        let others = metadata
-            .nodes()
-            .iter()
-            .filter(|(id, node)| **id != broker.identity.node && node.state.serves());
+        let others = metadata.serving_except(broker.identity.node);
         let beat = Heartbeat {
             broker_epoch: broker.identity.broker_epoch,
             applied: metadata.applied(),
