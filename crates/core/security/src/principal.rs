@@ -109,7 +109,8 @@ fn next(text: &str) -> Result<(PrincipalRule, &str), PrincipalRuleError> {
     if !ends(rest) {
         return Err(wrong());
     }
-    // Look-around, which Java has, is refused here.
+    // Look-around, which Java has, is refused here. Java escapes `=` in values and Walrus does not, so
+    // a backslash before it is optional.
     let whole = Regex::new(&format!("^(?:{})$", pattern.replace(r"\\=", r"\\?=")))
         .map_err(|why| PrincipalRuleError::Pattern { pattern, why: why.to_string() })?;
     let replacement = groups(&replacement);

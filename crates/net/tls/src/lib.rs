@@ -1,8 +1,8 @@
 //! TLS for every port: what the rest of Walrus sees of rustls.
 //!
 //! [`Acceptor`] is the side of a server and [`Connector`] that of a client. [`Stream`] is a connection
-//! with or without TLS, so that plaintext costs nothing more. [`Certificate`] tells what a certificate
-//! says about its owner. `trust.rs` decides which certificates get in and for how long, `flaws.rs`
+//! with or without TLS, so that plaintext costs nothing more. [`Certificate`] has the subject,
+//! names and dates of one. `trust.rs` decides which certificates get in and for how long, `flaws.rs`
 //! checks a node's own, and `words.rs` has the messages.
 //!
 //! [`folder`] names the files of a `--tls-dir`; the crate `walrus-authority` makes them.

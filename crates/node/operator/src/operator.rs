@@ -42,7 +42,6 @@ pub struct Operator {
     /// The port that the admin server listens on. The system may have chosen it.
     pub(crate) admin_port: u16,
     /// `None` without TLS.
-    /// `None` without TLS.
     pub certificates: Option<Certificates>,
     pub(crate) reach: Arc<crate::reach::Reach>,
 }

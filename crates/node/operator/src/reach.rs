@@ -11,7 +11,7 @@ use walrus_types::{BrokerEpoch, NodeId};
 
 const TRY_EVERY: Duration = Duration::from_secs(10);
 const TRY_AGAIN: Duration = Duration::from_secs(1);
-/// A node that has stopped is fenced before so many attempts have failed.
+/// Failed attempts in a row before a finding. The controller fences a stopped node sooner.
 const FAILURES_MIN: u32 = 4;
 
 /// For each node: the attempts that have failed in a row, and why the last one did.

@@ -39,10 +39,10 @@ pub(super) fn of(status: &ClusterStatus, checks: &[NodeCheck]) -> Vec<Finding> {
             findings.push(full_disk(node, status.members().any(has_room)));
         }
     }
-    // Every node reports the limits of the cluster.
-    for near in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.findings) {
-        if !findings.iter().any(|one| (&one.code, &one.subject) == (&near.code, &near.subject)) {
-            findings.push(near.clone());
+    // Several nodes may report the same finding.
+    for new in checks.iter().filter_map(NodeCheck::status).flat_map(|it| &it.findings) {
+        if !findings.iter().any(|one| (&one.code, &one.subject) == (&new.code, &new.subject)) {
+            findings.push(new.clone());
         }
     }
     for finding in &mut findings {

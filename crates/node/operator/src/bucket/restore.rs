@@ -208,7 +208,7 @@ async fn carry_out(
     let url = survey.reader.bucket.url().to_string();
     let bucket = walrus_metadata::Bucket { url, folders, hold_until, read_only: None };
     let jumps = i32::try_from(restores).unwrap_or(i32::MAX);
-    // The numbers of folders begin anew when a bucket is removed.
+    // The numbers of folders are used again after a bucket is removed.
     let is_used = |number: u8| {
         snapshot.partitions().flat_map(|(_, it)| it.inherited()).any(|cut| cut.restore == number)
     };
