@@ -4,7 +4,11 @@
 //! number of its visit. To find its position, the file is parsed again by a visitor that fails at
 //! this number.
 
-use std::{cell::Cell, fmt};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    fmt,
+};
 
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
 
@@ -46,38 +50,68 @@ impl Node {
 }
 
 pub fn read(file: usize, text: &str) -> Result<Node, serde_yaml::Error> {
-    let reader = Reader { file, visited: &Cell::new(0), stop_at: None };
-    reader.deserialize(serde_yaml::Deserializer::from_str(text))
+    Reader { file, nodes_max: NODES_MAX, pass: &Pass::default() }
+        .deserialize(serde_yaml::Deserializer::from_str(text))
+}
+
+/// All documents of a file, with scalars as they are written: `1.10` is not `1.1`.
+pub fn read_all(file: usize, text: &str, nodes_max: u32) -> Result<Vec<Node>, serde_yaml::Error> {
+    // The parser gives the text only to those who know that a scalar follows.
+    let first = Pass::default();
+    Reader { file, nodes_max, pass: &first }.documents(text)?;
+    Reader { file, nodes_max, pass: &Pass { scalars: first.scalars, ..Pass::default() } }
+        .documents(text)
 }
 
 /// Line and column of a node, counted from 1.
 pub fn position(text: &str, node: u32) -> (usize, usize) {
-    let reader = Reader { file: 0, visited: &Cell::new(0), stop_at: Some(node) };
-    let stopped = reader.deserialize(serde_yaml::Deserializer::from_str(text)).err();
+    let pass = &Pass { stop_at: Some(node), ..Pass::default() };
+    let stopped = Reader { file: 0, nodes_max: u32::MAX, pass }.documents(text).err();
     let location = stopped.and_then(|error| error.location());
     location.map_or((1, 1), |at| (at.line(), at.column()))
+}
+
+/// One pass over a file.
+#[derive(Default)]
+struct Pass {
+    visited: Cell<u32>,
+    stop_at: Option<u32>,
+    scalars: RefCell<BTreeSet<u32>>,
 }
 
 #[derive(Clone, Copy)]
 struct Reader<'r> {
     file: usize,
-    visited: &'r Cell<u32>,
-    stop_at: Option<u32>,
+    nodes_max: u32,
+    pass: &'r Pass,
+}
+
+impl Reader<'_> {
+    fn documents(self, text: &str) -> Result<Vec<Node>, serde_yaml::Error> {
+        serde_yaml::Deserializer::from_str(text)
+            .map(|document| self.deserialize(document))
+            .collect()
+    }
 }
 
 impl<'de> DeserializeSeed<'de> for Reader<'_> {
     type Value = Node;
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<Node, D::Error> {
-        let node = self.visited.get();
-        self.visited.set(node.saturating_add(1));
-        if self.stop_at == Some(node) {
+        let node = self.pass.visited.get();
+        self.pass.visited.set(node.saturating_add(1));
+        if self.pass.stop_at == Some(node) {
             return from.deserialize_any(Stop);
         }
-        if node >= NODES_MAX {
-            return Err(D::Error::custom(format!("more than {NODES_MAX} values")));
+        if node >= self.nodes_max {
+            return Err(D::Error::custom(format!("more than {node} values")));
         }
-        let value = from.deserialize_any(self)?;
+        let is_scalar = self.pass.scalars.borrow().contains(&node);
+        let value =
+            if is_scalar { from.deserialize_str(self) } else { from.deserialize_any(self) }?;
+        if let Value::Text(_) = value {
+            self.pass.scalars.borrow_mut().insert(node);
+        }
         Ok(Node { place: Place { file: self.file, node }, value })
     }
 }
