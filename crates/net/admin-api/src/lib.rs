@@ -6,11 +6,14 @@
 //! Read next: [`cluster`] and [`node`] for the state, [`health`] for the verdict on it, [`event`]
 //! for changes, `crates/net/admin-client` for a client.
 
+pub mod acl;
 pub mod bucket;
 pub mod cluster;
 pub mod compaction;
 pub mod connection;
+pub mod definition;
 mod document;
+pub mod edit;
 mod endpoint;
 mod error;
 mod escape;
@@ -22,6 +25,7 @@ pub mod gc;
 pub mod group;
 pub mod health;
 pub mod history;
+pub mod impact;
 pub mod node;
 pub mod operation;
 pub mod partition;

@@ -64,7 +64,7 @@ impl fmt::Debug for UserRequest {
 pub struct DeleteRequest {}
 
 /// A rule: who may, or may not, do what with which resource.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Rule {

@@ -166,10 +166,27 @@ impl TopicStatus {
 }
 
 /// The first few, and the number of the others.
-pub(crate) fn listed(mut names: impl Iterator<Item = String>, none: &str) -> String {
+pub fn listed(mut names: impl Iterator<Item = String>, none: &str) -> String {
     match (names.by_ref().take(4).collect::<Vec<_>>().join(", "), names.count()) {
         (first, _) if first.is_empty() => none.to_owned(),
         (first, 0) => first,
         (first, more) => format!("{first} and {more} more"),
+    }
+}
+
+/// Parses a topic name, by Kafka's rules.
+///
+/// # Errors
+/// Names the rule.
+pub fn name(given: &str) -> Result<String, String> {
+    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    if given.is_empty() || given.len() > 249 || given == "." || given == ".." {
+        return Err("a topic name has 1 to 249 characters and is not . or ..".to_owned());
+    }
+    match given.chars().find(|c| !fits(*c)) {
+        None => Ok(given.to_owned()),
+        Some(c) => Err(format!(
+            "{c:?} is not allowed in a topic name: use letters, digits, dot, dash and _"
+        )),
     }
 }

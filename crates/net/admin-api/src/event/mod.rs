@@ -185,6 +185,9 @@ pub struct Event {
     /// Its value now; missing if it was removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new: Option<String>,
+    /// The command that sets the old value again, if there is one. It brings no records back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<String>,
 }
 
 /// The metadata version and time that events are created with.
@@ -227,6 +230,7 @@ impl Event {
             key: None,
             old: None,
             new: None,
+            undo: None,
         }
     }
 

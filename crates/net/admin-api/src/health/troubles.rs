@@ -1,13 +1,17 @@
 //! Trouble of clients, and what will become trouble. The node that can see it reports it. That of
 //! groups is found by [`crate::why`].
 
-use std::{cmp::Reverse, collections::BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use walrus_types::NodeId;
 
 use crate::{
     escape::in_shell,
     finding::{Finding, Object, ObjectKind, Severity, lasting, note, warning},
+    topic::listed,
     transaction::Hold,
 };
 
@@ -35,7 +39,25 @@ pub fn merged(mut all: Vec<Finding>) -> Vec<Finding> {
 pub fn throttled(client: &str, quota: &str) -> Finding {
     let what = format!("is throttled by its quota {quota}");
     let found = ObjectKind::Client.named(client).says(Severity::Warning, "client_throttled", what);
-    found.next("slow the client down, or raise the quota: docs/quotas.md")
+    found.next("slow the client down, or raise the quota: walrusctl quota list")
+}
+
+/// `applies` is the value that all nodes use meanwhile, if there is one.
+pub fn settings_differ(
+    key: &str,
+    values: &BTreeMap<String, BTreeSet<NodeId>>,
+    applies: Option<&str>,
+) -> Finding {
+    let each = values.iter().map(|(value, nodes)| {
+        format!("{value} on {}", listed(nodes.iter().map(NodeId::to_string), ""))
+    });
+    let effect = applies.map_or_else(
+        || "each node uses its own value".to_owned(),
+        |value| format!("all nodes use {value}, which deletes least"),
+    );
+    let what = format!("{key} is {}: {effect}", each.collect::<Vec<_>>().join(" and "));
+    warning("settings_differ", key, what)
+        .next(format!("give the cluster one value: walrusctl config set {key}=VALUE"))
 }
 
 pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {

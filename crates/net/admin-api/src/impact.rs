@@ -1,0 +1,25 @@
+//! What would stop, or be at risk, if some nodes were gone now.
+
+use serde::{Deserialize, Serialize};
+use walrus_types::NodeId;
+
+use crate::document::Kind;
+
+/// `GET /v1/impact`. The lists have one sentence for each kind of trouble.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct NodeImpact {
+    pub nodes: Vec<NodeId>,
+    /// Nothing stops, and nothing is at risk.
+    pub safe: bool,
+    /// What clients could no longer do.
+    pub stops: Vec<String>,
+    /// What would have less protection than the cluster is configured for with one node down.
+    pub risks: Vec<String>,
+    /// Effects that are harmless, or were accepted.
+    pub notes: Vec<String>,
+}
+
+impl Kind for NodeImpact {
+    const KIND: &'static str = "NodeImpact";
+}
