@@ -18,6 +18,7 @@ use std::{
 use bytes::Bytes;
 use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
+use tokio::{task::JoinSet, time::timeout};
 use walrus_admin_api::{
     Endpoint, Head, Kind,
     cluster::{ClusterStatus, Readiness, SelfStatus},
@@ -29,6 +30,8 @@ use crate::{AdminPort, ClientError, credentials::Credentials, error::refused};
 
 /// The time limit for a health check, which nodes answer from memory.
 const CHECK_MAX: Duration = Duration::from_secs(2);
+/// The next endpoint is asked when one is silent for this time.
+const NEXT_AFTER: Duration = Duration::from_millis(300);
 /// Addresses that are learned from the cluster, at most.
 const LEARNED_MAX: usize = 32;
 
@@ -84,7 +87,7 @@ impl Client {
     /// Sends a GET request to the first endpoint that responds.
     ///
     /// # Errors
-    /// If no endpoint responds: the [`ClientError`] of the first.
+    /// If no endpoint responds: a [`ClientError`] that names all of them.
     pub async fn get<T: Kind + DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
         self.anywhere(Method::GET, path, None).await
     }
@@ -106,14 +109,25 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn readiness(&self, at: &Endpoint) -> Result<Readiness, ClientError> {
+        self.probe(at, "/readyz").await
+    }
+
+    /// The same for another probe, such as `/stopz`.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn probe(&self, at: &Endpoint, path: &str) -> Result<Readiness, ClientError> {
         let nobody = Credentials::default();
         let answer = AdminPort { at, credentials: &nobody }.exchange(
             Method::GET,
-            "/readyz",
+            path,
             None,
             self.answer_max,
         );
-        let (_status, bytes) = answer.await?;
+        let (status, bytes) = answer.await?;
+        if (400..500).contains(&status) {
+            return Err(refused(at, status, &bytes));
+        }
         serde_json::from_slice(&bytes).map_err(|error| {
             let why = error.to_string();
             ClientError::NotUnderstood { endpoint: at.clone(), why }
@@ -179,16 +193,36 @@ impl Client {
         path: &str,
         body: Option<Bytes>,
     ) -> Result<T, ClientError> {
-        let mut first = None;
-        for at in self.endpoints.iter() {
-            let at = self.port(at);
-            let asked = ask(at, method.clone(), path, body.clone(), self.answer_max).await;
-            match asked {
-                Err(why) if why.is_passing() => first = first.or(Some(why)),
+        let (mut failures, first) = (Vec::new(), self.first_alive().await);
+        for at in self.endpoints[first..].iter().chain(&self.endpoints[..first]) {
+            match ask(self.port(at), method.clone(), path, body.clone(), self.answer_max).await {
+                Err(why) if why.is_passing() => failures.push(why),
                 known => return known,
             }
         }
-        Err(first.expect("new() checks that there is an endpoint"))
+        Err(ClientError::of_all(failures))
+    }
+
+    /// The number of the first endpoint that answers a probe. The request itself is not sent twice: a
+    /// node that hangs would carry it out when it wakes up.
+    async fn first_alive(&self) -> usize {
+        if self.endpoints.len() == 1 {
+            return 0;
+        }
+        let mut probes = JoinSet::new();
+        for (number, at) in self.endpoints.iter().cloned().enumerate() {
+            let client = Self { answer_max: CHECK_MAX.min(self.answer_max), ..self.clone() };
+            probes.spawn(async move { client.readiness(&at).await.map(|_| number) });
+            if let Ok(Some(Ok(Ok(number)))) = timeout(NEXT_AFTER, probes.join_next()).await {
+                return number;
+            }
+        }
+        while let Some(probe) = probes.join_next().await {
+            if let Ok(Ok(number)) = probe {
+                return number;
+            }
+        }
+        0
     }
 
     /// The address of a node: the endpoint at which it responded, else the address that it

@@ -32,6 +32,20 @@ impl ClientError {
         }
     }
 
+    /// One error for a request that has failed at each endpoint. An unknown outcome counts most.
+    pub(crate) fn of_all(mut all: Vec<Self>) -> Self {
+        all.sort_by_key(|one| match one {
+            Self::NoAnswer { .. } => 0,
+            Self::Refused { .. } => 1,
+            Self::Unreachable { .. } | Self::NotUnderstood { .. } => 2,
+        });
+        let mut first = all.remove(0);
+        if let Self::Unreachable { why, .. } | Self::NoAnswer { why, .. } = &mut first {
+            why.extend(all.iter().map(|other| format!("; {other}")));
+        }
+        first
+    }
+
     /// Whether the request may succeed later or at another node.
     pub fn is_passing(&self) -> bool {
         match self {

@@ -20,10 +20,17 @@ async fn node(answers: Vec<(u16, String)>) -> Endpoint {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = listener.local_addr().unwrap();
     tokio::spawn(async move {
-        for (status, body) in answers {
+        let mut answers = answers.into_iter();
+        while answers.len() > 0 {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut asked = [0; 4096];
             assert!(stream.read(&mut asked).await.unwrap() > 0);
+            let is_probe = asked.starts_with(b"GET /readyz");
+            let (status, body) = if is_probe {
+                (200, r#"{"state":"ready"}"#.into())
+            } else {
+                answers.next().unwrap()
+            };
             let head = format!(
                 "HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
                 body.len()
