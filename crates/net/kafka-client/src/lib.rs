@@ -23,6 +23,7 @@
 mod client;
 mod codes;
 mod connection;
+pub mod describe;
 mod error;
 mod filter;
 mod groups;
@@ -34,6 +35,7 @@ mod producer;
 mod quotas;
 mod reader;
 mod records;
+pub mod reset;
 mod security;
 mod topics;
 mod versions;

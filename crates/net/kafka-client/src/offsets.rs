@@ -1,10 +1,11 @@
-//! The first and last offsets of partitions, and offsets by time: ListOffsets.
+//! The first and last offsets of partitions, and offsets by time: ListOffsets, DeleteRecords.
 
 use std::collections::BTreeMap;
 
 use walrus_wire::kafka_protocol::{
     messages::{
-        BrokerId, ListOffsetsRequest, TopicName,
+        BrokerId, DeleteRecordsRequest, ListOffsetsRequest, TopicName,
+        delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic},
         list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
     },
     protocol::StrBytes,
@@ -56,6 +57,38 @@ impl Client {
             found.extend(Box::pin(self.offsets(topic, &none, At::End)).await?);
         }
         Ok(found)
+    }
+
+    /// Deletes the records of a partition before an offset.
+    ///
+    /// # Errors
+    /// [`Error`]; `OFFSET_OUT_OF_RANGE` past the high watermark.
+    pub async fn delete_records(&self, topic: &str, index: i32, before: i64) -> Result<(), Error> {
+        let partition =
+            DeleteRecordsPartition::default().with_partition_index(index).with_offset(before);
+        let of = DeleteRecordsTopic::default()
+            .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
+            .with_partitions(vec![partition]);
+        let request = DeleteRecordsRequest::default()
+            .with_topics(vec![of])
+            .with_timeout_ms(self.timeout_ms());
+        let (about, mut retry) = (|| format!("{topic}/{index}"), self.retry());
+        loop {
+            let leader = self.leaders(topic, &[index]).await?[&index];
+            let done =
+                self.ask_node(leader, &request, self.limits().answer).await.and_then(|response| {
+                    let result = response.topics.first().and_then(|it| it.partitions.first());
+                    Error::check(
+                        result.ok_or_else(|| Error::missing(about()))?.error_code,
+                        None,
+                        about,
+                    )
+                });
+            match done {
+                Err(why) => retry.pause(why).await?,
+                done => return done,
+            }
+        }
     }
 
     async fn offsets_once(

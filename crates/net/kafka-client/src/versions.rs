@@ -7,10 +7,11 @@ use walrus_wire::kafka_protocol::{
     messages::{
         AlterClientQuotasRequest, AlterPartitionReassignmentsRequest, ApiVersionsRequest,
         ApiVersionsResponse, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
-        DeleteTopicsRequest, DescribeConfigsRequest, ElectLeadersRequest, FetchRequest,
-        FindCoordinatorRequest, IncrementalAlterConfigsRequest, InitProducerIdRequest,
-        ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest,
-        ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+        DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
+        DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeUserScramCredentialsRequest,
+        ElectLeadersRequest, FetchRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest,
+        InitProducerIdRequest, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest,
+        OffsetFetchRequest, ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
     },
     protocol::Request,
 };
@@ -60,6 +61,10 @@ asks! {
     ElectLeadersRequest "ElectLeaders" 1 2
     AlterPartitionReassignmentsRequest "AlterPartitionReassignments" 0 0
     AlterClientQuotasRequest "AlterClientQuotas" 0 1
+    DeleteRecordsRequest "DeleteRecords" 0 2
+    DescribeAclsRequest "DescribeAcls" 1 3
+    DescribeClientQuotasRequest "DescribeClientQuotas" 0 1
+    DescribeUserScramCredentialsRequest "DescribeUserScramCredentials" 0 0
     SaslHandshakeRequest "SaslHandshake" 1 1
     SaslAuthenticateRequest "SaslAuthenticate" 0 1
 }

@@ -227,6 +227,17 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("ErrorMessage", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
         ]))),
     ] },
+    Shape { key: 21, name: "DeleteRecords", versions: Span(0, 2), flexible: 2, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("LowWatermark", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            ]))),
+        ]))),
+    ] },
     Shape { key: 22, name: "InitProducerId", versions: Span(0, 6), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -234,6 +245,22 @@ pub(super) static RESPONSES: &[Shape] = &[
         Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("OngoingTxnProducerId", Span(6, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("OngoingTxnProducerEpoch", Span(6, FOREVER), NEVER, None, Kind::Fixed(2)),
+    ] },
+    Shape { key: 29, name: "DescribeAcls", versions: Span(1, 3), flexible: 2, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("Resources", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+            Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("PatternType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
+            Field("Acls", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Principal", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+                Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+            ]))),
+        ]))),
     ] },
     Shape { key: 32, name: "DescribeConfigs", versions: Span(1, 4), flexible: 4, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -315,6 +342,21 @@ pub(super) static RESPONSES: &[Shape] = &[
             ]))),
         ]))),
     ] },
+    Shape { key: 48, name: "DescribeClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("Entries", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
+            Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            ]))),
+            Field("Values", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Value", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+            ]))),
+        ]))),
+    ] },
     Shape { key: 49, name: "AlterClientQuotas", versions: Span(0, 1), flexible: 1, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Entries", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -323,6 +365,20 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Entity", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("EntityType", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("EntityName", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            ]))),
+        ]))),
+    ] },
+    Shape { key: 50, name: "DescribeUserScramCredentials", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+        Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("User", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            Field("CredentialInfos", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+                Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             ]))),
         ]))),
     ] },
