@@ -5,7 +5,7 @@ use tracing::info;
 use walrus_broker::{Identity, peer::Links};
 use walrus_metadata::{
     Address, Command, ConfigResource, LISTENERS_CONFIG, Metadata, Register, RegisterRefusal, Reply,
-    SetConfigs, listeners_config,
+    SETTINGS_CONFIG, SetConfigs, listeners_config,
 };
 use walrus_raft::{MetadataNode, ProposeError};
 
@@ -104,26 +104,32 @@ pub async fn register(
     }
 }
 
-/// Publishes the addresses of further client listeners, or that there are none any more. Call it
-/// when the node has applied its registration.
+/// Publishes the addresses of further client listeners, and the settings that must be equal on all
+/// nodes. Call it when the node has applied its registration.
 ///
 /// # Errors
 /// [`RegisterError`].
-pub async fn publish_listeners(
+pub async fn publish(
     raft: &MetadataNode,
     me: &Identity,
     listeners: &[(String, Address)],
+    settings: String,
     waiting: impl Fn(&str),
 ) -> Result<(), RegisterError> {
-    let wanted = (!listeners.is_empty()).then(|| listeners_config(me.broker_epoch, listeners));
-    let known = |metadata: &Metadata| {
-        metadata.node(me.node).and_then(|node| node.configs.get(LISTENERS_CONFIG).cloned())
+    let listeners = (!listeners.is_empty()).then(|| listeners_config(me.broker_epoch, listeners));
+    let changes = vec![
+        (LISTENERS_CONFIG.to_owned(), listeners),
+        (SETTINGS_CONFIG.to_owned(), Some(settings)),
+    ];
+    let is_known = |metadata: &Metadata| {
+        metadata.node(me.node).is_some_and(|node| {
+            changes.iter().all(|(key, value)| node.configs.get(key) == value.as_ref())
+        })
     };
     let resource = ConfigResource::Node(me.node);
-    let changes = vec![(LISTENERS_CONFIG.to_owned(), wanted.clone())];
-    let command = Command::SetConfigs(vec![SetConfigs { resource, changes }]);
+    let command = Command::SetConfigs(vec![SetConfigs { resource, changes: changes.clone() }]);
     let mut patience = Patience::default();
-    while known(&raft.state()) != wanted {
+    while !is_known(&raft.state()) {
         let why = match raft.propose(&command).await {
             Ok(Reply::ConfigsSet(results)) if results.iter().all(Result::is_ok) => continue,
             Ok(other) => return Err(RegisterError::Unexpected(other)),

@@ -1,10 +1,11 @@
-//! Reloads the settings when the process receives SIGHUP.
+//! Changes the settings of the process: at SIGHUP, and with the metadata.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tracing::{info, warn};
-use walrus_config::{Changes, Config, CurrentSettings};
+use walrus_broker::Broker;
+use walrus_config::{Changes, Config, CurrentSettings, dynamic::Overrides};
 use walrus_frontend::login::Provider;
 use walrus_operator::certificates::Certificates;
 
@@ -55,9 +56,7 @@ impl Reloader {
             }
         };
         let Changes { now, after_restart } = self.current.lock().apply(&read);
-        if let Err(why) = logging::set_filter(&read.log.filter) {
-            warn!(%why, "SIGHUP: cannot change the log filter");
-        }
+        set_log_filter(&self.config);
         if now.is_empty() && after_restart.is_empty() {
             info!("SIGHUP: settings reloaded, nothing changed");
         } else {
@@ -65,6 +64,27 @@ impl Reloader {
         }
         if !after_restart.is_empty() {
             warn!(settings = ?after_restart, "SIGHUP: these settings change only with a restart");
+        }
+    }
+}
+
+fn set_log_filter(config: &Config) {
+    if let Err(why) = config.live.with_log_filter(config, logging::set_filter) {
+        warn!(%why, "cannot change the log filter");
+    }
+}
+
+/// Applies the log filter and the limits of connections that the metadata has, until the node stops.
+pub(crate) async fn follow_metadata(broker: Arc<Broker>) {
+    let mut views = broker.raft.watch();
+    loop {
+        let overrides = Overrides::of(&views.borrow_and_update(), broker.identity.node);
+        if broker.config.follow(&overrides) {
+            set_log_filter(&broker.config);
+        }
+        tokio::select! {
+            changed = views.changed() => if changed.is_err() { return },
+            () = broker.draining() => return,
         }
     }
 }

@@ -66,6 +66,7 @@ impl Running {
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
         crate::logging::name_topics(operator.broker.raft.watch());
+        tasks.spawn("settings", crate::reload::follow_metadata(Arc::clone(&operator.broker)));
         walrus_broker::start(&operator.broker, &tasks);
         operator.frontend.start_tasks(&tasks);
         walrus_operator::background::start(&operator);

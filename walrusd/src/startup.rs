@@ -37,7 +37,7 @@ use crate::{
     data_dir::DataDir,
     features,
     listeners::{ListenError, NodeAddresses},
-    registration::{RegisterError, publish_listeners, register},
+    registration::{RegisterError, publish, register},
     removed,
 };
 
@@ -163,7 +163,14 @@ impl<'a> Startup<'a> {
             }
         }
         let links = &self.peers.links;
-        let formed = bootstrap::form(&config, links, &self.me, folder, waiting).await?;
+        let formed = loop {
+            let corrected = tokio::select! {
+                formed = bootstrap::form(&config, links, &self.me, folder, waiting) => break formed?,
+                at = self.bootstrap.corrected(config.join.clone()) => at,
+            };
+            config.join = Some(corrected);
+        };
+        self.bootstrap.settle();
         self.health.starting("reading the log");
         Ok(formed)
     }
@@ -257,7 +264,8 @@ impl<'a> Startup<'a> {
             Err(why) => return Err(why.into()),
         };
         raft.applied(index).await?;
-        publish_listeners(raft, identity, &self.addresses.listeners, waiting).await?;
+        publish(raft, identity, &self.addresses.listeners, self.config.published(), waiting)
+            .await?;
         self.data_dir.mark_registered()?;
         Ok(Registration::Done)
     }

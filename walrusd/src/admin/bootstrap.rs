@@ -23,6 +23,8 @@ enum Stage {
     Awaited,
     /// The node received the choice.
     Chosen(BootstrapChoice),
+    /// The node has found its cluster.
+    Settled,
 }
 
 /// The signal that the node waits for. Clones share it.
@@ -55,6 +57,28 @@ impl BootstrapSignal {
         }
     }
 
+    /// Waits until the operator names another cluster than `tried`.
+    pub async fn corrected(&self, tried: Option<HostPort>) -> HostPort {
+        let mut stages = self.0.subscribe();
+        loop {
+            if let Stage::Chosen(BootstrapChoice::Join(at)) = &*stages.borrow_and_update()
+                && Some(at) != tried.as_ref()
+            {
+                return at.clone();
+            }
+            stages.changed().await.expect("the sender lives in self");
+        }
+    }
+
+    /// Ends the time for corrections.
+    pub fn settle(&self) {
+        self.0.send_modify(|stage| {
+            if let Stage::Chosen(_) = stage {
+                *stage = Stage::Settled;
+            }
+        });
+    }
+
     /// Whether the node waits for the choice.
     pub fn is_awaited(&self) -> bool {
         *self.0.borrow() == Stage::Awaited
@@ -62,13 +86,17 @@ impl BootstrapSignal {
 
     /// Whether the node waited and received a choice.
     pub fn was_chosen(&self) -> bool {
-        matches!(*self.0.borrow(), Stage::Chosen(_))
+        matches!(*self.0.borrow(), Stage::Chosen(_) | Stage::Settled)
     }
 
-    /// Passes the choice to the node. False if it does not wait, or has one already.
+    /// Passes the choice to the node. False if it does not wait. A join replaces one that waits.
     pub(super) fn choose(&self, choice: BootstrapChoice) -> bool {
         self.0.send_if_modified(|stage| {
-            let waits = *stage == Stage::Awaited;
+            let waits = matches!(
+                (&*stage, &choice),
+                (Stage::Awaited, _)
+                    | (Stage::Chosen(BootstrapChoice::Join(_)), BootstrapChoice::Join(_))
+            );
             if waits {
                 *stage = Stage::Chosen(choice);
             }

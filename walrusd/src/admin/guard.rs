@@ -107,7 +107,7 @@ fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
 /// Whether a request only asks for the state of the node, which everybody may know. Probes need no
 /// TLS either, because they do not know the names in the certificate.
 fn is_probe(route: &str) -> bool {
-    matches!(route, "/healthz" | "/readyz")
+    matches!(route, "/healthz" | "/readyz" | "/stopz")
 }
 
 /// The smallest role that may use a route, such as `/v1/users/{user}`. `None`: everybody may.
@@ -285,6 +285,7 @@ mod tests {
             "POST /v1/transactions/{id}/abort",
             "POST /v1/plans",
             "POST /v1/plans/{plan}/run",
+            "POST /v1/edits/plan",
             "POST /v1/operations/{operation}/cancel",
             "PUT /v1/playbooks/{run}",
             "POST /v1/playbooks/{run}/stop",

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use axum::{
     Json, Router,
-    extract::{Request, State as Extract},
+    extract::{ConnectInfo, Request, State as Extract},
     http::{HeaderMap, StatusCode, header},
     middleware,
     response::{IntoResponse as _, Response},
@@ -14,12 +14,13 @@ use serde_json::json;
 use tokio::task::spawn_blocking;
 use walrus_admin_api::{ApiError, Code};
 use walrus_operator::{
-    lag,
+    impact, lag,
     metrics::{self, Format, NodeFacts},
 };
 
 use super::{
     Hooks, State,
+    caller::Caller,
     guard::{self, Guard, Policy},
     hooks,
     sources::Sources,
@@ -27,7 +28,7 @@ use super::{
 };
 
 /// Routes outside of `/v1`, for the error response of unknown paths.
-const ROUTES: [&str; 3] = ["GET /healthz", "GET /readyz", "GET /metrics"];
+const ROUTES: [&str; 4] = ["GET /healthz", "GET /readyz", "GET /stopz", "GET /metrics"];
 
 /// With `hooks` there are routes for fault injection.
 pub(super) fn router(sources: Sources, policy: Arc<Policy>, hooks: Option<Hooks>) -> Router {
@@ -36,6 +37,7 @@ pub(super) fn router(sources: Sources, policy: Arc<Policy>, hooks: Option<Hooks>
     Router::new()
         .route("/healthz", get(healthz))
         .route("/readyz", get(readyz))
+        .route("/stopz", get(stopz))
         .route("/metrics", get(metrics))
         .merge(v1::router())
         .merge(harm)
@@ -66,6 +68,33 @@ async fn readyz(Extract(sources): Extract<Sources>) -> Response {
         }
     };
     response(code, &state)
+}
+
+/// 503 while this node must not stop. A stop hook has no login, so the response names nothing.
+async fn stopz(
+    Extract(sources): Extract<Sources>,
+    ConnectInfo(caller): ConnectInfo<Caller>,
+) -> Response {
+    /// Each check reads all chains.
+    static ONE_AT_A_TIME: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    if !caller.address.ip().to_canonical().is_loopback() {
+        let error =
+            ApiError::new(Code::Forbidden, "only programs on the machine of the node may ask this");
+        return v1::refusal(error.hint("use walrusctl impact"), Vec::new());
+    }
+    let _turn = ONE_AT_A_TIME.lock().await;
+    let is_needed = match sources.operator.get().and_then(Weak::upgrade) {
+        Some(operator) if matches!(sources.state(), State::Ready) => {
+            impact::is_needed(&operator).await
+        }
+        _ => false,
+    };
+    let (code, state) = if is_needed {
+        (StatusCode::SERVICE_UNAVAILABLE, "needed")
+    } else {
+        (StatusCode::OK, "may_stop")
+    };
+    (code, Json(json!({ "state": state }))).into_response()
 }
 
 fn response(code: StatusCode, state: &State) -> Response {

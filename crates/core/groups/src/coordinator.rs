@@ -91,7 +91,7 @@ impl Coordinator {
         let before = group.offsets.len();
         let mut context = Context {
             at,
-            limits: &self.limits,
+            limits: &self.topics.limits(id).unwrap_or(self.limits),
             topics: &*self.topics,
             in_flight: &mut self.in_flight,
             out,

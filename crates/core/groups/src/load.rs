@@ -13,6 +13,7 @@ use crate::{
     offsets::{GroupsInTransactions, Offsets},
     records::{GroupValue, Record},
     requests::At,
+    topics::Topics,
 };
 
 /// The state after the records that were read so far.
@@ -72,16 +73,30 @@ impl Loader {
     /// start now, so that active members do not notice that the coordinator has moved.
     #[must_use]
     pub fn finish(self, limits: GroupLimits, at: At, out: &mut Vec<Effect>) -> Coordinator {
+        self.finish_with(Box::new(()), limits, at, out)
+    }
+
+    /// The same for a coordinator that knows the cluster.
+    #[must_use]
+    pub fn finish_with(
+        self,
+        topics: Box<dyn Topics>,
+        limits: GroupLimits,
+        at: At,
+        out: &mut Vec<Effect>,
+    ) -> Coordinator {
         let groups = self.groups.into_iter().map(|(id, loaded)| {
             let mut group = Group::restored(&id, loaded.value, loaded.offsets, at.now);
             if let Some(mut consumers) = loaded.consumers {
-                consumers.resume(limits.consumer_session_ms, at.now);
+                consumers.resume(topics.limits(&id).unwrap_or(limits).consumer_session_ms, at.now);
                 group.consumers = Some(Box::new(consumers));
                 group.forget_members();
             }
             (id, group)
         });
         let groups = groups.filter(|(_, group)| !group.is_vacant()).collect();
-        Coordinator::restored(limits, groups, self.in_transactions, at, out)
+        let mut coordinator = Coordinator::restored(limits, groups, self.in_transactions, at, out);
+        coordinator.set_topics(topics);
+        coordinator
     }
 }

@@ -1,8 +1,10 @@
-//! What a coordinator has to know of topics to assign their partitions.
+//! What a coordinator has to know of the cluster: topics, and the configs of groups.
 
 use std::fmt;
 
 use walrus_types::TopicId;
+
+use crate::limits::GroupLimits;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicShape {
@@ -13,6 +15,11 @@ pub struct TopicShape {
 /// The topics of the cluster at the time of an event.
 pub trait Topics: fmt::Debug + Send + Sync {
     fn find(&self, name: &str) -> Option<TopicShape>;
+
+    /// The limits of a group, if they can differ from those with which the coordinator began.
+    fn limits(&self, _group: &str) -> Option<GroupLimits> {
+        None
+    }
 }
 
 /// No topics, until the caller has given some.

@@ -69,6 +69,8 @@ pub enum Command {
     Signed(Author, Vec<u8>),
     /// Changes outside of the metadata, for the journal. It has an effect only if it is signed.
     Note(Vec<Value>),
+    /// Changes the configs of a group, which need not exist. `None` deletes a config.
+    SetGroupConfigs(String, Vec<(String, Option<String>)>),
 }
 
 /// Registers a node that starts.
@@ -253,6 +255,7 @@ impl Command {
             Self::ChangeSecurity(_) => Feature::Security.since(),
             Self::Compact(_) => Feature::Compaction.since(),
             Self::SetQuotas(_) => Feature::Quotas.since(),
+            Self::SetGroupConfigs(..) => Feature::Settings.since(),
             Self::Bucket(change) => change.needs().since(),
             Self::Signed(..) | Self::Note(_) => Feature::Journal.since(),
         }
@@ -290,6 +293,7 @@ impl Command {
             | Self::EndOperation(_)
             | Self::ChangeSecurity(_)
             | Self::SetQuotas(_)
+            | Self::SetGroupConfigs(..)
             | Self::Note(_) => true,
             Self::Bucket(change) => matches!(**change, BucketChange::Adopt(_)),
             Self::Prune(_) | Self::Assign(_) => !author.name.is_empty(),
@@ -338,6 +342,7 @@ impl fmt::Display for Command {
             Self::ChangeSecurity(changes) => write!(f, "change {} users or rules", changes.len()),
             Self::Compact(compact) => write!(f, "compact {}", compact.partition),
             Self::SetQuotas(sets) => write!(f, "set quotas of {} entities", sets.len()),
+            Self::SetGroupConfigs(..) => f.write_str("set configs of a group"),
             Self::Bucket(_) => f.write_str("change what the bucket has"),
             Self::Signed(..) => f.write_str("a change for the journal"),
             Self::Note(values) => write!(f, "note {} changes", values.len()),

@@ -147,6 +147,8 @@ pub enum Feature {
     OtherBucket,
     /// The metadata has the producer state at the end of restored and forked records.
     InheritedState,
+    /// Nodes take settings from the configs of the cluster, and groups have configs.
+    Settings,
 }
 
 impl Feature {
@@ -177,7 +179,8 @@ impl Feature {
             | Self::LogFiles
             | Self::Revocations
             | Self::OtherBucket
-            | Self::InheritedState => FeatureLevel(3),
+            | Self::InheritedState
+            | Self::Settings => FeatureLevel(3),
         }
     }
 }

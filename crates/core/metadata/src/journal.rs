@@ -13,6 +13,8 @@ use crate::{map::Map, node::NodeState};
 
 /// Entries that are kept; the oldest go first.
 pub const ENTRIES_MAX: usize = 5_000;
+/// The key of a [`Value`] of a topic.
+pub const REPLICATION_FACTOR: &str = "replication factor";
 /// Longer names and values are cut.
 const TEXT_BYTES_MAX: usize = 255;
 
@@ -83,6 +85,7 @@ pub enum Subject {
     User,
     Acl,
     Quota,
+    GroupConfig,
 }
 
 impl Value {

@@ -53,7 +53,7 @@ pub use features::{Feature, FeatureLevel, Features};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use manifest::{FOLDED, Refold};
 pub use metadata::Metadata;
-pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId};
+pub use node::{Address, Addresses, Fences, Leader, Node, NodeState, ReplicaId, SETTINGS_CONFIG};
 pub use operation::{
     BeginOperation, End, EndOperation, Operation, Outcome, Rollover, Steer, Target, Work,
 };
@@ -72,5 +72,10 @@ pub use topic::Topic;
 pub use walrus_security as security;
 
 /// Configs of the cluster and its nodes that only Walrus changes.
-pub const OWN_CONFIGS: [&str; 4] =
-    [features::CONFIG, LISTENERS_CONFIG, node::LEADERS_DRAINED, node::CHOSEN_VOTER];
+pub const OWN_CONFIGS: [&str; 5] = [
+    features::CONFIG,
+    LISTENERS_CONFIG,
+    SETTINGS_CONFIG,
+    node::LEADERS_DRAINED,
+    node::CHOSEN_VOTER,
+];

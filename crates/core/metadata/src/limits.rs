@@ -33,6 +33,9 @@ pub const HOST_BYTES_MAX: usize = 255;
 /// The greatest number of configs of one topic, of one node, or of the cluster.
 pub const CONFIGS_MAX: usize = 200;
 
+/// The greatest number of groups with configs of their own.
+pub const CONFIGURED_GROUPS_MAX: usize = 10_000;
+
 pub const CONFIG_KEY_BYTES_MAX: usize = 255;
 
 pub const CONFIG_VALUE_BYTES_MAX: usize = 8 << 10;

@@ -47,6 +47,7 @@ pub struct Metadata {
     /// The first leader epoch for a new topic whose name has no tombstone.
     pub(crate) epoch_floor: Epoch,
     pub(crate) cluster_configs: Arc<BTreeMap<String, String>>,
+    pub(crate) group_configs: Map<String, BTreeMap<String, String>>,
     pub(crate) features: Features,
     /// Users, rules and tokens.
     pub(crate) security: Arc<Security>,
@@ -74,6 +75,7 @@ impl Default for Metadata {
             tombstones: Map::default(),
             epoch_floor: Epoch::FIRST,
             cluster_configs: Arc::default(),
+            group_configs: Map::default(),
             features: Features::default(),
             security: Arc::default(),
             quotas: Arc::default(),
@@ -171,6 +173,11 @@ impl Metadata {
     /// The configs that apply to all nodes.
     pub fn cluster_configs(&self) -> &BTreeMap<String, String> {
         &self.cluster_configs
+    }
+
+    /// The groups that have configs of their own.
+    pub fn group_configs(&self) -> &Map<String, BTreeMap<String, String>> {
+        &self.group_configs
     }
 
     /// A dynamic broker config: that of the node, or else that of all nodes.

@@ -69,6 +69,10 @@ pub struct Node {
     pub fences: Fences,
 }
 
+/// The config in which a node shows the others what its flags, variables and file say about settings
+/// that must be equal. Nodes of every released version store configs that they do not know.
+pub const SETTINGS_CONFIG: &str = "walrus.settings";
+
 /// Configs of a node that operations set. Only their presence counts.
 pub(crate) const LEADERS_DRAINED: &str = "walrus.leaders.drained";
 pub(crate) const CHOSEN_VOTER: &str = "walrus.voter";

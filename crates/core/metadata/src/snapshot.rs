@@ -62,7 +62,10 @@ type Leaderships = Vec<(TopicPartition, Epoch)>;
 /// Follows [`Leaderships`], unless it is empty: the journal.
 type Entries = Vec<(u64, crate::journal::Entry)>;
 /// Follows [`Entries`], unless both lists are empty: revocations, and inherited producer states.
-type Last = (BTreeSet<Revoked>, Vec<(TopicPartition, Vec<u8>)>);
+type Additions = (BTreeSet<Revoked>, Vec<(TopicPartition, Vec<u8>)>);
+
+/// Follows [`Additions`], unless it is empty.
+type GroupConfigs = Vec<(String, BTreeMap<String, String>)>;
 
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -169,9 +172,12 @@ impl Metadata {
         let journal: Vec<_> = self.journal.since(0).collect();
         let states =
             self.partitions().filter_map(|(id, it)| Some((id, it.inherited_state()?.to_vec())));
-        let last: Last = (self.security.revoked().clone(), states.collect());
-        if last != Last::default() {
-            bytes = extended(bytes, &(bucket, leaderships, journal, last));
+        let more: Additions = (self.security.revoked().clone(), states.collect());
+        let groups: Vec<_> = self.group_configs.iter().collect();
+        if !groups.is_empty() {
+            bytes = extended(bytes, &(bucket, leaderships, journal, more, groups));
+        } else if more != Additions::default() {
+            bytes = extended(bytes, &(bucket, leaderships, journal, more));
         } else if !journal.is_empty() {
             bytes = extended(bytes, &(bucket, leaderships, journal));
         } else if !leaderships.is_empty() {
@@ -216,11 +222,13 @@ impl Metadata {
         let (BucketImage { bucket, staged, folders, inherited }, rest) = optional(rest)?;
         let (leaderships, rest): (Leaderships, _) = optional(rest)?;
         let (journal, rest): (Entries, _) = optional(rest)?;
-        let (revoked, states): Last = whole(optional(rest)?)?;
+        let ((revoked, states), rest): (Additions, _) = optional(rest)?;
+        let groups: GroupConfigs = whole(optional(rest)?)?;
         let (security, quotas, bucket) =
             (Arc::new(security.with_revoked(revoked)), Arc::new(quotas), bucket.map(Arc::new));
         let mut state =
             Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
+        state.group_configs = groups.into_iter().collect();
         for (number, entry) in journal {
             state.journal.0.insert(number, Arc::new(entry));
         }

@@ -240,6 +240,11 @@ impl Quotas {
         self.0.is_empty()
     }
 
+    #[must_use]
+    pub fn get(&self, entity: &Entity) -> Option<&BTreeMap<Kind, Rate>> {
+        self.0.get(entity)
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = (&Entity, &BTreeMap<Kind, Rate>)> {
         self.0.iter()
     }

@@ -14,7 +14,7 @@ use std::{
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use tokio::sync::watch;
-use walrus_config::{Config, topic::TopicConfig};
+use walrus_config::{Config, dynamic::Settings, topic::TopicConfig};
 use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
 use walrus_metadata::{Leader, Metadata, Placement, Topic};
 use walrus_raft::MetadataNode;
@@ -40,6 +40,7 @@ use crate::{
     replica::Replicas,
     retention_stats::RetentionStats,
     scrub_stats::Scrubs,
+    settings::SettingsCache,
     waiting_events::NodeEvents,
 };
 
@@ -77,8 +78,8 @@ impl TopicView {
     }
 }
 
-/// A topic and the settings that were resolved for it.
-type Resolved = (Arc<Topic>, Arc<TopicConfig>);
+/// A topic, the defaults, and the configs that were resolved from both.
+type Resolved = (Arc<Topic>, Arc<Settings>, Arc<TopicConfig>);
 
 /// GET cursors do not move to another broker while this exists.
 pub type HeldCursors = Box<dyn Send>;
@@ -94,7 +95,9 @@ pub trait ServesClients: Send + Sync {
 
 #[derive(Debug)]
 pub struct Broker {
+    /// What the node has started with. Dynamic settings are in [`Broker::settings()`].
     pub config: Arc<Config>,
+    pub settings: Arc<SettingsCache>,
     pub identity: Identity,
     pub clock: Clock,
     /// Detects a wrong wall clock.
@@ -129,7 +132,6 @@ pub struct Broker {
     partitions: Registry,
     pub(crate) sealed_transactions: SealedTransactions,
     pub(crate) failures: Failures,
-    topic_defaults: TopicConfig,
     topic_configs: RwLock<HashMap<TopicId, Resolved>>,
     drain: watch::Sender<bool>,
     clients: OnceLock<Weak<dyn ServesClients>>,
@@ -175,7 +177,7 @@ impl Broker {
         replicas.set_bucket(Arc::clone(&bucket));
         Arc::new(Self {
             bucket,
-            topic_defaults: TopicConfig::defaults(&config),
+            settings: Arc::new(SettingsCache::new(Arc::clone(&config), raft.watch())),
             config,
             identity,
             clock,
@@ -216,22 +218,24 @@ impl Broker {
         self.metadata().topic(id).map(|topic| self.view(topic))
     }
 
-    /// A topic with its settings. They are resolved once per change of the topic.
+    /// A topic with its settings. They are resolved once per change of the topic or the defaults.
     pub fn view(&self, topic: &Arc<Topic>) -> TopicView {
-        if let Some((known, config)) = self.topic_configs.read().get(&topic.id)
+        let settings = self.settings();
+        if let Some((known, defaults, config)) = self.topic_configs.read().get(&topic.id)
+            && Arc::ptr_eq(defaults, &settings)
             && (Arc::ptr_eq(known, topic) || known.configs() == topic.configs())
         {
             return TopicView { topic: Arc::clone(topic), config: Arc::clone(config) };
         }
-        let config = Arc::new(self.topic_defaults.with(topic.configs()));
-        let entry = (Arc::clone(topic), Arc::clone(&config));
+        let config = Arc::new(settings.topics.with(topic.configs()));
+        let entry = (Arc::clone(topic), settings, Arc::clone(&config));
         self.topic_configs.write().insert(topic.id, entry);
         TopicView { topic: Arc::clone(topic), config }
     }
 
-    /// The settings of a topic without settings of its own.
-    pub fn topic_defaults(&self) -> &TopicConfig {
-        &self.topic_defaults
+    /// The settings that apply now.
+    pub fn settings(&self) -> Arc<Settings> {
+        self.settings.now()
     }
 
     /// Whether the records of a topic go to the bucket. Transactions do not outlive a restore.

@@ -23,7 +23,7 @@ use crate::{Broker, disk, disk::Space};
 /// Reads the state of the file system.
 pub fn keeps_pruned(broker: &Broker) -> bool {
     let limit = keep_limit(broker, disk::space(broker));
-    broker.config.segments.pruned_keep_ms > 0 && limit.bytes_missing == 0
+    broker.settings().config.segments.pruned_keep_ms > 0 && limit.bytes_missing == 0
 }
 
 /// Deletes kept files of expired segments that are old enough, or whose space is needed. Blocks on
@@ -37,7 +37,7 @@ pub fn spare(broker: &Broker) {
 }
 
 fn keep_limit(broker: &Broker, space: Option<Space>) -> RetainedLimit {
-    let keep_ms = broker.config.segments.pruned_keep_ms;
+    let keep_ms = broker.settings().config.segments.pruned_keep_ms;
     let since = TimestampMs(broker.clock.now().0.saturating_sub_unsigned(keep_ms));
     limit(since, space, broker.config.storage.disk_reserve_bytes)
 }
@@ -66,7 +66,7 @@ fn kept(broker: &Broker) -> Option<Kept> {
         segments: u64::try_from(stats.segments).unwrap_or(u64::MAX),
         bytes: stats.bytes,
         oldest_ms: stats.oldest.map(|at| age(at).unwrap_or(0)),
-        keep_ms: broker.config.segments.pruned_keep_ms,
+        keep_ms: broker.settings().config.segments.pruned_keep_ms,
     })
 }
 

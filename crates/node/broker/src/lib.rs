@@ -38,6 +38,7 @@ mod retention_stats;
 pub mod rpc;
 mod scrub;
 mod scrub_stats;
+pub mod settings;
 mod start;
 pub mod tasks;
 mod waiting_events;

@@ -11,9 +11,8 @@ pub struct KafkaEntry {
     pub value: Option<String>,
     /// The value without any flag, variable or file.
     pub default: Option<String>,
-    /// [`Source::Default`] is Kafka's `DEFAULT_CONFIG`, all others its `STATIC_BROKER_CONFIG`.
     pub source: Source,
-    /// Always true: AlterConfigs cannot change the settings of a node.
+    /// Whether AlterConfigs refuses it.
     pub read_only: bool,
     /// The declared type.
     pub kind: KafkaKind,
@@ -39,7 +38,7 @@ impl Config {
                     value: listed.value_text(),
                     default: listed.default_text(),
                     source: listed.source,
-                    read_only: true,
+                    read_only: crate::dynamic::reach(listed.key).is_none(),
                     kind,
                     documentation: listed.about,
                     key: listed.key,
@@ -118,7 +117,8 @@ mod tests {
             let found = (entry.value.as_deref(), entry.default.as_deref());
             assert_eq!(found, (value, default), "{name}");
             assert_eq!(entry.source != Source::Default, from_flag, "{name}");
-            assert!(entry.read_only);
+            let is_default = ["topics.", "segments."].iter().any(|it| entry.key.starts_with(it));
+            assert_eq!(entry.read_only, !is_default, "{name}");
         }
     }
 

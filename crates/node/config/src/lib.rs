@@ -11,13 +11,16 @@
 //!
 //! Start with `load.rs`, then read a section.
 
+pub mod access;
 mod audit;
 mod bucket;
 mod client_listeners;
 mod compaction;
 mod contradictions;
+pub mod dynamic;
 mod failover;
 mod flags;
+pub mod group;
 mod groups;
 mod history;
 mod kafka;

@@ -6,9 +6,10 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::{ClientConfig, Config, NodeConfig, load::Listed};
+use super::{ClientConfig, Config, LogFilter, NodeConfig, Source, load::Listed};
 
 /// The settings that SIGHUP changes: those of [`Live`] and the log filter. All others need a
 /// restart.
@@ -20,6 +21,23 @@ const LIVE: [&str; 5] = [
     "node.stop-ms",
 ];
 
+/// Values of settings that override others.
+pub(super) type Layer = Vec<(&'static str, String, Source)>;
+
+/// What overrides the settings with which the node has started.
+#[derive(Debug, Default)]
+struct Layers {
+    reloaded: Layer,
+    /// Those of the metadata, which override the reloaded ones.
+    dynamic: Layer,
+}
+
+impl Layers {
+    fn over(&self, started: &Config) -> Config {
+        started.with(&self.reloaded).with(&self.dynamic)
+    }
+}
+
 /// The current values of settings that SIGHUP changes. Read them here, not in [`Config`].
 #[derive(Debug)]
 pub struct Live {
@@ -27,13 +45,20 @@ pub struct Live {
     connections_per_ip_max: AtomicU32,
     idle_ms: AtomicU64,
     stop_ms: AtomicU64,
+    layers: Mutex<Layers>,
 }
 
 impl Default for Live {
     fn default() -> Self {
         let (connections_max, connections_per_ip_max) = (AtomicU32::new(0), AtomicU32::new(0));
         let (idle_ms, stop_ms) = (AtomicU64::new(0), AtomicU64::new(0));
-        let live = Self { connections_max, connections_per_ip_max, idle_ms, stop_ms };
+        let live = Self {
+            connections_max,
+            connections_per_ip_max,
+            idle_ms,
+            stop_ms,
+            layers: Mutex::default(),
+        };
         live.set(&ClientConfig::default(), &NodeConfig::default());
         live
     }
@@ -45,6 +70,34 @@ impl Live {
         self.connections_per_ip_max.store(client.connections_per_ip_max, Relaxed);
         self.idle_ms.store(client.idle_ms, Relaxed);
         self.stop_ms.store(node.stop_ms, Relaxed);
+    }
+
+    pub(super) fn reloaded(&self) -> Layer {
+        self.layers.lock().reloaded.clone()
+    }
+
+    pub(super) fn set_reloaded(&self, started: &Config, read: &Config) {
+        let mut layers = self.layers.lock();
+        layers.reloaded = LIVE.map(|key| (key, read.text_of(key), read.source(key).clone())).into();
+        let config = layers.over(started);
+        self.set(&config.client, &config.node);
+    }
+
+    pub(super) fn set_dynamic(&self, started: &Config, dynamic: Layer) -> bool {
+        let mut layers = self.layers.lock();
+        if layers.dynamic == dynamic {
+            return false;
+        }
+        layers.dynamic = dynamic;
+        let config = layers.over(started);
+        self.set(&config.client, &config.node);
+        true
+    }
+
+    /// Calls `apply` with the log filter, which does not change meanwhile.
+    pub fn with_log_filter<T>(&self, started: &Config, apply: impl FnOnce(&LogFilter) -> T) -> T {
+        let layers = self.layers.lock();
+        apply(&layers.over(started).log.filter)
     }
 
     /// Most client connections at once: in all, and from one IP address.

@@ -73,7 +73,7 @@ pub struct Config {
     pub memory_limit: Option<u64>,
     /// Warnings to log as soon as logging has started.
     pub warnings: Vec<String>,
-    /// Values that SIGHUP changes; clones share them.
+    /// Values that SIGHUP and the metadata change; clones share them.
     pub live: Arc<Live>,
     sources: BTreeMap<&'static str, Source>,
     given: Arc<LoadInputs>,
@@ -163,9 +163,37 @@ impl Config {
     /// # Errors
     /// As [`Config::load`]. No setting changes then.
     pub fn reload(&self) -> Result<Self, ConfigError> {
-        let read = Self::load(&self.given.flags, &self.given.env)?;
-        self.live.set(&read.client, &read.node);
+        let read = self.read_again()?;
+        self.live.set_reloaded(self, &read);
         Ok(read)
+    }
+
+    /// What the node would start with now.
+    ///
+    /// # Errors
+    /// As [`Config::load`].
+    pub fn read_again(&self) -> Result<Self, ConfigError> {
+        Self::load(&self.given.flags, &self.given.env)
+    }
+
+    /// These settings with other values, which were checked when they were set.
+    pub(super) fn with(&self, values: &[(&'static str, String, Source)]) -> Self {
+        let mut config = self.clone();
+        for (key, value, source) in values {
+            if let Some(Err(Problem { why, .. })) =
+                config.put(|one| one.key == *key, source.clone(), value)
+            {
+                tracing::warn!(key, value, why, "a stored setting is invalid and does not apply");
+            }
+        }
+        config
+    }
+
+    /// The value of a setting; empty if it has none.
+    pub fn text_of(&self, key: &str) -> String {
+        let value =
+            self.clone().settings().iter().find(|one| one.key == key).map(|one| one.slot.show());
+        value.as_ref().and_then(text).unwrap_or_default()
     }
 
     /// Checks every value by itself and against the others. [`Config::load`] does this already; use
@@ -364,7 +392,7 @@ impl Config {
     }
 
     /// The error for an unknown key, with a suggestion.
-    fn unknown(&mut self, source: Source, key: &str) -> Problem {
+    pub(super) fn unknown(&mut self, source: Source, key: &str) -> Problem {
         let settings = self.settings();
         let as_kafka = settings.iter().find(|one| one.kafka.is_some_and(|(name, _)| name == key));
         let nearest = settings.iter().min_by_key(|one| strsim::levenshtein(one.key, key));

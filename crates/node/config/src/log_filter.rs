@@ -2,7 +2,8 @@
 
 use std::{fmt, iter, str::FromStr};
 
-use tracing_subscriber::filter::{ParseError, Targets};
+use tracing::Level;
+use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 
 /// The crates that belong to the broker. A filter for `walrusd` selects their lines too.
 const PARTS: [&str; 4] = ["walrus_config", "walrus_broker", "walrus_frontend", "walrus_operator"];
@@ -21,6 +22,29 @@ const ALIASES: &[(&str, &str)] = &[
 pub struct LogFilter(String);
 
 impl LogFilter {
+    /// The level of a target; of all others for an empty one.
+    pub fn level_of(&self, target: &str) -> &'static str {
+        let targets = self.targets().unwrap_or_default();
+        let levels = [Level::TRACE, Level::DEBUG, Level::INFO, Level::WARN, Level::ERROR];
+        levels
+            .iter()
+            .find(|level| targets.would_enable(target, level))
+            .map_or("FATAL", Level::as_str)
+    }
+
+    /// This filter with another level for a target, or without one.
+    #[must_use]
+    pub fn with(&self, target: &str, level: Option<LevelFilter>) -> Self {
+        let is_other = |directive: &&str| match directive.split_once('=') {
+            Some((of, _)) => of.trim() != target,
+            None if directive.parse::<LevelFilter>().is_ok() => !target.is_empty(),
+            None => *directive != target,
+        };
+        let kept = self.0.split(',').map(str::trim).filter(is_other).map(str::to_owned);
+        let new = level.map(|level| format!("{target}={level}").trim_start_matches('=').to_owned());
+        Self(kept.chain(new).collect::<Vec<_>>().join(","))
+    }
+
     /// The filter in the type of `tracing`.
     ///
     /// # Errors
@@ -93,7 +117,6 @@ fn after<'a>(target: &str, directive: &'a str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use tracing::Level;
 
     use super::*;
 

@@ -112,7 +112,7 @@ fn json(listed: &[Listed]) -> String {
                 source["line"] = json!(line);
             }
             Source::MemoryLimit(bytes) => source["bytes"] = json!(bytes),
-            Source::Default => {}
+            Source::Node | Source::Cluster | Source::OtherNode(_) | Source::Default => {}
         }
         json!({
             "key": one.key,

@@ -6,9 +6,17 @@ use std::{
     sync::Arc,
 };
 
+use walrus_types::NodeId;
+
 /// The origin of a setting's value, highest precedence first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Source {
+    /// The metadata, for this node.
+    Node,
+    /// The metadata, for all nodes.
+    Cluster,
+    /// Another node, whose own value deletes less.
+    OtherNode(NodeId),
     /// A flag, with its dashes.
     Flag(&'static str),
     /// An environment variable.
@@ -27,9 +35,12 @@ pub enum Source {
 }
 
 impl Source {
-    /// The word in JSON output: `flag`, `env`, `file`, `memory-limit`, `default`.
+    /// The word in JSON output.
     pub fn kind(&self) -> &'static str {
         match self {
+            Self::Node => "node",
+            Self::Cluster => "cluster",
+            Self::OtherNode(_) => "other-node",
             Self::Flag(_) => "flag",
             Self::Env(_) => "env",
             Self::File { .. } => "file",
@@ -50,7 +61,8 @@ impl fmt::Display for Source {
             Self::File { path, line: 0 } => write!(f, "{}", path.display()),
             Self::File { path, line } => write!(f, "{}:{line}", path.display()),
             Self::MemoryLimit(bytes) => write!(f, "memory limit of {} MiB", bytes >> 20),
-            Self::Default => f.write_str("default"),
+            Self::OtherNode(node) => write!(f, "the settings of {node}"),
+            Self::Node | Self::Cluster | Self::Default => f.write_str(self.kind()),
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::partition::{AppendFailure, read::FetchFailure, registry::Unavailable};
+use walrus_config::dynamic::Invalid;
 use walrus_config::topic::ConfigRefusal;
 use walrus_controller::placement;
 use walrus_groups::{GroupError, OffsetError};
@@ -336,6 +337,15 @@ impl From<&ConfigRefusal> for Refusal {
 
 /// `REQUEST_TIMED_OUT` is retriable. The change may have been applied, which the client learns from
 /// its retry.
+impl From<Invalid> for Refusal {
+    fn from(error: Invalid) -> Self {
+        match error {
+            Invalid::Name(why) => Self::invalid(why),
+            Invalid::Value(why) => Self::new(ResponseError::InvalidConfig, why),
+        }
+    }
+}
+
 impl From<ProposeError> for Refusal {
     fn from(error: ProposeError) -> Self {
         let code = match &error {
@@ -437,9 +447,9 @@ impl From<walrus_metadata::ConfigRefusal> for Refusal {
         let code = match &refusal {
             ConfigRefusal::UnknownTopic(_) => ResponseError::UnknownTopicOrPartition,
             ConfigRefusal::UnknownNode { .. } => ResponseError::InvalidRequest,
-            ConfigRefusal::Bounds(_) | ConfigRefusal::LowerLevel { .. } => {
-                ResponseError::InvalidConfig
-            }
+            ConfigRefusal::Bounds(_)
+            | ConfigRefusal::TooManyGroups { .. }
+            | ConfigRefusal::LowerLevel { .. } => ResponseError::InvalidConfig,
         };
         Self::new(code, refusal.to_string())
     }

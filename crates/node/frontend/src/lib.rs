@@ -29,4 +29,5 @@ mod throttle;
 pub mod transactions;
 mod unsupported_requests;
 
+pub use codes::Refusal;
 pub use frontend::{Frontend, ServesOperators};

@@ -1,11 +1,12 @@
 //! A request to another node and its response, both as JSON.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use walrus_admin_api::group::Missing;
+use walrus_admin_api::{ApiError, Code, group::Missing};
 use walrus_broker::rpc::{self, Answer, NodeRequest};
+use walrus_metadata::{Feature, Metadata};
 use walrus_types::{NodeId, TopicId, TopicPartition};
 
 use crate::{Operator, unavailable::Unavailable};
@@ -55,6 +56,14 @@ pub(crate) enum Question {
     Obstacles,
     /// Its part of these topics.
     Topics(Vec<TopicId>, Depth),
+    /// The version of its metadata.
+    Version,
+    /// Its settings.
+    Settings,
+    /// The groups that it coordinates, measured now.
+    Groups,
+    /// A sample of the keys of a topic, from the partitions that it leads.
+    Keys(TopicId),
 }
 
 /// The time limit where a person waits, and the others' part of the answer is of use.
@@ -85,6 +94,40 @@ pub(crate) async fn others<T: DeserializeOwned>(
         }
     }
     (answers, missing)
+}
+
+impl Operator {
+    /// The metadata, with all that was changed through other nodes before this call.
+    ///
+    /// # Errors
+    /// The controller does not respond, or this node does not catch up.
+    pub async fn current_metadata(&self) -> Result<Arc<Metadata>, ApiError> {
+        self.need_quorum()?;
+        let (own, controller) = (self.broker.metadata(), self.controller());
+        // An older controller does not know the question.
+        if controller == Some(self.broker.identity.node)
+            || !own.features().allows(Feature::Settings)
+        {
+            return Ok(own);
+        }
+        let current = async {
+            let controller =
+                controller.ok_or_else(|| Unavailable::because("a controller is being elected"))?;
+            let version =
+                node(self, controller, NodeRequest::Vitals, Question::Version, ANSWER_MAX).await?;
+            let applied = tokio::time::timeout(ANSWER_MAX, self.broker.raft.applied(version)).await;
+            applied
+                .map_err(|_elapsed| Unavailable::because("it lags behind the controller"))?
+                .map_err(Unavailable::because)
+        };
+        current.await.map_err(|why| {
+            ApiError::new(
+                Code::Unavailable,
+                format!("the metadata of this node may be outdated: {why}"),
+            )
+            .hint("try again in a moment")
+        })
+    }
 }
 
 /// How closely a node looks at topics.

@@ -9,6 +9,9 @@ use tokio::task::spawn_blocking;
 use crate::{
     Operator,
     ask::Question,
+    definition,
+    edits::keys,
+    lag,
     node_stats::{self, others},
     obstacles, topics, usage,
     windows::Window,
@@ -28,6 +31,10 @@ pub async fn answer(operator: &Arc<Operator>, question: &[u8]) -> Bytes {
             json(&[Window::Now, Window::Minutes].map(|it| operator.windows.lock().node(it)))
         }
         Question::ClientUsage(only) => json(&usage::clients_here(operator, only.as_deref())),
+        Question::Version => json(&operator.broker.metadata().applied()),
+        Question::Settings => json(&definition::settings_here(operator).await),
+        Question::Groups => json(&lag::measured_now(operator).await),
+        Question::Keys(topic) => json(&keys::here(operator, topic).await),
         Question::Obstacles => json(&obstacles::here(operator)),
         Question::Topics(ids, depth) => json(&topics::here(operator, ids, depth).await),
     }

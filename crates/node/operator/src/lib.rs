@@ -10,6 +10,9 @@
 //!  node_stats ──── traffic, disks and clients of each node
 //!  events ──────── what has changed
 //!  operations ──── plans, drains and rollovers
+//!  definition ──── settings, and all else that operators have configured
+//!  edits ───────── changes of that, with plans that know the data
+//!  impact ──────── what stops without some nodes
 //!  transactions ── lists and aborts them, and finds those that hang
 //!  bucket ──────── checks of a bucket, restores, forks
 //!  metrics ─────── the page for Prometheus
@@ -21,10 +24,13 @@ pub mod ask;
 pub mod background;
 pub mod bucket;
 pub mod certificates;
+pub mod definition;
+pub mod edits;
 pub mod events;
 pub mod health;
 pub mod history;
 pub mod history_files;
+pub mod impact;
 pub mod inquiries;
 pub mod lag;
 mod limits;
@@ -40,6 +46,7 @@ pub mod topics;
 pub mod transactions;
 pub mod unavailable;
 pub mod usage;
+pub mod users;
 pub mod views;
 pub mod why;
 pub mod windows;

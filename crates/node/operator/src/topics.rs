@@ -46,7 +46,12 @@ pub async fn one(operator: &Arc<Operator>, topic: &Arc<Topic>) -> TopicStatus {
     gather(operator, &[topic], Depth::Partitions).await.items.remove(0)
 }
 
-async fn gather(operator: &Arc<Operator>, topics: &[&Arc<Topic>], depth: Depth) -> TopicList {
+/// `topics` are in the order of their names.
+pub(crate) async fn gather(
+    operator: &Arc<Operator>,
+    topics: &[&Arc<Topic>],
+    depth: Depth,
+) -> TopicList {
     let ids: Vec<TopicId> = topics.iter().map(|topic| topic.id).collect();
     let question = Question::Topics(ids.clone(), depth);
     let patience = if depth == Depth::Partitions { ask::QUICK } else { ask::ANSWER_MAX };

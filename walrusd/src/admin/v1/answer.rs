@@ -96,9 +96,11 @@ pub(super) fn live(sources: &Sources) -> Result<Arc<Operator>, ApiError> {
 
 /// A JSON body of limited size. Requests of web pages are rejected.
 #[derive(Debug)]
-pub(in crate::admin) struct Sent<T>(pub(in crate::admin) T);
+pub(in crate::admin) struct Sent<T, const BYTES_MAX: usize = BODY_BYTES_MAX>(
+    pub(in crate::admin) T,
+);
 
-impl<T: DeserializeOwned> FromRequest<Sources> for Sent<T> {
+impl<T: DeserializeOwned, const BYTES_MAX: usize> FromRequest<Sources> for Sent<T, BYTES_MAX> {
     type Rejection = Refused;
 
     async fn from_request(request: Request, _sources: &Sources) -> Result<Self, Refused> {
@@ -119,16 +121,16 @@ impl<T: DeserializeOwned> FromRequest<Sources> for Sent<T> {
         let told_length = headers
             .get(header::CONTENT_LENGTH)
             .and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-        let bytes = to_bytes(request.into_body(), BODY_BYTES_MAX).await.map_err(|why| {
+        let bytes = to_bytes(request.into_body(), BYTES_MAX).await.map_err(|why| {
             // Incomplete bodies fail here too. Only their declared length distinguishes them.
             match told_length {
-                Some(length) if length <= BODY_BYTES_MAX => ApiError::new(
+                Some(length) if length <= BYTES_MAX => ApiError::new(
                     Code::BadRequest,
                     format!("the request body is incomplete: {why}"),
                 ),
                 Some(_) | None => ApiError::new(
                     Code::TooLarge,
-                    format!("the request body exceeds {BODY_BYTES_MAX} bytes"),
+                    format!("the request body exceeds {BYTES_MAX} bytes"),
                 ),
             }
         })?;

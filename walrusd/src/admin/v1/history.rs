@@ -40,7 +40,8 @@ pub(super) async fn diagnostics(Live(operator): Live, uri: Uri) -> Answer<Diagno
     parameters(&uri, &[])?;
     read(move || {
         let mut settings = Vec::new();
-        walrus_config::print(&operator.broker.config, Output::Table, &mut settings)?;
+        let config = operator.broker.settings.under(&operator.broker.metadata()).config;
+        walrus_config::print(&config, Output::Table, &mut settings)?;
         Ok(Diagnostics {
             settings: String::from_utf8_lossy(&settings).into_owned(),
             log: log_tail::text(),

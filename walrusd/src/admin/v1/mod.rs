@@ -12,6 +12,7 @@
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
+//! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
 //! | `playbooks/` | `/v1/playbooks` |
 //! | `users.rs`, `rules.rs`, `revocations.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules`, `/v1/revocations` |
 //!
@@ -24,6 +25,7 @@ mod answer;
 mod bucket;
 mod clients;
 mod cluster;
+mod edits;
 mod events;
 mod gc;
 mod groups;
@@ -108,6 +110,11 @@ routes! {
     GET "/v1/plans/{plan}" Viewer operations::planned,
     // Some plans need more: see `operations.rs`.
     POST "/v1/plans/{plan}/run" Operator operations::run,
+    GET "/v1/definition" Viewer edits::definition,
+    GET "/v1/settings" Operator edits::settings,
+    POST "/v1/edits/plan" Viewer edits::plan,
+    POST "/v1/edits" Admin edits::carry_out,
+    GET "/v1/impact" Viewer edits::impact,
     GET "/v1/operations" Viewer operations::list,
     GET "/v1/operations/{operation}" Viewer operations::one,
     POST "/v1/operations/{operation}/cancel" Operator operations::cancel,

@@ -6,10 +6,8 @@ use std::{
 };
 
 use axum::{Extension, http::Uri};
-use walrus_admin_api::{
-    ApiError, Code,
-    security::{Rule, RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged},
-};
+use walrus_admin_api::security::{RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged};
+use walrus_config::access::{rule, shown_rule, word};
 use walrus_frontend::login;
 use walrus_metadata::security::{self, Because, Change, Requester};
 use walrus_tls::folder::ADMINS;
@@ -20,41 +18,10 @@ use super::{
 };
 use crate::admin::caller::Who;
 
-fn shown(rule: &security::Rule) -> Rule {
-    Rule {
-        permission: rule.permission.to_string(),
-        principal: rule.principal.clone(),
-        operation: rule.operation.to_string(),
-        resource: rule.resource.to_string(),
-        name: rule.name.clone(),
-        pattern: rule.pattern.to_string(),
-        host: rule.host.clone(),
-    }
-}
-
-fn read<T: std::str::FromStr<Err: std::fmt::Display>>(
-    what: &str,
-    given: &str,
-) -> Result<T, ApiError> {
-    given.parse().map_err(|why| ApiError::new(Code::BadRequest, format!("{what}: {why}")))
-}
-
-fn rule(given: Rule) -> Result<security::Rule, ApiError> {
-    Ok(security::Rule {
-        resource: read("resource", &given.resource)?,
-        pattern: read("pattern", &given.pattern)?,
-        operation: read("operation", &given.operation)?,
-        permission: read("permission", &given.permission)?,
-        name: given.name,
-        principal: given.principal,
-        host: given.host,
-    })
-}
-
 pub(super) async fn list(Live(operator): Live, uri: Uri) -> Answer<RuleList> {
     parameters(&uri, &[])?;
     let metadata = operator.broker.metadata();
-    let items = metadata.security().rules().iter().map(shown).collect();
+    let items = metadata.security().rules().iter().map(shown_rule).collect();
     Ok(Reply(RuleList { mode: operator.broker.config.rules().to_string(), items }))
 }
 
@@ -91,13 +58,13 @@ pub(super) async fn test(
 ) -> Answer<RuleDecision> {
     let RuleQuestion { principal, operation, resource, name, host } = question;
     let host = match host {
-        Some(host) => read("host", &host)?,
+        Some(host) => word("host", &host)?,
         None => IpAddr::V4(Ipv4Addr::LOCALHOST),
     };
     let rights = operator.frontend.authorizer.rights(operator.broker.metadata().security());
-    let of = (read("resource", &resource)?, name.as_str());
+    let of = (word("resource", &resource)?, name.as_str());
     let who = Requester { principal: &principal, host };
-    let operation = read("operation", &operation)?;
+    let operation = word("operation", &operation)?;
     if login::is_administrator(operator.broker.metadata().security(), &principal) {
         let because = format!("certificates with O={ADMINS} are above the rules");
         return Ok(Reply(RuleDecision { allowed: true, because, rule: None }));
@@ -111,6 +78,6 @@ pub(super) async fn test(
             ("no rule protects it, and security.allow-unprotected is set".to_owned(), None)
         }
     };
-    let rule = rule.as_deref().map(shown);
+    let rule = rule.as_deref().map(shown_rule);
     Ok(Reply(RuleDecision { allowed: decision.allowed, because, rule }))
 }

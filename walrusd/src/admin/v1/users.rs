@@ -1,7 +1,5 @@
 //! Users and tokens.
 
-use std::sync::Arc;
-
 use axum::{
     Extension,
     extract::{Path, rejection::PathRejection},
@@ -12,8 +10,11 @@ use walrus_admin_api::{
     security::{DeleteRequest, Token, TokenList, TokenRequest, User, UserList, UserRequest},
 };
 use walrus_frontend::login;
-use walrus_metadata::security::{self, Change, Revoked, Role, Security, one_spelling};
-use walrus_operator::Operator;
+use walrus_metadata::security::{self, Change, Role};
+use walrus_operator::{
+    Operator,
+    users::{check_name, role_changes},
+};
 use walrus_types::TimestampMs;
 
 use super::answer::{Answer, Live, Reply, Sent, parameters};
@@ -67,9 +68,7 @@ pub(super) async fn set(
     Sent(UserRequest { password, role }): Sent<UserRequest>,
 ) -> Answer<User> {
     let name = name_of(named)?;
-    if name.is_empty() || name.chars().any(char::is_control) {
-        return Err(bad("a user name has at least one character and no control characters").into());
-    }
+    check_name(&name)?;
     let mut changes = Vec::new();
     if let Some(password) = password {
         if password.len() < PASSWORD_BYTES_MIN {
@@ -98,45 +97,6 @@ pub(super) async fn set(
         || User { user: name.clone(), mechanisms: Vec::new(), role: None },
         |user| shown(&name, user),
     )))
-}
-
-/// What gives a user this role, whatever its certificate says and however its name was spelt.
-fn role_changes(
-    operator: &Operator,
-    name: &str,
-    role: Option<Role>,
-) -> Result<Vec<Change>, ApiError> {
-    let (security, issued) =
-        (Arc::clone(operator.broker.metadata().security()), login::issued_role(name));
-    let by_settings = login::role_of(
-        &operator.broker.config.security,
-        &Security::default(),
-        &security::user(name),
-    );
-    if issued.is_none() && role.is_none() && by_settings.is_some() {
-        return Err(ApiError::new(
-            Code::Refused,
-            format!("{name} is a super user, and so an administrator"),
-        )
-        .hint("remove it from security.super-users of all nodes"));
-    }
-    let mut users: Vec<_> = security
-        .users()
-        .keys()
-        .filter(|other| one_spelling(other) == one_spelling(name))
-        .cloned()
-        .collect();
-    // A certificate with a role needs no entry to lose it.
-    if users.is_empty() && (role.is_some() || issued.is_none()) {
-        users.push(name.to_owned());
-    }
-    let mut changes: Vec<_> =
-        users.into_iter().map(|user| Change::SetRole { user, role }).collect();
-    let revoked = Revoked::Role(one_spelling(name).into());
-    if issued.is_some() && (issued != role || security.revoked().contains(&revoked)) {
-        changes.push(Change::SetRevoked(revoked, issued != role));
-    }
-    Ok(changes)
 }
 
 pub(super) async fn delete(

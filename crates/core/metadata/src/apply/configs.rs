@@ -6,12 +6,30 @@ use std::{collections::BTreeMap, sync::Arc};
 use crate::{
     command::{ConfigResource, SetConfigs},
     features::{FeatureLevel, Features},
-    limits::{CONFIG_KEY_BYTES_MAX, CONFIG_VALUE_BYTES_MAX, CONFIGS_MAX},
+    limits::{CONFIG_KEY_BYTES_MAX, CONFIG_VALUE_BYTES_MAX, CONFIGS_MAX, CONFIGURED_GROUPS_MAX},
     metadata::Metadata,
     reply::{ConfigBounds, ConfigRefusal, UnknownTopic},
 };
 
 impl Metadata {
+    pub(super) fn set_group_configs(
+        &mut self,
+        group: &str,
+        changes: &[(String, Option<String>)],
+    ) -> Result<(), ConfigRefusal> {
+        let known = self.group_configs.get(group);
+        let changes = changes.iter().map(|(key, value)| (key, value.as_ref()));
+        let configs = change(known.unwrap_or(&BTreeMap::new()), changes)?;
+        if configs.is_empty() {
+            self.group_configs.remove(group);
+        } else if known.is_none() && self.group_configs.len() >= CONFIGURED_GROUPS_MAX {
+            return Err(ConfigRefusal::TooManyGroups { limit: CONFIGURED_GROUPS_MAX as u64 });
+        } else {
+            self.group_configs.insert(group.to_owned(), configs);
+        }
+        Ok(())
+    }
+
     pub(super) fn set_configs(&mut self, set: &SetConfigs) -> Result<(), ConfigRefusal> {
         let changes = set.changes.iter().map(|(key, value)| (key, value.as_ref()));
         match set.resource {

@@ -11,9 +11,9 @@ use walrus_types::{NodeId, TopicPartition, time::Utc};
 
 use crate::{
     diff::Difference,
-    journal::{Author, Change, Entry, NodeFacts, Subject, Value},
+    journal::{Author, Change, Entry, NodeFacts, REPLICATION_FACTOR, Subject, Value},
     metadata::Metadata,
-    node::Leader,
+    node::{Leader, SETTINGS_CONFIG},
     partition::Partition,
     topic::Topic,
 };
@@ -81,6 +81,12 @@ impl Metadata {
                 let was = was.map(|was| Arc::clone(&was.configs)).unwrap_or_default();
                 values.extend(Value::between(Subject::TopicConfig, &name, &was, is.configs()));
             }
+            if let (Some(was), Some(is)) = (was, is) {
+                let factor = |of: &Topic| {
+                    [(REPLICATION_FACTOR.into(), of.replicas_target.to_string())].into()
+                };
+                values.extend(Value::between(Subject::Topic, &name, &factor(was), &factor(is)));
+            }
             let count = |topic: &Arc<Topic>| topic.partitions().len();
             let (old, new) = (was.map(count), is.map(count));
             changes.extend((old != new).then_some(Change::Topic { id, name, old, new }));
@@ -88,8 +94,20 @@ impl Metadata {
         if !Arc::ptr_eq(&old.quotas, &self.quotas) {
             values.extend(by_name(Subject::Quota, &quotas(&old.quotas), &quotas(&self.quotas)));
         }
+        values.extend(self.of_groups(old));
+        // Every node sets it at its first start.
+        values.retain(|value| value.key != SETTINGS_CONFIG || value.old.is_some());
         changes.extend(values.into_iter().map(Change::Value));
         changes
+    }
+
+    fn of_groups(&self, old: &Self) -> Vec<Value> {
+        let (mut values, none) = (Vec::new(), Values::new());
+        self.group_configs.diff(&old.group_configs, Values::eq, &mut |group, _| {
+            let [was, is] = [old, self].map(|of| of.group_configs.get(group).unwrap_or(&none));
+            values.extend(Value::between(Subject::GroupConfig, group, was, is));
+        });
+        values
     }
 
     fn of_partition(&self, old: &Self, id: TopicPartition) -> Option<Vec<Value>> {

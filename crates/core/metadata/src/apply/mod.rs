@@ -90,6 +90,9 @@ impl Metadata {
             Command::SetConfigs(sets) => {
                 Reply::ConfigsSet(sets.iter().map(|set| self.set_configs(set)).collect())
             }
+            Command::SetGroupConfigs(group, changes) => {
+                Reply::ConfigsSet(vec![self.set_group_configs(group, changes)])
+            }
             Command::Roll(rolls) => {
                 Reply::Rolled(rolls.iter().map(|roll| self.roll(roll)).collect())
             }
@@ -144,6 +147,7 @@ fn length_limit(command: &Command) -> Option<usize> {
         | Command::Bucket(_)
         | Command::Signed(..)
         | Command::Note(_)
+        | Command::SetGroupConfigs(..)
         | Command::EndOperation(_) => (0, all),
         Command::CreateTopics(topics) => (topics.len(), all),
         Command::DeleteTopics(topics) => (topics.len(), all),

@@ -145,4 +145,6 @@ pub enum ConfigRefusal {
         /// The level of the command.
         given: u16,
     },
+    #[error("{limit} groups have configs, the maximum: remove those of unused groups")]
+    TooManyGroups { limit: u64 },
 }

@@ -42,3 +42,17 @@ fn a_snapshot_has_the_newest_entries() {
     assert_eq!(state.journal().since(0).next().map(|(number, _)| number), Some(7));
     assert!(Metadata::decode(&state.encode()) == Ok(state));
 }
+
+#[test]
+fn a_snapshot_has_the_configs_of_groups_and_their_number_is_limited() {
+    let (mut state, limit) = (world(1), walrus_metadata::limits::CONFIGURED_GROUPS_MAX);
+    set(&mut state, CONFIG, "3");
+    for group in 0..=limit {
+        apply(
+            &mut state,
+            &Command::SetGroupConfigs(group.to_string(), vec![("key".into(), Some("1".into()))]),
+        );
+    }
+    assert_eq!(state.group_configs().len(), limit);
+    assert!(Metadata::decode(&state.encode()) == Ok(state));
+}

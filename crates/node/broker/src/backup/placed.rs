@@ -13,7 +13,7 @@ pub(super) fn partitions(
     first: usize,
     count: usize,
 ) -> Result<Vec<Placement>, BucketFailure> {
-    let config = broker.topic_defaults().with(like.configs());
+    let config = broker.settings().topics.with(like.configs());
     let new = NewPartitions {
         first: PartitionIndex(i32::try_from(first).map_err(BucketFailure::local)?),
         count: u16::try_from(count).map_err(BucketFailure::local)?,

@@ -24,9 +24,10 @@ const EVERY_MAX: Duration = Duration::from_secs(3_600);
 
 pub(super) async fn run(backup: &Backup<'_>) {
     let broker = backup.broker;
-    let every = Duration::from_millis(broker.config.bucket.window_ms / 8).min(EVERY_MAX);
+    let every =
+        || Duration::from_millis(broker.settings().config.bucket.window_ms / 8).min(EVERY_MAX);
     // The first sweep comes sooner, so that a controller which often changes sweeps too.
-    let mut due = Instant::now() + every / 8;
+    let mut due = Instant::now() + every() / 8;
     loop {
         sleep(backup.tick()).await;
         let result = match broker.controller.is_controller() {
@@ -36,7 +37,7 @@ pub(super) async fn run(backup: &Backup<'_>) {
         };
         broker.bucket.report("deletions in the bucket", &result);
         let has_swept = result.is_ok() && broker.controller.is_controller();
-        due = Instant::now() + if has_swept { every } else { every / 8 };
+        due = Instant::now() + if has_swept { every() } else { every() / 8 };
     }
 }
 
@@ -73,7 +74,7 @@ async fn sweep(broker: &Broker, bucket: &Bucket) -> Result<usize, BucketFailure>
     // The clock of the store.
     bucket.put(&names::alive(me), vec![broker.identity.node.to_string().into()]).await?;
     let now = bucket.head(&names::alive(me)).await?.at;
-    let length_ms = i64::try_from(broker.config.bucket.window_ms).unwrap_or(i64::MAX);
+    let length_ms = i64::try_from(broker.settings().config.bucket.window_ms).unwrap_or(i64::MAX);
     let sweeper = Sweeper {
         broker,
         bucket,

@@ -76,7 +76,7 @@ fn stored_bytes(broker: &Broker) -> u64 {
 
 /// The limit of uploads, after the node has stored `bytes` in the time `within`.
 fn rate(broker: &Broker, bytes: u64, within: Duration) -> u64 {
-    match broker.config.bucket.upload_mib_per_second {
+    match broker.settings().config.bucket.upload_mib_per_second {
         0 => {
             let ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX).max(1);
             (bytes / ms * 1_500).max(AUTOMATIC_RATE_MIN)

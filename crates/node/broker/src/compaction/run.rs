@@ -139,7 +139,7 @@ impl<'a> Run<'a> {
 
     async fn mark(&mut self) -> Result<Marked, RunError> {
         let memory_bytes =
-            usize::try_from(self.broker.config.compaction.memory_mib).unwrap_or(1) << 20;
+            usize::try_from(self.broker.settings().config.compaction.memory_mib).unwrap_or(1) << 20;
         let mut marking = Marking::new(&self.plan, memory_bytes, scratch_files(self.broker));
         for at in 0..self.plan.inputs.len() {
             let (key, end) = (self.plan.inputs[at].0, self.plan.inputs[at].1.end);
@@ -276,7 +276,7 @@ fn rate(broker: &Broker) -> u64 {
     bytes_per_second(
         &broker.metadata(),
         broker.identity.node,
-        broker.config.compaction.mib_per_second,
+        broker.settings().config.compaction.mib_per_second,
     )
 }
 

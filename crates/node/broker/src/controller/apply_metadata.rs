@@ -65,16 +65,9 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
     match difference {
         Difference::TopicRemoved(topic) => remove_topic(broker, &topic),
         Difference::TopicConfigs(id) => {
-            let Some(topic) = new.topic(id) else { return };
-            let view = broker.view(topic);
-            let limits = broker.leader_limits(&view.config);
-            for (index, _) in topic.partitions() {
-                let partition = TopicPartition { topic: id, partition: *index };
-                if let Some(partition) = broker.partitions().loaded(partition) {
-                    partition.set_limits(limits, broker.clock.uptime());
-                }
-            }
+            new.topic(id).into_iter().for_each(|it| set_limits(broker, it));
         }
+        Difference::ClusterConfigs => new.topics().for_each(|topic| set_limits(broker, topic)),
         Difference::Partition(id) => {
             let Some(chain) = new.partition(id) else { return };
             broker.replicas.follow(id, old.partition(id).map(|old| &**old), Some(chain));
@@ -103,9 +96,19 @@ fn carry(broker: &Arc<Broker>, old: &Metadata, new: &Metadata, difference: Diffe
         }
         Difference::TopicAdded(_)
         | Difference::Node(_)
-        | Difference::ClusterConfigs
         | Difference::Security
         | Difference::Operation(_) => {}
+    }
+}
+
+fn set_limits(broker: &Broker, topic: &Arc<Topic>) {
+    let view = broker.view(topic);
+    let limits = broker.leader_limits(&view.config);
+    for (index, _) in topic.partitions() {
+        let partition = TopicPartition { topic: topic.id, partition: *index };
+        if let Some(partition) = broker.partitions().loaded(partition) {
+            partition.set_limits(limits, broker.clock.uptime());
+        }
     }
 }
 

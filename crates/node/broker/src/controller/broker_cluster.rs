@@ -134,7 +134,7 @@ impl Cluster for BrokerCluster {
     }
 
     fn repair_config(&self) -> RepairConfig {
-        self.0.config.repair
+        self.0.settings().config.repair
     }
 
     async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {

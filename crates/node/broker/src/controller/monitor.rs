@@ -42,11 +42,14 @@ async fn look(broker: &Arc<Broker>) {
     for partition in broker.partitions().all() {
         partition.look_at_limits(uptime);
         if let Some(now) = now {
-            partition.expire_producers(broker.config.producers.expiration_ms.into(), now);
+            partition
+                .expire_producers(broker.settings().config.producers.expiration_ms.into(), now);
         }
     }
     let mut look = RetentionPass::begin(broker.config.segments.check_ms);
     let metadata = broker.metadata();
+    // Of the same version: an old topic under newer defaults may keep less than either version.
+    let defaults = broker.settings.under(&metadata).topics;
     let mut prunes = Vec::new();
     // Restored records are old: the operator gets time to look at them.
     let hold_until = metadata.bucket().and_then(|bucket| bucket.hold_until);
@@ -54,7 +57,10 @@ async fn look(broker: &Arc<Broker>) {
     let is_held =
         metadata.is_read_only() || hold_until.is_some_and(|until| broker.clock.now() < until);
     for topic in metadata.topics().filter(|_| !is_held) {
-        let view = broker.view(topic);
+        let view = TopicView {
+            topic: Arc::clone(topic),
+            config: Arc::new(defaults.with(topic.configs())),
+        };
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };
             prunes.extend(judge(broker, &view, id, chain, now, &mut look).await);

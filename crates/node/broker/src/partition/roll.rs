@@ -13,7 +13,7 @@ use tokio::{
 };
 use tracing::{debug, error, warn};
 use walrus_controller::placement::{self, Occasion};
-use walrus_metadata::{Command, Coverage, Reason, Reply, Roll, SealedAt};
+use walrus_metadata::{Command, Coverage, Metadata, Placement, Reason, Reply, Roll, SealedAt};
 use walrus_raft::ProposeError;
 use walrus_replication::{Proposal, RollReason};
 use walrus_storage::{
@@ -137,8 +137,10 @@ impl Order {
                     expected,
                     sealed: SealedAt::new(end, bytes, max_timestamp, at),
                     coverage: Coverage::Quorum,
+                    reason: metadata_reason(reason, || {
+                        reshaped(&broker.metadata(), partition.id(), &next)
+                    }),
                     next,
-                    reason: metadata_reason(reason),
                     at,
                 })
             }
@@ -274,7 +276,34 @@ pub(super) fn seal_files(segment: &Arc<Segment>, producers: Vec<u8>, end: Offset
     }
 }
 
-const fn metadata_reason(reason: RollReason) -> Reason {
+/// Why the next segment has other replicas or another write quorum than the open one.
+fn reshaped(metadata: &Metadata, id: TopicPartition, next: &Placement) -> Reason {
+    let Some(chain) = metadata.partition(id) else { return Reason::Config };
+    let open = chain.open();
+    let left = open.replicas.iter().filter(|replica| !next.replicas.contains(replica));
+    let left: Vec<_> = left.filter_map(|replica| metadata.node(replica.node)).collect();
+    let is_led_on = next.leader.node == open.leader.node;
+    let gives_way = metadata
+        .node(open.leader.node)
+        .is_some_and(|node| node.drains || node.has_leaders_drained());
+    if left.iter().any(|node| node.drains) || (gives_way && !is_led_on) {
+        Reason::Drain
+    } else if chain.assignment().is_some() {
+        Reason::Operator
+    } else if next.replicas.len() > open.replicas.len() {
+        Reason::Widen
+    } else if next.replicas.len() < open.replicas.len()
+        || left.iter().any(|node| !node.state.serves())
+    {
+        Reason::Narrow
+    } else if next.write_quorum == open.write_quorum {
+        Reason::Balance
+    } else {
+        Reason::Config
+    }
+}
+
+fn metadata_reason(reason: RollReason, reshaped: impl FnOnce() -> Reason) -> Reason {
     match reason {
         RollReason::Bytes => Reason::Bytes,
         RollReason::Entries => Reason::Entries,
@@ -284,6 +313,6 @@ const fn metadata_reason(reason: RollReason) -> Reason {
         RollReason::Drain => Reason::Drain,
         RollReason::Balance => Reason::Balance,
         RollReason::QuorumLost => Reason::QuorumLost,
-        RollReason::Reshape => Reason::Config,
+        RollReason::Reshape => reshaped(),
     }
 }

@@ -63,10 +63,12 @@ struct Scrubber<'a> {
 
 impl Scrubber<'_> {
     async fn run(&mut self) {
-        let Broker { config, clock, identity, .. } = &**self.broker;
-        let period_ms = config.scrub.period_ms;
-        let search_every = Duration::from_millis(period_ms / 100).min(SEARCH_EVERY_MAX);
+        let Broker { clock, identity, .. } = &**self.broker;
         loop {
+            let config = &self.broker.settings().config;
+            self.pace.set_rate(u64::from(config.scrub.mib_per_second) << 20);
+            let period_ms = config.scrub.period_ms;
+            let search_every = Duration::from_millis(period_ms / 100).min(SEARCH_EVERY_MAX);
             self.heal_suspects().await;
             if let Some((id, bytes)) = self.due.pop_front() {
                 if !self.scrub(id).await && self.suspects.len() < SUSPECTS_MAX {

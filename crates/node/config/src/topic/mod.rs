@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use walrus_controller::placement::LeaderPolicy;
 use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
-use walrus_types::limits;
+use walrus_types::{limits, units};
 
 use self::table::Field;
 pub use self::{
@@ -143,6 +143,22 @@ const POLICIES: [(&str, LeaderPolicy); 3] = [
 pub fn check(name: &str, value: &str) -> Result<String, ConfigRefusal> {
     let entry = entry(name).ok_or_else(|| ConfigRefusal::Unknown(name.into()))?;
     entry.check(value)
+}
+
+/// A value as people type it, in Kafka's form: `7d` for a config in milliseconds, `1GiB` for one in
+/// bytes, words in any letter case. Anything else stays as it is.
+pub fn plain(name: &str, value: &str) -> String {
+    let value = value.trim();
+    let known = match entry(name).map(|entry| entry.values) {
+        Some(Values::Word(words)) => {
+            words.iter().find(|it| it.eq_ignore_ascii_case(value)).map(ToString::to_string)
+        }
+        Some(Values::Words(_)) => Some(value.to_ascii_lowercase()),
+        _ if name.ends_with("bytes") => units::bytes(value).map(|bytes| bytes.to_string()),
+        _ if name.ends_with("ms") => units::millis(value).map(|ms| ms.to_string()),
+        _ => None,
+    };
+    known.unwrap_or_else(|| value.to_owned())
 }
 
 /// Whether nodes of the first feature level would ignore the value, which passed [`check`].

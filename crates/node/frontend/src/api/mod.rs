@@ -15,6 +15,7 @@ pub mod groups;
 mod head;
 pub(crate) mod leader_wait;
 pub(crate) mod list_offsets;
+pub mod manage;
 pub(crate) mod metadata;
 pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;

@@ -179,8 +179,9 @@ impl Shard {
     pub(super) fn begin(broker: &Broker, partition: &Arc<Partition>, loader: Loader) -> Arc<Self> {
         let at = at(broker.clock);
         let mut out = Vec::new();
-        let mut coordinator = loader.finish(broker.config.groups.limits(), at, &mut out);
-        coordinator.set_topics(Box::new(CurrentTopics(broker.raft.watch())));
+        let topics = Box::new(CurrentTopics(Arc::clone(&broker.settings)));
+        let coordinator =
+            loader.finish_with(topics, broker.settings().config.groups.limits(), at, &mut out);
         let shard = Arc::new(Self {
             partition: Arc::clone(partition),
             clock: broker.clock,

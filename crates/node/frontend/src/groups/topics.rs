@@ -1,12 +1,12 @@
-//! The topics of the metadata, for coordinators that assign partitions.
+//! Topics and group configs of the metadata, for coordinators.
 
 use std::{fmt, sync::Arc};
 
-use tokio::sync::watch;
-use walrus_groups::{TopicShape, Topics};
-use walrus_metadata::Metadata;
+use walrus_broker::settings::SettingsCache;
+use walrus_config::group;
+use walrus_groups::{GroupLimits, TopicShape, Topics};
 
-pub(super) struct CurrentTopics(pub(super) watch::Receiver<Arc<Metadata>>);
+pub(super) struct CurrentTopics(pub(super) Arc<SettingsCache>);
 
 impl fmt::Debug for CurrentTopics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -15,8 +15,19 @@ impl fmt::Debug for CurrentTopics {
 }
 
 impl Topics for CurrentTopics {
+    fn limits(&self, group: &str) -> Option<GroupLimits> {
+        let usual = self.0.now().config.groups.limits();
+        Some(
+            self.0
+                .metadata()
+                .group_configs()
+                .get(group)
+                .map_or(usual, |set| group::limits(usual, set)),
+        )
+    }
+
     fn find(&self, name: &str) -> Option<TopicShape> {
-        let metadata = self.0.borrow();
+        let metadata = self.0.metadata();
         let topic = metadata.topic_named(name)?;
         Some(TopicShape { id: topic.id, partitions: i32::try_from(topic.partitions().len()).ok()? })
     }

@@ -54,11 +54,12 @@ impl Transactions {
     /// Loads partitions without waiting for a request: their transactions have to end even if no
     /// producer is left.
     async fn load_and_expire(&self, broker: &Arc<Broker>) {
-        let expiration_ms = broker.config.transactions.id_expiration_ms;
-        let expire_every = EXPIRE_EVERY.min(Duration::from_millis(expiration_ms.into()));
         let mut expired_at = Instant::now();
         loop {
             sleep(LOOK_EVERY).await;
+            let expiration_ms = broker.settings().config.transactions.id_expiration_ms;
+            let expire_every = EXPIRE_EVERY.min(Duration::from_millis(expiration_ms.into()));
+
             let shards = self.all_ready(broker).await;
             // The time of retention, so that a clock that jumps ahead deletes no ids.
             if let Some(now) =

@@ -20,7 +20,7 @@ use walrus_broker::{
 use walrus_bucket::{Bucket, BucketError};
 use walrus_config::{Rules, Tls};
 use walrus_metadata::{
-    BucketChange, BucketRefusal, ReadOnly, Restore, Topic,
+    BucketChange, BucketRefusal, Command, Metadata, ReadOnly, Restore, Topic,
     recovery::PRODUCER_JUMP,
     security::{Change, Security},
 };
@@ -138,6 +138,20 @@ async fn revoke(operator: &Operator, source: &Security) -> Result<(), BucketFail
         .try_for_each(|one| one.map(drop).map_err(|why| BucketFailure::local(why.message)))
 }
 
+/// The format of a restore has no place for them.
+async fn configure_groups(operator: &Operator, source: &Metadata) -> Result<(), BucketFailure> {
+    for (group, configs) in source.group_configs() {
+        let changes = configs.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
+        let command = Command::SetGroupConfigs(group.clone(), changes.collect());
+        operator
+            .frontend
+            .carry_out(&command)
+            .await
+            .map_err(|why| BucketFailure::local(why.message))?;
+    }
+    Ok(())
+}
+
 fn check_empty(operator: &Operator) -> Result<(), BucketFailure> {
     let metadata = operator.broker.metadata();
     if let Some(topic) = metadata.topics().next() {
@@ -221,6 +235,7 @@ async fn carry_out(
         adopt(&operator.broker, task, &mut survey, (how, bucket.own_number()), same).await?;
     task.step("changing the metadata", 0);
     revoke(operator, snapshot.security()).await?;
+    configure_groups(operator, &snapshot).await?;
     let next_producer =
         snapshot.next_producer().0.saturating_add(PRODUCER_JUMP.saturating_mul(jumps.into()));
     let restore = Restore {

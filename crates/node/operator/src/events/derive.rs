@@ -113,7 +113,11 @@ fn of_node(old: &Metadata, new: &Metadata, id: NodeId, seen: Seen, out: &mut Vec
     let is = new.node_facts(id).map(facts);
     node(seen, id, was.as_ref(), is.as_ref(), out);
     if let (Some(was), Some(is)) = (old.node(id), new.node(id)) {
-        settings(seen, &id.to_string(), Some(id), None, &was.configs, &is.configs, out);
+        let [mut was, mut is] = [was, is].map(|node| node.configs.clone());
+        // Every node sets it at its first start. The journal has its changes.
+        was.remove(walrus_metadata::SETTINGS_CONFIG);
+        is.remove(walrus_metadata::SETTINGS_CONFIG);
+        settings(seen, &id.to_string(), Some(id), None, &was, &is, out);
     }
 }
 

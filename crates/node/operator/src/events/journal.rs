@@ -57,11 +57,12 @@ pub(super) fn merged(
 }
 
 fn of_value(seen: Seen, number: u64, value: Value) -> Event {
+    let undo = super::undo::command(&value);
     let Value { of, name, key, old, new } = value;
     let kind = match of {
         Subject::ClusterConfig | Subject::NodeConfig(_) | Subject::TopicConfig => EventKind::Config,
         Subject::Topic => EventKind::Topic,
-        Subject::Group => EventKind::Group,
+        Subject::Group | Subject::GroupConfig => EventKind::Group,
         Subject::User => EventKind::User,
         Subject::Acl => EventKind::Acl,
         Subject::Quota => EventKind::Quota,
@@ -70,6 +71,7 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
     Event {
         node: if let Subject::NodeConfig(node) = of { Some(node) } else { None },
         topic: matches!(of, Subject::Topic | Subject::TopicConfig).then(|| name.clone()),
+        undo,
         key: Some(key),
         old,
         new,

@@ -10,6 +10,7 @@ mod derive;
 mod journal;
 mod log;
 mod ring;
+mod undo;
 mod views;
 
 use std::{sync::Arc, time::Duration};

@@ -26,6 +26,7 @@ use walrus_admin_api::{
 use walrus_frontend::groups;
 use walrus_types::NodeId;
 
+pub(crate) use self::status::all as measured_now;
 pub use self::{
     memory::{Lags, Statuses},
     scrape::{SCRAPED_MAX, scraped},

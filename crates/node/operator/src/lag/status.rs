@@ -25,7 +25,7 @@ use crate::{
 const PLACES_MAX: usize = 20_000;
 
 /// Measures all groups.
-pub(super) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailable> {
+pub(crate) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailable> {
     let shards =
         operator.frontend.groups.all(&operator.broker).await.map_err(Unavailable::because)?;
     Ok(measured(operator, &groups_of(&shards).await).await)

@@ -5,8 +5,9 @@ use walrus_admin_api::{
     ApiError, Code,
     health::count,
     node::{Change, Holding},
+    topic::listed,
 };
-use walrus_metadata::{Metadata, Node, NodeState};
+use walrus_metadata::{Metadata, Node, NodeState, ReplicaId};
 use walrus_raft::{QuorumMember, RaftId};
 use walrus_types::NodeId;
 
@@ -102,6 +103,7 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
         partitions(leads),
         segments(open)
     ));
+    plan.warnings.extend(only_copies(facts.metadata, id));
     let short = topics_wanting_more(facts.metadata, others);
     if short > 0 {
         plan.warnings.push(format!(
@@ -110,6 +112,25 @@ fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
             count(short, "topic")
         ));
     }
+}
+
+/// A drain moves no sealed segments, and seals the open ones where they are.
+fn only_copies(metadata: &Metadata, id: NodeId) -> Option<String> {
+    let is_only = |replicas: &[ReplicaId]| {
+        let is_other = |it: &ReplicaId| {
+            it.node != id && metadata.node(it.node).is_some_and(|node| node.state.serves())
+        };
+        replicas.iter().any(|it| it.node == id) && !replicas.iter().any(is_other)
+    };
+    let names = metadata.topics().flat_map(|topic| {
+        let alone = topic
+            .partitions()
+            .iter()
+            .filter(|(_, chain)| chain.chain().any(|it| is_only(it.replicas())));
+        alone.map(|(index, _)| format!("{}/{index}", topic.name))
+    });
+    let names = listed(names, "");
+    (!names.is_empty()).then(|| format!("the only copy of records of {names} is on {id}: do not stop it before walrusctl impact {} says that it is safe", id.0))
 }
 
 fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {

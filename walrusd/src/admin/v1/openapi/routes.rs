@@ -4,12 +4,15 @@ use walrus_admin_api::{
     bucket::{BucketStatus, BucketTask, TaskRequest},
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     connection::ClientList,
+    definition::{Definition, SettingList},
+    edit::{EditPlan, EditRequest, Edited},
     event::EventList,
     features::{ClusterFeatures, FinishRequest},
     gc::{GcStatus, ResumeRequest, Resumed},
     group::{GroupList, GroupStatus},
     health::ClusterHealth,
     history::{Diagnostics, History, HistoryPart},
+    impact::NodeImpact,
     node::NodeList,
     operation::{CancelRequest, Operation, OperationList},
     partition::{Chain, PartitionList},
@@ -44,6 +47,7 @@ pub(super) fn routes() -> Vec<Route> {
     of_the_cluster()
         .into_iter()
         .chain(of_diagnosis())
+        .chain(of_edits())
         .chain(of_the_bucket())
         .chain(of_security())
         .collect()
@@ -160,5 +164,19 @@ fn of_diagnosis() -> Vec<Route> {
         Route::get("/v1/self/history", "The parts of the samples that this node has kept, up to this moment").returns::<History>(),
         Route::get("/v1/self/history/{part}", "One part of this node's history").returns::<HistoryPart>(),
         Route::get("/v1/self/diagnostics", "Settings and last log lines of this node").returns::<Diagnostics>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_edits() -> Vec<Route> {
+    vec![
+        Route::get("/v1/definition", "Settings, topics, group configs, users, ACLs and quotas, without secrets").returns::<Definition>(),
+        Route::get("/v1/settings", "The settings of all nodes, with their sources").returns::<SettingList>(),
+        Route::post("/v1/edits/plan", "Says what edits of the definition would do to records and clients; changes nothing").takes::<EditRequest>().returns::<EditPlan>(),
+        Route::post("/v1/edits", "Carries out edits of the definition; can be repeated").takes::<EditRequest>().returns::<Edited>(),
+        Route::get("/v1/impact", "What would stop or be at risk if some nodes were gone now")
+            .query(text("nodes", "the nodes, comma-separated"))
+            .query(number("accept_unreplicated", (0, 1), "1: topics with the replication factor 1 may stop"))
+            .returns::<NodeImpact>(),
     ]
 }

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use walrus_config::dynamic::Settings;
 use walrus_metadata::{
     Command, ConfigResource, Metadata, OWN_CONFIGS, Reply as Answer, SetConfigs,
 };
@@ -15,7 +16,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use super::{Resource, change, permit, resource, topic};
+use super::{Resource, change, loggers, permit, resource, this_node, topic};
 use crate::{Frontend, access::Access, api::Head, codes::Refusal, net::replies::Reply};
 
 /// Resources per metadata command. With the longest values a command stays below two megabytes.
@@ -26,7 +27,7 @@ const RESOURCES_PER_COMMAND_MAX: usize = 100;
 struct ResourceChange {
     kind: i8,
     name: StrBytes,
-    outcome: Result<SetConfigs, Refusal>,
+    outcome: Result<Command, Refusal>,
 }
 
 /// AlterConfigs: replaces all configs of the resources.
@@ -35,16 +36,16 @@ pub(crate) async fn begin(
     head: Head,
     request: AlterConfigsRequest,
 ) -> Reply {
-    let metadata = frontend.broker.metadata();
+    let (metadata, settings) = (frontend.broker.metadata(), frontend.broker.settings());
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
         let key = (one.resource_type, &one.resource_name);
         let given = one.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
-        let outcome = target(&metadata, &head.access, key, &twice).and_then(|resource| {
-            let (set, rules) =
-                (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
-            Ok(SetConfigs { resource, changes: change::replace(set, rules, given)? })
+        let outcome = target(&head.access, key, &twice).and_then(|resource| {
+            command(frontend, (&metadata, &settings), &resource, |set, rules| {
+                change::replace(set, rules, given)
+            })
         });
         ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
     });
@@ -65,18 +66,26 @@ pub(crate) async fn begin_incrementally(
     head: Head,
     request: IncrementalAlterConfigsRequest,
 ) -> Reply {
-    let metadata = frontend.broker.metadata();
+    let (metadata, settings) = (frontend.broker.metadata(), frontend.broker.settings());
     let names = request.resources.iter().map(|one| (one.resource_type, &one.resource_name));
     let twice = times(names);
     let parts = request.resources.iter().map(|one| {
         let key = (one.resource_type, &one.resource_name);
         let given = one.configs.iter();
         let given = given.map(|one| (&*one.name, one.config_operation, one.value.as_deref()));
-        let outcome = target(&metadata, &head.access, key, &twice).and_then(|resource| {
-            let (set, rules) =
-                (&set_now(&metadata, resource), rules(frontend, &metadata, resource));
-            let changes = change::alter(set, rules, given)?;
-            Ok(SetConfigs { resource, changes })
+        let outcome = target(&head.access, key, &twice).and_then(|resource| {
+            let Resource::Loggers(id) = resource else {
+                return command(frontend, (&metadata, &settings), &resource, |set, rules| {
+                    change::alter(set, rules, given)
+                });
+            };
+            this_node(frontend, id)?;
+            let filter = frontend.broker.settings.under(&metadata).config.log.filter;
+            let filter = given.into_iter().try_fold(filter, loggers::alter)?.to_string();
+            let given = [("log.filter", 0, Some(filter.as_str()))].into_iter();
+            command(frontend, (&metadata, &settings), &Resource::Node(Some(id)), |set, rules| {
+                change::alter(set, rules, given)
+            })
         });
         ResourceChange { kind: one.resource_type, name: one.resource_name.clone(), outcome }
     });
@@ -102,23 +111,47 @@ fn times<'r>(keys: impl Iterator<Item = Key<'r>>) -> BTreeMap<(i8, &'r str), usi
     times
 }
 
-/// The resource of the metadata that a request names.
-fn target(
-    metadata: &Metadata,
+/// The resource that a request names.
+fn target<'r>(
     access: &Access,
-    (kind, name): Key<'_>,
+    (kind, name): Key<'r>,
     times: &BTreeMap<(i8, &str), usize>,
-) -> Result<ConfigResource, Refusal> {
+) -> Result<Resource<'r>, Refusal> {
     if times.get(&(kind, name.as_str())).is_some_and(|times| *times > 1) {
         return Err(Refusal::invalid("Each resource must appear at most once."));
     }
     let resource = resource(kind, name)?;
     permit(access, &resource)?;
-    match resource {
-        Resource::Topic(name) => Ok(ConfigResource::Topic(topic(metadata, name)?.id)),
-        Resource::Node(Some(id)) => Ok(ConfigResource::Node(id)),
-        Resource::Node(None) => Ok(ConfigResource::Cluster),
-    }
+    Ok(resource)
+}
+
+/// The command for the changes that `plan` derives from the configs that are set now.
+pub(crate) fn command(
+    frontend: &Frontend,
+    (metadata, settings): (&Metadata, &Settings),
+    resource: &Resource<'_>,
+    plan: impl FnOnce(&change::Set, change::Rules<'_>) -> Result<change::Changes, Refusal>,
+) -> Result<Command, Refusal> {
+    let (resource, rules) = match *resource {
+        Resource::Topic(name) => (
+            ConfigResource::Topic(topic(metadata, name)?.id),
+            change::Rules::Topic(metadata, &settings.topics),
+        ),
+        Resource::Node(id) => (
+            id.map_or(ConfigResource::Cluster, ConfigResource::Node),
+            change::Rules::Node(metadata, &frontend.broker.config, id),
+        ),
+        Resource::Group(id) => {
+            let set = metadata.group_configs().get(id).cloned().unwrap_or_default();
+            let rules = change::Rules::Group(metadata, id, settings.config.groups.limits());
+            return Ok(Command::SetGroupConfigs(id.to_owned(), plan(&set, rules)?));
+        }
+        Resource::Loggers(_) => {
+            return Err(Refusal::invalid("log levels need IncrementalAlterConfigs"));
+        }
+    };
+    let changes = plan(&set_now(metadata, resource), rules)?;
+    Ok(Command::SetConfigs(vec![SetConfigs { resource, changes }]))
 }
 
 /// The configs that the resource has now.
@@ -135,21 +168,6 @@ fn set_now(metadata: &Metadata, resource: ConfigResource) -> change::Set {
     .unwrap_or_default()
 }
 
-fn rules<'a>(
-    frontend: &'a Frontend,
-    metadata: &'a Metadata,
-    of: ConfigResource,
-) -> change::Rules<'a> {
-    match of {
-        ConfigResource::Topic(_) => {
-            change::Rules::Topic(metadata, frontend.broker.topic_defaults())
-        }
-        ConfigResource::Node(_) | ConfigResource::Cluster => {
-            change::Rules::Node(&frontend.broker.config)
-        }
-    }
-}
-
 /// Proposes the valid changes and returns kind, name, error code and message of each resource.
 async fn carry_out(
     frontend: &Frontend,
@@ -157,10 +175,22 @@ async fn carry_out(
     validate_only: bool,
 ) -> Vec<(i8, StrBytes, i16, Option<StrBytes>)> {
     if !validate_only {
-        let mut sound: Vec<&mut ResourceChange> =
-            parts.iter_mut().filter(|part| part.outcome.is_ok()).collect();
-        for some in sound.chunks_mut(RESOURCES_PER_COMMAND_MAX) {
-            propose(frontend, some).await;
+        let (mut sets, mut of_sets) = (Vec::new(), Vec::new());
+        for part in &mut parts {
+            match part.outcome.clone() {
+                Ok(Command::SetConfigs(set)) => {
+                    sets.extend(set);
+                    of_sets.push(part);
+                }
+                Ok(of_group) => propose(frontend, &of_group, &mut [part]).await,
+                Err(_) => {}
+            }
+        }
+        for (sets, some) in sets
+            .chunks(RESOURCES_PER_COMMAND_MAX)
+            .zip(of_sets.chunks_mut(RESOURCES_PER_COMMAND_MAX))
+        {
+            propose(frontend, &Command::SetConfigs(sets.to_vec()), some).await;
         }
     }
     let results = parts.into_iter().map(|ResourceChange { kind, name, outcome }| match outcome {
@@ -170,9 +200,8 @@ async fn carry_out(
     results.collect()
 }
 
-async fn propose(frontend: &Frontend, parts: &mut [&mut ResourceChange]) {
-    let sets = parts.iter().filter_map(|part| part.outcome.as_ref().ok().cloned()).collect();
-    let outcomes = match frontend.broker.raft.propose(&Command::SetConfigs(sets)).await {
+async fn propose(frontend: &Frontend, command: &Command, parts: &mut [&mut ResourceChange]) {
+    let outcomes = match frontend.broker.raft.propose(command).await {
         Ok(Answer::ConfigsSet(outcomes)) => outcomes,
         Ok(other) => return all_refused(parts, &Refusal::unexpected(&other)),
         Err(why) => return all_refused(parts, &why.into()),
@@ -210,12 +239,21 @@ mod tests {
             (4, "1", None),
             (4, "", None),
             (4, "one", Some(InvalidRequest)),
-            (8, "1", Some(InvalidRequest)),
+            (8, "1", None),
+            (32, "g", None),
+            (16, "1", Some(InvalidRequest)),
         ]
         .map(|(kind, name, expected)| (kind, StrBytes::from_static_str(name), expected));
         let times = times(keys.iter().map(|(kind, name, _)| (*kind, name)));
         for (kind, name, expected) in &keys {
-            let refused = target(&metadata, &Access::default(), (*kind, name), &times)
+            let refused = target(&Access::default(), (*kind, name), &times)
+                .and_then(|it| {
+                    if let Resource::Topic(name) = it {
+                        topic(&metadata, name).map(drop)
+                    } else {
+                        Ok(())
+                    }
+                })
                 .err()
                 .map(|why| why.code);
             assert_eq!(refused, *expected, "{kind} {name}");

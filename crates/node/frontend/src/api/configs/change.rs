@@ -3,10 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_config::{
-    Config, KafkaKind,
+    Config, ConfigError, KafkaKind, Problem,
+    dynamic::{self, Overrides},
+    group,
     topic::{ConfigRefusal, TopicConfig, entry, list},
 };
-use walrus_metadata::Metadata;
+use walrus_groups::{GROUP_NAME_BYTES_MAX, GroupLimits};
+use walrus_metadata::{Feature, Metadata};
+use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::node_configs;
@@ -16,18 +20,20 @@ use crate::{
 };
 
 /// The configs that a resource sets.
-pub(super) type Set = BTreeMap<String, String>;
+pub(crate) type Set = BTreeMap<String, String>;
 
 /// New values; `None` removes a config.
-pub(super) type Changes = Vec<(String, Option<String>)>;
+pub(crate) type Changes = Vec<(String, Option<String>)>;
 
 /// The rules for valid configs.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Rules<'a> {
+pub(crate) enum Rules<'a> {
     /// Topic configs. A list that the topic does not set starts from its default.
     Topic(&'a Metadata, &'a TopicConfig),
     /// Dynamic configs of one broker or of all.
-    Node(&'a Config),
+    Node(&'a Metadata, &'a Config, Option<NodeId>),
+    /// Configs of this group, over these defaults.
+    Group(&'a Metadata, &'a str, GroupLimits),
 }
 
 impl Rules<'_> {
@@ -35,21 +41,61 @@ impl Rules<'_> {
     fn check(self, name: &str, value: &str) -> Result<String, Refusal> {
         match self {
             Self::Topic(metadata, _) => check_config(metadata, name, value),
-            Self::Node(config) => node_configs::check(config, name, value),
+            Self::Node(metadata, _, node) => {
+                let value = node_configs::check(name, value, node.is_some())?;
+                if dynamic::reach(name).is_some() {
+                    check_level(metadata, name)?;
+                }
+                Ok(value)
+            }
+            Self::Group(_, id, _) if !(1..=GROUP_NAME_BYTES_MAX).contains(&id.len()) => {
+                Err(Refusal::invalid(format!("a group ID has 1 to {GROUP_NAME_BYTES_MAX} bytes")))
+            }
+            Self::Group(metadata, ..) => {
+                check_level(metadata, name)?;
+                group::check(name, value)
+                    .map_err(|why| Refusal::new(ResponseError::InvalidConfig, why.to_string()))
+            }
         }
     }
 
     /// Returns the changes, if the configs fit together after them.
     fn check_all(self, set: &Set, changes: Changes) -> Result<Changes, Refusal> {
-        if let Self::Topic(metadata, defaults) = self {
-            let mut after = set.clone();
-            for (name, value) in changes.iter().cloned() {
-                after.remove(&name);
-                after.extend(value.map(|value| (name, value)));
+        let mut after = set.clone();
+        for (name, value) in changes.iter().cloned() {
+            after.remove(&name);
+            after.extend(value.map(|value| (name, value)));
+        }
+        let refuse = |why: String| Err(Refusal::new(ResponseError::InvalidConfig, why));
+        match self {
+            Self::Topic(metadata, defaults) => check_together(metadata, defaults, &after)?,
+            Self::Node(metadata, config, None) => {
+                let mut overrides = Overrides::of(metadata, config.node.id);
+                overrides.cluster = after;
+                if let Err(ConfigError::Refused(problems)) = config.under(&overrides).config.check()
+                    && let Some(Problem { key, why, .. }) =
+                        problems.iter().find(|it| dynamic::reach(&it.key).is_some())
+                {
+                    return refuse(format!("{key} {why}"));
+                }
             }
-            check_together(metadata, defaults, &after)?;
+            Self::Group(.., usual) if !group::fit_together(usual, &after) => {
+                return refuse(
+                    "consumer.heartbeat.interval.ms must be below consumer.session.timeout.ms"
+                        .into(),
+                );
+            }
+            Self::Node(..) | Self::Group(..) => {}
         }
         Ok(changes)
+    }
+
+    fn stored_name(self, name: &str) -> &str {
+        if let Self::Node(..) = self {
+            node_configs::stored_name(name).unwrap_or(name)
+        } else {
+            name
+        }
     }
 
     /// The current entries of a list.
@@ -59,12 +105,25 @@ impl Rules<'_> {
                 Ok(list(&entry.value(set, defaults)).map(str::to_owned).collect())
             }
             (Self::Topic(..), None) => Err(Refusal::from(&ConfigRefusal::Unknown(name.into()))),
-            (Self::Topic(..), Some(_)) | (Self::Node(_), _) => Err(Refusal::new(
-                ResponseError::InvalidConfig,
-                format!("Can't append to or subtract from {name} because its type is not LIST."),
-            )),
+            (Self::Topic(..), Some(_)) | (Self::Node(..) | Self::Group(..), _) => {
+                Err(Refusal::new(
+                    ResponseError::InvalidConfig,
+                    format!(
+                        "Can't append to or subtract from {name} because its type is not LIST."
+                    ),
+                ))
+            }
         }
     }
+}
+
+fn check_level(metadata: &Metadata, name: &str) -> Result<(), Refusal> {
+    if metadata.features().allows(Feature::Settings) {
+        return Ok(());
+    }
+    Err(Refusal::invalid(format!(
+        "setting {name} here needs a finished upgrade, because older nodes would ignore it: see walrusctl cluster features"
+    )))
 }
 
 /// What IncrementalAlterConfigs does with a value.
@@ -92,7 +151,7 @@ impl Operation {
 }
 
 /// AlterConfigs: sets the given configs and removes all others.
-pub(super) fn replace<'a>(
+pub(crate) fn replace<'a>(
     set: &Set,
     rules: Rules<'_>,
     given: impl Iterator<Item = (&'a str, Option<&'a str>)>,
@@ -101,6 +160,7 @@ pub(super) fn replace<'a>(
         set.keys().map(|name| (name.clone(), None)).collect();
     let mut seen = BTreeSet::new();
     for (name, value) in given {
+        let name = rules.stored_name(name);
         once(&mut seen, name)?;
         let value = rules.check(name, some(name, value)?)?;
         changes.insert(name.to_owned(), Some(value));
@@ -109,7 +169,7 @@ pub(super) fn replace<'a>(
 }
 
 /// IncrementalAlterConfigs: changes the given configs only.
-pub(super) fn alter<'a>(
+pub(crate) fn alter<'a>(
     set: &Set,
     rules: Rules<'_>,
     given: impl Iterator<Item = (&'a str, i8, Option<&'a str>)>,
@@ -117,6 +177,7 @@ pub(super) fn alter<'a>(
     let mut changes = Changes::new();
     let mut seen = BTreeSet::new();
     for (name, operation, value) in given {
+        let name = rules.stored_name(name);
         once(&mut seen, name)?;
         let value = match Operation::from_code(operation)? {
             // As in Kafka, deleting a config that is not set succeeds, even with an unknown name.
@@ -283,7 +344,8 @@ mod tests {
     fn broker_configs_change_by_the_same_rules() {
         let set = Set::from([("num.io.threads".into(), "8".into())]);
         let config = Config::default();
-        let rules = Rules::Node(&config);
+        let metadata = Metadata::default();
+        let rules = Rules::Node(&metadata, &config, None);
         let rate = ("leader.replication.throttled.rate", 0, Some(" 7 "));
         let altered = alter(&set, rules, [rate, ("num.io.threads", 1, None)].into_iter());
         let expected =

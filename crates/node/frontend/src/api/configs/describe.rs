@@ -1,12 +1,8 @@
 //! DescribeConfigs, versions 1 to 4: every entry with its value, default or not.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
-use walrus_config::topic::CLEANUP_POLICY;
-use walrus_types::NodeId;
+use walrus_config::{dynamic::Overrides, topic::CLEANUP_POLICY};
 use walrus_wire::kafka_protocol::{
     messages::{
         DescribeConfigsRequest, DescribeConfigsResponse,
@@ -19,9 +15,9 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{
-    Resource, permit, resource,
+    Resource, loggers, permit, resource,
     show::{self, ConfigView, Synonym},
-    topic,
+    this_node, topic,
 };
 use crate::{
     Frontend,
@@ -56,7 +52,6 @@ pub(crate) fn begin(
 }
 
 fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>, Refusal> {
-    let NodeId(me) = frontend.broker.identity.node;
     let metadata = frontend.broker.metadata();
     match resource {
         Resource::Topic(name) => {
@@ -68,14 +63,20 @@ fn shown(frontend: &Frontend, resource: &Resource<'_>) -> Result<Vec<ConfigView>
             Ok(show::of_topic(frontend, &set))
         }
         Resource::Node(None) => Ok(show::of_all_nodes(metadata.cluster_configs())),
-        Resource::Node(Some(id)) if id.0 == me => {
-            let nothing = BTreeMap::new();
-            let own = metadata.node(*id).map_or(&nothing, |node| &node.configs);
-            Ok(show::of_node(&frontend.broker.config, own, metadata.cluster_configs()))
+        Resource::Node(Some(id)) => {
+            this_node(frontend, *id)?;
+            let mut overrides = Overrides::of(&metadata, *id);
+            let (own, cluster) = (take(&mut overrides.node), take(&mut overrides.cluster));
+            Ok(show::of_node(&frontend.broker.config.under(&overrides).config, &own, &cluster))
         }
-        Resource::Node(Some(NodeId(id))) => Err(Refusal::invalid(format!(
-            "Unexpected broker id, expected {me} or empty string, but received {id}"
-        ))),
+        Resource::Loggers(id) => {
+            this_node(frontend, *id)?;
+            Ok(loggers::shown(&frontend.broker.settings.under(&metadata).config.log.filter))
+        }
+        Resource::Group(id) => {
+            let set = metadata.group_configs().get(*id).cloned().unwrap_or_default();
+            Ok(show::of_group(frontend.broker.settings().config.groups.limits(), &set))
+        }
     }
 }
 
@@ -125,6 +126,8 @@ fn entry(shown: ConfigView, request: &DescribeConfigsRequest) -> DescribeConfigs
 mod tests {
     use walrus_config::Config;
     use walrus_wire::response;
+
+    use std::collections::BTreeMap;
 
     use super::*;
 

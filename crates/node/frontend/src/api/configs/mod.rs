@@ -1,13 +1,14 @@
-//! Configs of topics and brokers: DescribeConfigs, AlterConfigs, IncrementalAlterConfigs.
+//! Configs of topics, brokers, loggers and groups: DescribeConfigs, AlterConfigs, IncrementalAlterConfigs.
 //!
 //! `walrus_config::topic` defines topic configs, `walrus_config` the settings of a node, and
 //! `node_configs.rs` the dynamic broker configs. `show.rs` describes configs, `change.rs` computes
 //! changes.
 
 mod alter;
-mod change;
+pub(crate) mod change;
 mod describe;
-mod node_configs;
+mod loggers;
+pub(crate) mod node_configs;
 #[cfg(test)]
 mod page;
 pub(super) mod resources;
@@ -19,22 +20,29 @@ use walrus_metadata::{Metadata, Topic};
 use walrus_types::NodeId;
 
 pub(crate) use self::{
-    alter::{begin as alter, begin_incrementally as alter_incrementally},
+    alter::{begin as alter, begin_incrementally as alter_incrementally, command},
     describe::begin as describe,
 };
-use crate::{access::Access, api::topics, codes::Refusal};
+use crate::{Frontend, access::Access, api::topics, codes::Refusal};
 
 /// Kafka's resource type TOPIC.
 pub(super) const TOPIC: i8 = 2;
 /// Kafka's resource type BROKER.
 pub(super) const BROKER: i8 = 4;
 
+/// Kafka's resource type BROKER_LOGGER.
+const BROKER_LOGGER: i8 = 8;
+/// Kafka's resource type GROUP.
+const GROUP: i8 = 32;
+
 /// A resource that has configs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Resource<'a> {
+pub enum Resource<'a> {
     Topic(&'a str),
     /// One broker; `None`: the defaults of all brokers.
     Node(Option<NodeId>),
+    Loggers(NodeId),
+    Group(&'a str),
 }
 
 /// Parses the type and name of a resource. Broker ids are numbers here (`1`, not `n1`).
@@ -45,14 +53,16 @@ fn resource(kind: i8, name: &str) -> Result<Resource<'_>, Refusal> {
     match (kind, name) {
         (TOPIC, name) => Ok(Resource::Topic(name)),
         (BROKER, "") => Ok(Resource::Node(None)),
-        (BROKER, id) => match id.parse::<i32>() {
+        (GROUP, name) => Ok(Resource::Group(name)),
+        (BROKER | BROKER_LOGGER, id) => match id.parse::<i32>() {
+            Ok(id) if kind == BROKER_LOGGER => Ok(Resource::Loggers(NodeId(id))),
             Ok(id) => Ok(Resource::Node(Some(NodeId(id)))),
             Err(_) => Err(Refusal::invalid(format!(
                 "invalid broker id {id:?}: use a number, or an empty name for all brokers"
             ))),
         },
         (kind, _) => Err(Refusal::invalid(format!(
-            "Walrus has no configs for resource type {kind} ({}): use TOPIC or BROKER",
+            "Walrus has no configs for resource type {kind} ({}): use TOPIC, BROKER, BROKER_LOGGER or GROUP",
             kind_word(kind)
         ))),
     }
@@ -62,15 +72,25 @@ fn resource(kind: i8, name: &str) -> Result<Resource<'_>, Refusal> {
 fn permit(access: &Access, resource: &Resource<'_>) -> Result<(), Refusal> {
     match resource {
         Resource::Topic(name) => access.topic(name),
-        Resource::Node(_) => access.cluster(),
+        Resource::Node(_) | Resource::Loggers(_) => access.cluster(),
+        Resource::Group(name) => access.group(name),
     }
+}
+
+/// Only a node knows its own settings.
+fn this_node(frontend: &Frontend, NodeId(id): NodeId) -> Result<(), Refusal> {
+    let NodeId(me) = frontend.broker.identity.node;
+    if id == me {
+        return Ok(());
+    }
+    Err(Refusal::invalid(format!(
+        "Unexpected broker id, expected {me} or empty string, but received {id}"
+    )))
 }
 
 fn kind_word(kind: i8) -> &'static str {
     match kind {
-        8 => "BROKER_LOGGER",
         16 => "CLIENT_METRICS",
-        32 => "GROUP",
         _ => "unknown",
     }
 }
@@ -85,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn resources_are_topics_and_nodes() {
+    fn resources_are_topics_nodes_loggers_and_groups() {
         for (kind, name, expected) in [
             (2, "t", Some(Resource::Topic("t"))),
             (2, "", Some(Resource::Topic(""))),
@@ -96,9 +116,9 @@ mod tests {
             (4, "one", None),
             (4, "99999999999", None),
             (0, "t", None),
-            (8, "1", None),
+            (8, "1", Some(Resource::Loggers(NodeId(1)))),
             (16, "m", None),
-            (32, "g", None),
+            (32, "g", Some(Resource::Group("g"))),
             (-1, "", None),
         ] {
             assert_eq!(resource(kind, name).ok(), expected, "{kind} {name:?}");

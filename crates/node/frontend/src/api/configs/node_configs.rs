@@ -1,12 +1,12 @@
 //! Kafka's dynamic broker configs.
 //!
 //! Configs that only tune Kafka are stored and shown without an effect, as with topics. Configs
-//! that are settings of the node are rejected, with the name of that setting. The broker's defaults
-//! of topic configs follow the table of topic configs.
+//! that are dynamic settings are stored under the key of the setting. The broker's defaults of other
+//! topic configs follow the table of topic configs.
 
 use walrus_broker::{compaction, controller::repair::RATE_CONFIGS};
 use walrus_config::{
-    Config, KafkaKind,
+    KafkaKind, dynamic,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
 };
 use walrus_wire::kafka_protocol::error::ResponseError;
@@ -109,18 +109,26 @@ fn known(name: &str) -> Option<DynamicConfig> {
     of_nodes.or_else(|| entry_of_broker(name).map(DynamicConfig::OfTopics))
 }
 
+/// The name under which a broker config or a setting is stored.
+///
+/// # Errors
+/// It is neither.
+pub(crate) fn stored_name(name: &str) -> Result<&str, Refusal> {
+    Ok(match dynamic::key_of(name) {
+        Err(_) if known(name).is_some() => name,
+        key => key?,
+    })
+}
+
 /// Checks a value and returns it as Kafka writes it.
 ///
 /// # Errors
 /// `INVALID_REQUEST` if the config cannot change while the node runs, `INVALID_CONFIG` if the value
 /// is invalid.
-pub(super) fn check(config: &Config, name: &str, value: &str) -> Result<String, Refusal> {
-    if let Some(setting) = config.kafka_entries().into_iter().find(|entry| entry.name == name) {
-        let key = setting.key;
-        return Err(Refusal::invalid(format!(
-            "{name} cannot change while the broker runs: change its setting {key} (flag, \
-             environment variable or configuration file) and restart it"
-        )));
+pub(super) fn check(name: &str, value: &str, is_for_one_node: bool) -> Result<String, Refusal> {
+    // Kafka's `listeners` is more than the setting of this name.
+    if name != "listeners" && dynamic::key_of(name).is_ok() {
+        return Ok(dynamic::read(dynamic::settable(name, is_for_one_node)?, name, value)?);
     }
     match known(name) {
         Some(DynamicConfig::OfNodes(entry)) => entry.values.read(value).ok_or_else(|| {
@@ -134,6 +142,9 @@ pub(super) fn check(config: &Config, name: &str, value: &str) -> Result<String, 
         Some(DynamicConfig::OfTopics(entry)) => Err(Refusal::invalid(format!(
             "{name} cannot be set for a broker: set the topic config {} instead",
             entry.name
+        ))),
+        None if name.ends_with("listeners") => Err(Refusal::invalid(format!(
+            "{name} cannot change while a node runs: set client.host or client.advertise, and restart it"
         ))),
         None => Err(Refusal::invalid(format!("{name} is not a dynamic broker config"))),
     }
@@ -184,7 +195,6 @@ mod tests {
     #[test]
     fn dynamic_broker_configs_are_stored_and_settings_of_the_process_are_refused() {
         use ResponseError::{InvalidConfig, InvalidRequest};
-        let config = Config::default();
         for (name, value, expected) in [
             ("leader.replication.throttled.rate", " 1000000 ", Ok("1000000")),
             ("num.io.threads", "16", Ok("16")),
@@ -203,7 +213,7 @@ mod tests {
             ),
             ("no.such", "1", Err((InvalidRequest, "no.such"))),
         ] {
-            match (check(&config, name, value), expected) {
+            match (check(name, value, true), expected) {
                 (Ok(read), Ok(expected)) => assert_eq!(read, expected, "{name}"),
                 (Err(refusal), Err((code, part))) => {
                     assert_eq!(refusal.code, code, "{name}: {}", refusal.message);

@@ -17,15 +17,15 @@ use crate::{
     Frontend,
     api::{
         Head,
-        configs::{BROKER, TOPIC},
+        configs::{BROKER, BROKER_LOGGER, GROUP, TOPIC},
     },
     net::replies::Reply,
 };
 
 /// The first version with a list of resource types.
 const KINDS_SINCE: i16 = 1;
-/// Resource types of Kafka without configs in Walrus: BROKER_LOGGER, CLIENT_METRICS, GROUP.
-const EMPTY: [i8; 3] = [8, 16, 32];
+/// A resource type of Kafka without configs in Walrus.
+const CLIENT_METRICS: i8 = 16;
 
 /// Returns types and names of the resources.
 pub(crate) fn begin(
@@ -46,7 +46,7 @@ fn listed(
         return response;
     }
     let asked: BTreeSet<i8> = request.resource_types.iter().copied().collect();
-    let known = |kind: &i8| *kind == TOPIC || *kind == BROKER || EMPTY.contains(kind);
+    let known = |kind: &i8| [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP].contains(kind);
     if !asked.iter().all(known) {
         return response.with_error_code(ResponseError::UnsupportedVersion.code());
     }
@@ -60,9 +60,13 @@ fn listed(
     if wants(TOPIC) {
         resources.extend(metadata.topics().map(|topic| resource(TOPIC, topic.name.to_string())));
     }
-    if wants(BROKER) {
+    if wants(GROUP) {
+        resources
+            .extend(metadata.group_configs().iter().map(|(id, _)| resource(GROUP, id.clone())));
+    }
+    for kind in [BROKER, BROKER_LOGGER].into_iter().filter(|kind| wants(*kind)) {
         let here = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
-        resources.extend(here.map(|(id, _)| resource(BROKER, id.0.to_string())));
+        resources.extend(here.map(|(id, _)| resource(kind, id.0.to_string())));
     }
     response.with_config_resources(resources)
 }
@@ -75,15 +79,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topics_and_nodes_have_configs_and_other_kinds_have_none() {
+    fn resources_of_the_requested_kinds_are_listed() {
         let TestCluster { metadata, .. } = TestCluster::with_topics(&[("a", 1), ("b", 1)]);
-        let all = &[(2, "a"), (2, "b"), (4, "1")][..];
+        let all = &[(2, "a"), (2, "b"), (4, "1"), (8, "1")][..];
         for (version, kinds, code, expected) in [
             (0, &[][..], 0, &[][..]),
             (1, &[], 0, all),
             (1, &[2], 0, &all[..2]),
-            (1, &[4, 4, 2], 0, all),
-            (1, &[8, 16, 32], 0, &[]),
+            (1, &[4, 4, 2], 0, &all[..3]),
+            (1, &[8, 16, 32], 0, &all[3..]),
             (1, &[2, 3], 35, &[]),
             (1, &[-1], 35, &[]),
         ] {

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_config::{
-    Config, KafkaEntry, KafkaKind, Source as ConfigSource,
+    Config, KafkaEntry, KafkaKind, Source as ConfigSource, group,
     topic::{ENTRIES, TopicConfig},
 };
+use walrus_groups::GroupLimits;
 
 use super::node_configs;
 use crate::Frontend;
@@ -23,6 +24,10 @@ pub(crate) enum Source {
     Node,
     /// `DEFAULT_CONFIG`.
     Default,
+    /// `DYNAMIC_BROKER_LOGGER_CONFIG`.
+    Logger,
+    /// `DYNAMIC_GROUP_CONFIG`.
+    Group,
 }
 
 impl Source {
@@ -34,6 +39,8 @@ impl Source {
             Self::AllNodesWhileRunning => 3,
             Self::Node => 4,
             Self::Default => 5,
+            Self::Logger => 6,
+            Self::Group => 8,
         }
     }
 }
@@ -73,7 +80,7 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
         "authorizer.class.name",
         KafkaKind::String,
         "",
-        "Walrus has no ACLs yet: every client may do everything",
+        "Not used: the setting security.rules decides whether ACLs apply",
     ),
     ("delete.topic.enable", KafkaKind::Boolean, "true", "Topics can be deleted"),
     (
@@ -87,13 +94,35 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
 
 /// All configs of a topic, by name. `set` are those that the topic sets itself.
 pub(crate) fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
+    let settings = frontend.broker.settings();
     let levels = Levels {
         set,
-        node: frontend.broker.topic_defaults(),
+        node: &settings.topics,
         built_in: &TopicConfig::defaults(&Config::default()),
     };
-    let is_set = |key: &str| *frontend.broker.config.source(key) != ConfigSource::Default;
-    topic_entries(levels, is_set)
+    topic_entries(levels, |key| match settings.config.source(key) {
+        ConfigSource::Default => None,
+        ConfigSource::Cluster => Some(Source::AllNodesWhileRunning),
+        _ => Some(Source::Node),
+    })
+}
+
+/// All configs of a group. `set` are its own.
+pub(super) fn of_group(usual: GroupLimits, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
+    let views = group::ENTRIES.iter().map(|entry| {
+        let value = Some((entry.field)(&mut group::limits(usual, set)).to_string());
+        let source = if set.contains_key(entry.name) { Source::Group } else { Source::Default };
+        ConfigView {
+            name: entry.name,
+            synonyms: vec![Synonym { name: entry.name, value: value.clone(), source }],
+            value,
+            read_only: false,
+            source,
+            kind: KafkaKind::Int.code(),
+            doc: "For members with group.protocol=consumer, in milliseconds",
+        }
+    });
+    views.collect()
 }
 
 /// The sources of topic configs, highest precedence first.
@@ -104,7 +133,10 @@ struct Levels<'a> {
     built_in: &'a TopicConfig,
 }
 
-fn topic_entries(levels: Levels<'_>, is_set: impl Fn(&str) -> bool) -> Vec<ConfigView> {
+fn topic_entries(
+    levels: Levels<'_>,
+    source_of: impl Fn(&str) -> Option<Source>,
+) -> Vec<ConfigView> {
     let Levels { set, node, built_in } = levels;
     let entries = ENTRIES.iter();
     let entries = entries.filter(|one| !one.is_of_some_versions || set.contains_key(one.name));
@@ -116,8 +148,8 @@ fn topic_entries(levels: Levels<'_>, is_set: impl Fn(&str) -> bool) -> Vec<Confi
         if set.contains_key(entry.name) {
             synonyms.push(synonym(entry.name, value.clone(), Source::Topic));
         }
-        if entry.setting.is_some_and(&is_set) {
-            synonyms.push(synonym(broker_name, entry.default(node), Source::Node));
+        if let Some(source) = entry.setting.and_then(&source_of) {
+            synonyms.push(synonym(broker_name, entry.default(node), source));
         }
         synonyms.push(synonym(broker_name, entry.default(built_in), Source::Default));
         ConfigView {
@@ -135,14 +167,12 @@ fn topic_entries(levels: Levels<'_>, is_set: impl Fn(&str) -> bool) -> Vec<Confi
 
 /// The dynamic configs that are set for all brokers.
 pub(super) fn of_all_nodes(cluster: &BTreeMap<String, String>) -> Vec<ConfigView> {
-    let defaults = TopicConfig::defaults(&Config::default());
-    let known = node_configs::all(&defaults).into_iter();
-    let set = known.filter(|one| cluster.contains_key(one.name));
-    set.map(|one| {
-        let synonyms = dynamic(one.name, &BTreeMap::new(), cluster);
-        node_entry(one, synonyms)
-    })
-    .collect()
+    let mut all = of_node(&Config::default(), &BTreeMap::new(), cluster);
+    all.retain(|one| one.source == Source::AllNodesWhileRunning);
+    for one in &mut all {
+        one.synonyms.truncate(1);
+    }
+    all
 }
 
 /// All configs of this broker: its settings that Kafka has too, dynamic configs (`own` for this
@@ -152,9 +182,10 @@ pub(super) fn of_node(
     own: &BTreeMap<String, String>,
     cluster: &BTreeMap<String, String>,
 ) -> Vec<ConfigView> {
-    let mut shown: Vec<ConfigView> = config.kafka_entries().into_iter().map(of_process).collect();
+    let mut shown: Vec<ConfigView> =
+        config.kafka_entries().into_iter().map(|entry| of_process(entry, own, cluster)).collect();
     for one in node_configs::all(&TopicConfig::defaults(config)) {
-        let mut synonyms = dynamic(one.name, own, cluster);
+        let mut synonyms = dynamic((one.name, one.name), own, cluster);
         let value = one.default.clone();
         if value.is_some() || synonyms.is_empty() {
             synonyms.push(Synonym { name: one.name, value, source: Source::Default });
@@ -174,11 +205,15 @@ pub(super) fn of_node(
 }
 
 /// A setting of the node.
-fn of_process(entry: KafkaEntry) -> ConfigView {
+fn of_process(
+    entry: KafkaEntry,
+    own: &BTreeMap<String, String>,
+    cluster: &BTreeMap<String, String>,
+) -> ConfigView {
     let is_set = entry.source != ConfigSource::Default;
     let synonym =
         |value: &Option<String>, source| Synonym { name: entry.name, value: value.clone(), source };
-    let mut synonyms = Vec::new();
+    let mut synonyms = dynamic((entry.name, entry.key), own, cluster);
     if is_set {
         synonyms.push(synonym(&entry.value, Source::Node));
     }
@@ -189,9 +224,9 @@ fn of_process(entry: KafkaEntry) -> ConfigView {
     }
     ConfigView {
         name: entry.name,
-        value: entry.value.clone(),
+        value: synonyms[0].value.clone(),
         read_only: entry.read_only,
-        source: if is_set { Source::Node } else { Source::Default },
+        source: synonyms[0].source,
         kind: entry.kind.code(),
         doc: entry.documentation,
         synonyms,
@@ -200,13 +235,13 @@ fn of_process(entry: KafkaEntry) -> ConfigView {
 
 /// The dynamic values of a config; that of this broker has precedence.
 fn dynamic(
-    name: &'static str,
+    (name, key): (&'static str, &str),
     own: &BTreeMap<String, String>,
     cluster: &BTreeMap<String, String>,
 ) -> Vec<Synonym> {
     let levels = [(own, Source::NodeWhileRunning), (cluster, Source::AllNodesWhileRunning)];
     let set = levels.into_iter().filter_map(|(set, source)| {
-        Some(Synonym { name, value: Some(set.get(name)?.clone()), source })
+        Some(Synonym { name, value: Some(set.get(key)?.clone()), source })
     });
     set.collect()
 }
@@ -250,7 +285,7 @@ mod tests {
         let built_in = TopicConfig::defaults(&Config::default());
         let node = TopicConfig { retention_ms: 42, ..built_in };
         let levels = Levels { set: &set.collect(), node: &node, built_in: &built_in };
-        let entries = topic_entries(levels, |key| settings.contains(&key));
+        let entries = topic_entries(levels, |key| settings.contains(&key).then_some(Source::Node));
         entries.into_iter().map(|entry| (entry.name, entry)).collect()
     }
 

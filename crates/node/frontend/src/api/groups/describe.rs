@@ -21,8 +21,8 @@ use crate::{
     net::replies::Reply,
 };
 
-/// Read, delete and describe, as bits of Kafka's `AclOperation`. Without ACLs all are allowed.
-pub(super) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8;
+/// Read, delete, describe, and describe and alter configs, as bits of Kafka's `AclOperation`.
+pub(super) const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 /// From this version on an unknown group is an error. Before, its state is `Dead`.
 const NOT_FOUND_SINCE: i16 = 6;
 

@@ -85,7 +85,7 @@ pub(crate) async fn begin(
     let mut not_created = BTreeMap::new();
     if let Some(wanted) = &wanted
         && request.allow_auto_topic_creation
-        && frontend.broker.config.topics.auto_create
+        && frontend.broker.settings().config.topics.auto_create
     {
         let requester = client.connection.requester();
         not_created = create_missing(frontend, &head.access, wanted, requester).await;

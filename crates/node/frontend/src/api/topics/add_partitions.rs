@@ -76,7 +76,7 @@ pub(crate) async fn begin(
     )
 }
 
-async fn add(
+pub(crate) async fn add(
     frontend: &Frontend,
     asked: &CreatePartitionsTopic,
     validate_only: bool,
@@ -129,7 +129,7 @@ async fn add(
 }
 
 /// The number of partitions to add.
-fn judge(
+pub(crate) fn judge(
     metadata: &Metadata,
     topic: &Topic,
     asked: &CreatePartitionsTopic,

@@ -95,10 +95,11 @@ pub(crate) async fn create(
     validate_only: bool,
 ) -> Vec<Result<Created, Refusal>> {
     let metadata = broker.metadata();
-    let config = &broker.config.topics;
+    let settings = broker.settings();
+    let config = &settings.config.topics;
     let target = u8::try_from(config.replication_factor).unwrap_or(1);
     let mut planner = Planner::new(&metadata, config.partitions, target);
-    let mut creation = Creation::new(broker.topic_defaults().clone());
+    let mut creation = Creation::new(settings.topics.clone());
     let twice = names_given_twice(topics);
     let mut nodes = None;
     for topic in topics {
@@ -106,8 +107,7 @@ pub(crate) async fn create(
             Err(Refusal::invalid("Duplicate topic name."))
         } else {
             planner.plan(topic).and_then(|planned| {
-                check_together(&metadata, broker.topic_defaults(), &planned.configs)
-                    .map(|()| planned)
+                check_together(&metadata, &settings.topics, &planned.configs).map(|()| planned)
             })
         };
         match planned {

@@ -4,7 +4,7 @@
 //! The metadata checks the command again when it is applied, so a change in between causes an
 //! error, never a wrong topic. `plan.rs` checks new topics, `place.rs` places their partitions.
 
-mod add_partitions;
+pub(super) mod add_partitions;
 mod create;
 pub(crate) mod creation;
 mod delete;

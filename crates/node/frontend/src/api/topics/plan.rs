@@ -38,7 +38,7 @@ pub(crate) struct PlannedTopic {
 
 /// Checks the topics of a request against the cluster and against each other.
 #[derive(Debug)]
-pub(super) struct Planner<'a> {
+pub(crate) struct Planner<'a> {
     metadata: &'a Metadata,
     partitions_default: i32,
     replicas_default: u8,
@@ -47,7 +47,7 @@ pub(super) struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         metadata: &'a Metadata,
         partitions_default: i32,
         replicas_default: u8,
@@ -57,7 +57,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Checks one topic of the request.
-    pub(super) fn plan(&mut self, topic: &CreatableTopic) -> Result<PlannedTopic, Refusal> {
+    pub(crate) fn plan(&mut self, topic: &CreatableTopic) -> Result<PlannedTopic, Refusal> {
         let name = topic.name.as_str();
         names::check(name)?;
         if self.metadata.topic_named(name).is_some() {

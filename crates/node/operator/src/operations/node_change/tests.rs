@@ -1,7 +1,7 @@
 use uuid::Uuid;
 use walrus_metadata::{
     Addresses, Command, Coverage, Fence, Leader, NewTopic, NodeChange, Placement, Reason, Register,
-    ReplicaId, Reply, Roll, SealedAt, SetNodeState, SetReplicas,
+    Reply, Roll, SealedAt, SetNodeState, SetReplicas,
 };
 use walrus_raft::RaftPeer;
 use walrus_types::{

@@ -1,0 +1,83 @@
+//! ACLs and quotas between the words of operators and the types of the metadata.
+
+use std::{fmt::Display, net::IpAddr, str::FromStr};
+
+use walrus_admin_api::{
+    ApiError, Code,
+    definition::{DEFAULT_NAME, QuotaEntity},
+    edit::Values,
+    security::Rule,
+};
+use walrus_quotas::{Entity, Kind, Name, SetQuotas};
+use walrus_types::units;
+
+fn bad(why: impl Display) -> ApiError {
+    ApiError::new(Code::BadRequest, why.to_string())
+}
+
+/// Parses the value of the field `what`.
+///
+/// # Errors
+/// Names the field.
+pub fn word<T: FromStr<Err: Display>>(what: &str, given: &str) -> Result<T, ApiError> {
+    given.parse().map_err(|why| bad(format!("{what}: {why}")))
+}
+
+/// # Errors
+/// A word is unknown.
+pub fn rule(given: Rule) -> Result<walrus_security::Rule, ApiError> {
+    Ok(walrus_security::Rule {
+        resource: word("resource", &given.resource)?,
+        pattern: word("pattern", &given.pattern)?,
+        operation: word("operation", &given.operation)?,
+        permission: word("permission", &given.permission)?,
+        name: given.name,
+        principal: given.principal,
+        host: given.host,
+    })
+}
+
+pub fn shown_rule(rule: &walrus_security::Rule) -> Rule {
+    Rule {
+        permission: rule.permission.to_string(),
+        principal: rule.principal.clone(),
+        operation: rule.operation.to_string(),
+        resource: rule.resource.to_string(),
+        name: rule.name.clone(),
+        pattern: rule.pattern.to_string(),
+        host: rule.host.clone(),
+    }
+}
+
+pub fn shown_entity(Entity { user, client_id, ip }: &Entity) -> QuotaEntity {
+    let [user, client_id, ip] =
+        [user, client_id, ip].map(|name| name.as_ref().map(Name::to_string));
+    QuotaEntity { user, client_id, ip }
+}
+
+/// Checks a change of quotas. Rates of bytes may have a unit, as in `10MiB`.
+///
+/// # Errors
+/// Names what is invalid.
+pub fn quotas(entity: &QuotaEntity, values: &Values) -> Result<SetQuotas, ApiError> {
+    let QuotaEntity { user, client_id, ip } = entity.clone();
+    let ip = ip.map(|ip| ip.parse().map_or(ip, |ip: IpAddr| ip.to_canonical().to_string()));
+    let name = |name: String| if name == DEFAULT_NAME { Name::Default } else { Name::Named(name) };
+    let [user, client_id, ip] = [user, client_id, ip].map(|it| it.map(name));
+    let mut set = SetQuotas { entity: Entity { user, client_id, ip }, changes: Vec::new() };
+    for (key, value) in values {
+        let kind = Kind::named(&key.to_ascii_lowercase().replace('-', "_")).map_err(bad)?;
+        let rate = value.as_deref().map(|given| {
+            let number = given.trim_end_matches("/s");
+            let size = units::bytes(number).filter(|_| matches!(kind, Kind::Produce | Kind::Fetch));
+            number.parse().ok().or_else(|| size.map(|bytes| bytes as f64)).ok_or_else(|| {
+                bad(format!(
+                    "{key} is {given:?} and must be a number, or for bytes a size like 10MiB"
+                ))
+            })
+        });
+        set.changes.push((kind, rate.transpose()?.map(Into::into)));
+    }
+    set.check().map_err(bad)?;
+    Ok(set)
+}

@@ -1,0 +1,139 @@
+//! What operators have configured: the settings of all nodes, and the rest from the metadata.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use tokio::task::spawn_blocking;
+use walrus_admin_api::{
+    definition::{Definition, Quota, SettingList, SettingValue, TopicDefinition, UserDefinition},
+    finding::count,
+    group::Missing,
+};
+use walrus_broker::INTERNAL_TOPICS;
+use walrus_config::{
+    access,
+    dynamic::{self, Overrides},
+};
+use walrus_metadata::{Metadata, NodeState, OWN_CONFIGS, SETTINGS_CONFIG, Topic};
+use walrus_types::NodeId;
+
+use crate::{
+    Operator,
+    ask::{self, Question},
+};
+
+pub fn of(metadata: &Metadata) -> Definition {
+    let settings =
+        metadata.cluster_configs().iter().filter(|(key, _)| dynamic::reach(key).is_some());
+    let topics = metadata.topics().filter(|topic| !INTERNAL_TOPICS.contains(&&*topic.name));
+    let users = metadata.security().users().iter().map(|(name, user)| {
+        let role = user.role.map(|role| role.to_string());
+        (name.clone(), UserDefinition { role, has_password: !user.credentials.is_empty() })
+    });
+    let mut quotas: Vec<Quota> = metadata
+        .quotas()
+        .iter()
+        .map(|(entity, rates)| Quota {
+            entity: access::shown_entity(entity),
+            limits: rates
+                .iter()
+                .map(|(kind, rate)| (kind.name().to_owned(), rate.get().to_string()))
+                .collect(),
+        })
+        .collect();
+    quotas.sort_by(|one, other| one.entity.cmp(&other.entity));
+    Definition {
+        settings: settings.map(|(key, value)| (key.clone(), value.clone())).collect(),
+        topics: topics.map(|topic| (topic.name.to_string(), of_topic(topic))).collect(),
+        groups: metadata
+            .group_configs()
+            .iter()
+            .map(|(id, set)| (id.clone(), set.clone()))
+            .collect(),
+        users: users.collect(),
+        acls: metadata.security().rules().iter().map(access::shown_rule).collect(),
+        quotas,
+        left_out: left_out(metadata),
+    }
+}
+
+pub(crate) fn of_topic(topic: &Topic) -> TopicDefinition {
+    TopicDefinition {
+        partitions: topic.partitions().len().try_into().ok(),
+        replication_factor: Some(topic.replicas_target.into()),
+        config: topic.configs().clone(),
+    }
+}
+
+/// Whether only Kafka's tools have a name for this config of the cluster or a node.
+fn is_broker_config(key: &str) -> bool {
+    !OWN_CONFIGS.contains(&key) && dynamic::reach(key).is_none()
+}
+
+fn left_out(metadata: &Metadata) -> Vec<String> {
+    let (cluster, security) = (metadata.cluster_configs(), metadata.security());
+    let mut all: Vec<String> = cluster
+        .iter()
+        .filter(|(key, _)| is_broker_config(key))
+        .map(|(key, value)| format!("the broker config {key}={value}"))
+        .collect();
+    for (id, node) in metadata.nodes().iter().filter(|(_, it)| it.state != NodeState::Removed) {
+        let set = node.configs.iter().filter(|(key, _)| !OWN_CONFIGS.contains(&key.as_str()));
+        all.extend(set.map(|(key, value)| format!("{key}={value}, which is set for {id} alone")));
+        let own = node.configs.get(SETTINGS_CONFIG).into_iter().flat_map(|it| it.split(' '));
+        let own = own
+            .filter(|pair| pair.split_once('=').is_some_and(|(key, _)| !cluster.contains_key(key)));
+        all.extend(own.map(|pair| format!("{pair} in the file or variables of {id}")));
+    }
+    let others = [(security.tokens().len(), "token"), (security.revoked().len(), "revocation")];
+    all.extend(
+        others.iter().filter(|(number, _)| *number > 0).map(|(number, noun)| count(number, noun)),
+    );
+    all
+}
+
+/// The settings of all nodes; equal ones are one item.
+pub async fn settings(operator: &Arc<Operator>) -> SettingList {
+    let (lists, mut missing) =
+        ask::others::<SettingList>(operator, &Question::Settings, ask::ANSWER_MAX).await;
+    let mut nodes = BTreeMap::<SettingValue, Vec<NodeId>>::new();
+    for list in lists.into_iter().chain([settings_here(operator).await]) {
+        missing.extend(list.missing);
+        for mut item in list.items {
+            let of = std::mem::take(&mut item.nodes);
+            nodes.entry(item).or_default().extend(of);
+        }
+    }
+    let metadata = operator.broker.metadata();
+    let down = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
+    missing.extend(down.map(|(node, _)| Missing { node: *node, why: "it is down".into() }));
+    let items = nodes.into_iter().map(|(item, mut nodes)| {
+        nodes.sort();
+        SettingValue { nodes, ..item }
+    });
+    SettingList { items: items.collect(), missing }
+}
+
+pub(crate) async fn settings_here(operator: &Operator) -> SettingList {
+    let (config, me) = (&operator.broker.config, operator.broker.identity.node);
+    let reading = Arc::clone(config);
+    let next = spawn_blocking(move || reading.read_again().ok()).await.ok().flatten();
+    let why = "its settings file is invalid now, so it could not start again: run walrusd config print there";
+    let missing = next.is_none().then(|| Missing { node: me, why: why.into() });
+    // For a value that was just set through another node. Without the quorum, the own copy applies.
+    drop(tokio::time::timeout(ask::QUICK, operator.current_metadata()).await);
+    let overrides = Overrides::of(&operator.broker.metadata(), me);
+    let mut items = config.values(&overrides, next.as_ref().unwrap_or(config));
+    let of_all = overrides.cluster.iter().filter(|(key, _)| !overrides.node.contains_key(*key));
+    let set = of_all.map(|it| (it, "cluster")).chain(overrides.node.iter().map(|it| (it, "node")));
+    items.extend(set.filter(|((key, _), _)| is_broker_config(key)).map(
+        |((key, value), source)| SettingValue {
+            key: key.clone(),
+            value: value.clone(),
+            source: source.into(),
+            is_dynamic: true,
+            nodes: vec![me],
+            ..SettingValue::default()
+        },
+    ));
+    SettingList { items, missing: missing.into_iter().collect() }
+}

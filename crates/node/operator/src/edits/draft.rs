@@ -1,0 +1,362 @@
+//! Turns edits into commands, and tries these on a copy of the metadata.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use walrus_admin_api::{
+    ApiError, Code,
+    definition::{QuotaEntity, TopicDefinition, UserDefinition},
+    edit::{Edit, EditPlan, Values},
+    plan::Danger,
+    security::Rule,
+};
+use walrus_broker::INTERNAL_TOPICS;
+use walrus_config::{
+    access,
+    dynamic::{self, Overrides, Settings},
+    topic,
+};
+use walrus_frontend::{
+    Refusal,
+    api::manage::{self, NewTopic, Resource},
+};
+use walrus_metadata::{Command, Metadata, Topic, security::Change};
+use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use super::{order, replicas};
+use crate::{Operator, definition, users};
+
+/// Edits that share a command. With the longest values it stays below two megabytes.
+const MERGED_MAX: usize = 100;
+
+/// A step that carries out edits.
+#[derive(Debug)]
+pub(super) enum Action {
+    Propose(Command),
+    Create(Vec<NewTopic>),
+    Partitions(String, i32),
+}
+
+/// Edits that were checked.
+#[derive(Debug)]
+pub(super) struct Draft {
+    pub before: Arc<Metadata>,
+    /// Without new topics and partitions, which are placed when they are created.
+    pub after: Metadata,
+    /// Under `after`.
+    pub settings: Settings,
+    pub actions: Vec<Action>,
+    /// Without what only the nodes know.
+    pub plan: EditPlan,
+}
+
+/// Old and new values, one line each; none if an edit changes nothing.
+type Lines = Result<Vec<String>, ApiError>;
+
+pub(super) fn refusal(why: impl Into<String>) -> ApiError {
+    ApiError::new(Code::Refused, why)
+}
+
+pub(super) fn refused(why: Refusal) -> ApiError {
+    let code = match why.code {
+        ResponseError::UnknownTopicOrPartition => Code::NotFound,
+        ResponseError::RequestTimedOut | ResponseError::UnknownServerError => Code::Unknown,
+        _ => Code::Refused,
+    };
+    ApiError::new(code, why.message)
+}
+
+/// The values that differ, as `OF: KEY: OLD -> NEW`.
+fn differences(
+    of: &str,
+    old: &BTreeMap<String, String>,
+    new: &BTreeMap<String, String>,
+) -> Vec<String> {
+    let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(*key)));
+    let lines = keys.filter(|key| old.get(*key) != new.get(*key)).map(|key| {
+        let [old, new] = [old, new].map(|set| set.get(key).map_or("not set", String::as_str));
+        format!("{of}: {key}: {old} -> {new}")
+    });
+    lines.collect()
+}
+
+impl Draft {
+    pub(super) fn of(operator: &Operator, before: Arc<Metadata>, edits: Vec<Edit>) -> Self {
+        let broker = &operator.broker;
+        let edits =
+            order::ordered(&broker.config, &Overrides::of(&before, broker.identity.node), edits);
+        let plan = EditPlan {
+            edits: Vec::new(),
+            changes: Vec::new(),
+            effects: Vec::new(),
+            unknown: Vec::new(),
+            refusals: Vec::new(),
+            danger: Danger::Low,
+            losses: BTreeMap::new(),
+        };
+        let (after, settings) = (Metadata::clone(&before), broker.settings.under(&before));
+        let mut draft = Self { before, after, settings, actions: Vec::new(), plan };
+        let about =
+            |subject: &str, why: ApiError| ApiError { message: format!("{subject}: {why}"), ..why };
+        for mut edit in edits {
+            match draft.add(operator, &mut edit) {
+                Ok(lines) if lines.is_empty() => {}
+                Ok(lines) => {
+                    draft.plan.changes.extend(lines);
+                    draft.plan.edits.push(edit);
+                }
+                Err(why) => draft.plan.refusals.push(about(&edit.subject(), why)),
+            }
+        }
+        for action in &draft.actions {
+            let Action::Create(topics) = action else { continue };
+            // Topics that are deleted still exist at that step.
+            let checked = manage::check_topics(&draft.before, &draft.settings, topics);
+            for ((name, _), result) in topics.iter().zip(checked) {
+                draft.plan.refusals.extend(result.err().map(|why| about(name, refused(why))));
+            }
+        }
+        draft
+    }
+
+    fn add(&mut self, operator: &Operator, edit: &mut Edit) -> Lines {
+        match edit {
+            Edit::Settings { node, values } => {
+                for name in values.keys().filter(|name| dynamic::key_of(name).is_ok()) {
+                    dynamic::settable(name, node.is_some()).map_err(|why| refused(why.into()))?;
+                }
+                let lines = self.configs(operator, &Resource::Node(*node), values)?;
+                self.settings = operator.broker.settings.under(&self.after);
+                self.plan.danger = self.plan.danger.max(Danger::Moderate);
+                Ok(lines)
+            }
+            Edit::GroupConfigs { group, values } => {
+                self.configs(operator, &Resource::Group(group), values)
+            }
+            Edit::TopicConfigs { topic, values } => {
+                for (name, value) in &mut *values {
+                    *value = value.as_ref().map(|it| topic::plain(name, it));
+                }
+                self.configs(operator, &Resource::Topic(topic), values)
+            }
+            Edit::CreateTopic { topic, definition } => self.create(topic, definition),
+            Edit::Partitions { topic, to } => {
+                let known = self.topic(topic)?;
+                let has = known.partitions().len();
+                if usize::try_from(*to) == Ok(has) {
+                    return Ok(Vec::new());
+                }
+                manage::check_partitions(&self.after, &known, *to).map_err(refused)?;
+                self.actions.push(Action::Partitions(topic.clone(), *to));
+                Ok(vec![format!("topic {topic}: partitions: {has} -> {to}")])
+            }
+            Edit::ReplicationFactor { topic, to } => self.replicas(operator, topic, *to),
+            Edit::DeleteTopic { topic, id } => self.delete(topic, id),
+            Edit::DeleteRecords { topic, before } => {
+                self.topic(topic)?;
+                Ok(before
+                    .iter()
+                    .map(|it| {
+                        format!(
+                            "{topic}/{}: delete records before offset {}",
+                            it.partition, it.offset
+                        )
+                    })
+                    .collect())
+            }
+            Edit::AddAcl { rule } => self.acl(rule, true),
+            Edit::RemoveAcl { rule } => self.acl(rule, false),
+            Edit::Quotas { entity, values } => self.quotas(entity, values),
+            Edit::User { user, definition } => self.user(operator, user, definition),
+            Edit::DeleteUser { user } if !self.after.security().users().contains_key(user) => {
+                Ok(Vec::new())
+            }
+            Edit::DeleteUser { user } => {
+                self.propose(Command::ChangeSecurity(vec![Change::DeleteUser {
+                    user: user.clone(),
+                }]))?;
+                Ok(vec![format!("delete user {user}")])
+            }
+        }
+    }
+
+    fn topic(&self, name: &str) -> Result<Arc<Topic>, ApiError> {
+        if INTERNAL_TOPICS.contains(&name) {
+            return Err(refusal("the cluster manages this topic itself"));
+        }
+        self.after.topic_named(name).cloned().ok_or_else(|| {
+            ApiError::new(Code::NotFound, "there is no such topic").hint("walrusctl topic list")
+        })
+    }
+
+    fn try_out(&mut self, command: &Command) -> Result<(), ApiError> {
+        if command.needs() > self.after.features().level() {
+            let what = format!("this needs feature level {}", command.needs());
+            return Err(ApiError::new(Code::OlderNodes, what)
+                .hint("finish the upgrade first: walrusctl cluster features"));
+        }
+        manage::accepted(self.after.apply(self.after.applied() + 1, command)).map_err(refused)
+    }
+
+    fn propose(&mut self, command: Command) -> Result<(), ApiError> {
+        self.try_out(&command)?;
+        self.push(command);
+        Ok(())
+    }
+
+    fn push(&mut self, command: Command) {
+        use Command::{ChangeSecurity, DeleteTopics, SetConfigs, SetQuotas};
+        let last = if let Some(Action::Propose(last)) = self.actions.last_mut() {
+            Some(last)
+        } else {
+            None
+        };
+        match (last, command) {
+            (Some(SetConfigs(all)), SetConfigs(more)) if all.len() < MERGED_MAX => all.extend(more),
+            (Some(SetQuotas(all)), SetQuotas(more)) if all.len() < MERGED_MAX => all.extend(more),
+            (Some(DeleteTopics(all)), DeleteTopics(more)) if all.len() < MERGED_MAX => {
+                all.extend(more);
+            }
+            (Some(ChangeSecurity(all)), ChangeSecurity(more)) if all.len() < MERGED_MAX => {
+                all.extend(more);
+            }
+            (_, command) => self.actions.push(Action::Propose(command)),
+        }
+    }
+
+    /// Proposes the command if it changes the values that `read` finds.
+    fn if_changed(
+        &mut self,
+        of: &str,
+        command: Command,
+        read: impl Fn(&Metadata) -> Option<BTreeMap<String, String>>,
+    ) -> Lines {
+        let old = read(&self.after).unwrap_or_default();
+        self.try_out(&command)?;
+        let lines = differences(of, &old, &read(&self.after).unwrap_or_default());
+        if !lines.is_empty() {
+            self.push(command);
+        }
+        Ok(lines)
+    }
+
+    fn configs(&mut self, operator: &Operator, resource: &Resource<'_>, values: &Values) -> Lines {
+        let command = operator
+            .frontend
+            .configs_command((&self.after, &self.settings), resource, values)
+            .map_err(refused)?;
+        match *resource {
+            Resource::Topic(name) => self.if_changed(&format!("topic {name}"), command, |it| {
+                Some(it.topic_named(name)?.configs().clone())
+            }),
+            Resource::Group(id) => self.if_changed(&format!("group {id}"), command, |it| {
+                it.group_configs().get(id).cloned()
+            }),
+            Resource::Node(Some(id)) | Resource::Loggers(id) => {
+                self.if_changed(&id.to_string(), command, |it| Some(it.node(id)?.configs.clone()))
+            }
+            Resource::Node(None) => {
+                self.if_changed("cluster", command, |it| Some(it.cluster_configs().clone()))
+            }
+        }
+    }
+
+    fn quotas(&mut self, entity: &QuotaEntity, values: &Values) -> Lines {
+        let set = access::quotas(entity, values)?;
+        let entity = set.entity.clone();
+        self.if_changed(&format!("quota of {entity}"), Command::SetQuotas(vec![set]), |it| {
+            let rates = it.quotas().get(&entity)?.iter();
+            Some(
+                rates
+                    .map(|(kind, rate)| (kind.name().to_owned(), rate.get().to_string()))
+                    .collect(),
+            )
+        })
+    }
+
+    fn create(&mut self, name: &str, wanted: &mut TopicDefinition) -> Lines {
+        let defaults = &self.settings.config.topics;
+        let partitions = *wanted.partitions.get_or_insert(defaults.partitions);
+        let factor = *wanted.replication_factor.get_or_insert(defaults.replication_factor);
+        let mut line =
+            format!("create topic {name}: partitions {partitions}, replication factor {factor}");
+        for (key, value) in &mut wanted.config {
+            *value = topic::check(key, &topic::plain(key, value))
+                .map_err(|why| refusal(why.to_string()))?;
+            line += &format!(", {key}={value}");
+        }
+        match self.topic(name) {
+            Ok(known) if definition::of_topic(&known) == *wanted => return Ok(Vec::new()),
+            Ok(_) => return Err(refusal("the topic exists already, with other values")),
+            Err(why) if why.code != Code::NotFound => return Err(why),
+            Err(_) => {}
+        }
+        let new = (name.to_owned(), wanted.clone());
+        match self.actions.last_mut() {
+            Some(Action::Create(topics)) => topics.push(new),
+            _ => self.actions.push(Action::Create(vec![new])),
+        }
+        Ok(vec![line])
+    }
+
+    fn delete(&mut self, topic: &str, id: &mut Option<String>) -> Lines {
+        if id.is_some() && self.after.topic_named(topic).is_none() {
+            return Ok(Vec::new());
+        }
+        let known = self.topic(topic)?.id;
+        if *id.get_or_insert_with(|| known.to_string()) != known.to_string() {
+            return Err(ApiError::new(Code::Changed, "the topic was created again since the plan"));
+        }
+        self.propose(Command::DeleteTopics(vec![known]))?;
+        Ok(vec![format!("delete topic {topic}")])
+    }
+
+    fn replicas(&mut self, operator: &Operator, name: &str, to: i16) -> Lines {
+        let topic = self.after.topic_named(name).cloned().map_or_else(|| self.topic(name), Ok)?;
+        if i16::from(topic.replicas_target) == to {
+            return Ok(Vec::new());
+        }
+        if self.before.topic(topic.id).is_some_and(|it| it.replicas_target != topic.replicas_target)
+        {
+            return Err(refusal("the request has two replication factors for it"));
+        }
+        let least = self.settings.topics.with(topic.configs()).min_insync_replicas;
+        let assigns =
+            replicas::assignments(&operator.broker.nodes(), &topic, to, least).map_err(refusal)?;
+        for some in assigns.chunks(CHANGES_PER_COMMAND_MAX) {
+            self.propose(Command::Assign(some.to_vec()))?;
+        }
+        Ok(vec![format!("topic {name}: replication factor: {} -> {to}", topic.replicas_target)])
+    }
+
+    fn acl(&mut self, rule: &Rule, adds: bool) -> Lines {
+        let rule = access::rule(rule.clone())?;
+        if self.after.security().rules().contains(&rule) == adds {
+            return Ok(Vec::new());
+        }
+        let line = format!("{} ACL: {rule}", if adds { "add" } else { "remove" });
+        let change = if adds { Change::AddRule(rule) } else { Change::RemoveRule(rule) };
+        self.propose(Command::ChangeSecurity(vec![change]))?;
+        Ok(vec![line])
+    }
+
+    fn user(&mut self, operator: &Operator, name: &str, wanted: &UserDefinition) -> Lines {
+        users::check_name(name)?;
+        let known = self.after.security().users().get(name).cloned().unwrap_or_default();
+        let role = wanted.role.as_ref().map(|role| access::word("role", role)).transpose()?;
+        let mut lines = Vec::new();
+        if wanted.has_password && known.credentials.is_empty() {
+            self.propose(Command::ChangeSecurity(vec![users::unknown_password(name)]))?;
+            lines.push(format!(
+                "create user {name}, who cannot log in before: walrusctl user password {}",
+                walrus_admin_api::in_shell(name)
+            ));
+        }
+        if role != known.role {
+            self.propose(Command::ChangeSecurity(users::role_changes(operator, name, role)?))?;
+            let [old, new] = [known.role, role].map(|role| role.map_or("none", |it| it.word()));
+            lines.push(format!("user {name}: role: {old} -> {new}"));
+        }
+        Ok(lines)
+    }
+}

@@ -1,0 +1,126 @@
+//! Edits of settings, topics, ACLs, quotas and users.
+//!
+//! `draft.rs` turns edits into commands and applies them to a copy of the metadata. A plan compares
+//! the two versions with what `survey.rs` finds on the nodes: `records.rs` and `clients.rs` say what
+//! follows. Carrying edits out proposes the same commands, in the order of `order.rs`.
+
+mod clients;
+mod draft;
+pub(crate) mod keys;
+mod order;
+mod records;
+mod replicas;
+mod survey;
+
+use std::sync::Arc;
+
+use tokio::task::spawn_blocking;
+use walrus_admin_api::{
+    ApiError,
+    edit::{Edit, EditPlan, Edited},
+    plan::Danger,
+};
+use walrus_config::{
+    Config,
+    dynamic::{KEYS, Reach, magnitude},
+};
+
+use self::{
+    draft::{Action, Draft, refused},
+    survey::Survey,
+};
+use crate::{Operator, operations::refusal::broken_off};
+
+/// Topics of one plan whose keys are sampled.
+const SAMPLED_MAX: usize = 8;
+/// Settings in one request: all are resolved again for each.
+const SETTINGS_MAX: usize = 200;
+
+async fn draft(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Draft, ApiError> {
+    let settings = edits
+        .iter()
+        .map(|edit| if let Edit::Settings { values, .. } = edit { values.len().max(1) } else { 0 });
+    if settings.sum::<usize>() > SETTINGS_MAX {
+        return Err(draft::refusal(format!(
+            "a request can change {SETTINGS_MAX} settings at most"
+        )));
+    }
+    let (metadata, operator) = (operator.current_metadata().await?, Arc::clone(operator));
+    spawn_blocking(move || Draft::of(&operator, metadata, edits))
+        .await
+        .map_err(|why| broken_off(&why))
+}
+
+/// Says what the edits would do, and changes nothing.
+///
+/// # Errors
+/// There is no metadata quorum.
+pub async fn plan(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<EditPlan, ApiError> {
+    let Draft { before, after, settings, mut plan, .. } = draft(operator, edits).await?;
+    if plan.edits.is_empty() || !plan.refusals.is_empty() {
+        return Ok(plan);
+    }
+    let old = operator.broker.settings.under(&before);
+    plan.unknown.extend(not_counted(&old.config, &settings.config));
+    let defaults = [&old.topics, &settings.topics];
+    let touched = records::touched([&before, &after], defaults, &plan.edits);
+    let needs_clients = before.security() != after.security() || before.quotas() != after.quotas();
+    if touched.is_empty() && !needs_clients {
+        return Ok(plan);
+    }
+    let topics: Vec<_> = touched.iter().map(|one| &one.topic).collect();
+    let mut survey = Survey::take(operator, &topics, needs_clients).await;
+    let compacted = touched.iter().filter(|one| one.begins_compaction()).take(SAMPLED_MAX);
+    survey.sample(operator, compacted.map(|one| one.topic.id).collect()).await;
+    let operator = Arc::clone(operator);
+    let judged = spawn_blocking(move || {
+        for topic in &touched {
+            topic.judge(&survey, operator.broker.clock.now(), &mut plan);
+        }
+        let of_clients = clients::effects(&operator.broker.config, [&before, &after], &survey);
+        plan.effects.extend(of_clients);
+        plan.unknown.extend(survey.unknown);
+        plan.danger = plan.danger.max(Danger::Moderate);
+        plan
+    });
+    judged.await.map_err(|why| broken_off(&why))
+}
+
+/// Lower limits that delete something else than records, such as committed offsets.
+fn not_counted(old: &Config, new: &Config) -> Vec<String> {
+    let limits =
+        KEYS.iter().filter(|(key, reach)| *reach == Reach::Greatest && !key.starts_with("topics."));
+    let lower =
+        limits.filter(|(key, _)| magnitude(&new.text_of(key)) < magnitude(&old.text_of(key)));
+    lower
+        .map(|(key, _)| format!("what is older than the new {key} is deleted, and was not counted"))
+        .collect()
+}
+
+/// Carries out the edits, unless one of them is refused.
+///
+/// # Errors
+/// The first refusal, or the failure of a step: then the steps before it stay done.
+pub async fn carry_out(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Edited, ApiError> {
+    if edits.iter().any(|edit| matches!(edit, Edit::DeleteRecords { .. })) {
+        return Err(draft::refusal("records are deleted on the client port")
+            .hint("walrusctl topic delete-records"));
+    }
+    let Draft { plan, actions, .. } = draft(operator, edits).await?;
+    if let Some(refusal) = plan.refusals.into_iter().next() {
+        return Err(refusal);
+    }
+    for action in actions {
+        let done = match action {
+            Action::Propose(command) => operator.frontend.carry_out(&command).await,
+            Action::Create(topics) => operator.frontend.create_topics(&topics).await,
+            Action::Partitions(topic, count) => {
+                operator.frontend.add_partitions(&topic, count).await
+            }
+        };
+        done.map_err(|why| {
+            refused(why).hint("a part may be done; it is safe to repeat the command")
+        })?;
+    }
+    Ok(Edited { changes: plan.changes })
+}

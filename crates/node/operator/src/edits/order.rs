@@ -1,0 +1,98 @@
+//! The order of edits. Between two of them no topic keeps less, and no client may do more, than
+//! before the first or after the last. So they can be interrupted anywhere.
+
+use walrus_admin_api::edit::{Edit, Values};
+use walrus_config::{
+    Config,
+    dynamic::{self, Overrides, Reach, magnitude},
+};
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Settings,
+    Configs,
+    /// After topics have got longer retentions of their own.
+    LowerLimits,
+    AddDenial,
+    AddPermission,
+    RemovePermission,
+    RemoveDenial,
+    /// Before partitions are added, which then need no copy.
+    Replicas,
+    Topics,
+    Deletions,
+    /// Last, because the user who edits may lose the right to.
+    Users,
+}
+
+pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) -> Vec<Edit> {
+    let mut staged = Vec::with_capacity(edits.len());
+    for mut edit in edits {
+        let stage = match &mut edit {
+            Edit::Settings { node, values } => {
+                let lower: Values = values
+                    .extract_if(.., |name, value| lowers(config, overrides, name, value.as_deref()))
+                    .collect();
+                if !lower.is_empty() {
+                    staged
+                        .push((Stage::LowerLimits, Edit::Settings { node: *node, values: lower }));
+                }
+                Stage::Settings
+            }
+            Edit::TopicConfigs { .. } | Edit::GroupConfigs { .. } | Edit::Quotas { .. } => {
+                Stage::Configs
+            }
+            Edit::AddAcl { rule } if rule.permission.eq_ignore_ascii_case("deny") => {
+                Stage::AddDenial
+            }
+            Edit::AddAcl { .. } => Stage::AddPermission,
+            Edit::RemoveAcl { rule } if rule.permission.eq_ignore_ascii_case("deny") => {
+                Stage::RemoveDenial
+            }
+            Edit::RemoveAcl { .. } => Stage::RemovePermission,
+            Edit::ReplicationFactor { .. } => Stage::Replicas,
+            Edit::CreateTopic { .. } | Edit::Partitions { .. } => Stage::Topics,
+            Edit::DeleteTopic { .. } | Edit::DeleteRecords { .. } => Stage::Deletions,
+            Edit::User { .. } | Edit::DeleteUser { .. } => Stage::Users,
+        };
+        staged.push((stage, edit));
+    }
+    staged.sort_by(|one, other| one.0.cmp(&other.0));
+    staged.into_iter().map(|(_, edit)| edit).collect()
+}
+
+fn lowers(config: &Config, overrides: &Overrides, name: &str, value: Option<&str>) -> bool {
+    let Some(key) =
+        dynamic::key_of(name).ok().filter(|key| dynamic::reach(key) == Some(Reach::Greatest))
+    else {
+        return false;
+    };
+    let mut after = overrides.clone();
+    after.cluster.remove(key);
+    after
+        .cluster
+        .extend(value.and_then(|it| Some((key.to_owned(), dynamic::read(key, name, it).ok()?))));
+    let [old, new] = [overrides, &after].map(|it| magnitude(&config.under(it).config.text_of(key)));
+    new < old
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_default_is_raised_before_topics_change_and_lowered_after() {
+        let mut overrides = Overrides::default();
+        overrides.cluster.insert("topics.retention-ms".into(), "30d".into());
+        for (value, is_first) in
+            [(Some("-1"), true), (Some("40d"), true), (Some("8d"), false), (None, false)]
+        {
+            let values = [("log.retention.ms".to_owned(), value.map(str::to_owned))].into();
+            let setting = Edit::Settings { node: None, values };
+            let topic = Edit::TopicConfigs { topic: "a".into(), values: Values::new() };
+            let all = ordered(&Config::default(), &overrides, vec![topic.clone(), setting.clone()]);
+            let at = |edit| all.iter().position(|one| one == edit).unwrap();
+            assert_eq!(at(&setting) < at(&topic), is_first, "{value:?}");
+        }
+    }
+}

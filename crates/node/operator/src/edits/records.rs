@@ -1,0 +1,309 @@
+//! What edits do to the records of topics, and who uses these. Pure.
+//!
+//! Deletions by retention come from the function with which the leaders decide them.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use walrus_admin_api::{
+    edit::{Edit, EditPlan, RecordLoss},
+    finding::count,
+    plan::Danger,
+    topic::{PartitionStatus, TopicStatus, listed},
+};
+use walrus_broker::{
+    INTERNAL_TOPICS,
+    controller::monitor::{keep, sealed_of},
+};
+use walrus_config::topic::TopicConfig;
+use walrus_controller::retention::{self, Segment};
+use walrus_metadata::{Metadata, Partition, ReplicaId, Topic};
+use walrus_types::{Offset, PartitionIndex, TimestampMs, size::Size, time::believed};
+
+use super::{
+    keys::Sample,
+    survey::{Positions, Survey},
+};
+use crate::views::snapshot::keeps_of;
+
+/// A topic whose records or clients are affected.
+#[derive(Debug)]
+pub(super) struct Touched {
+    pub topic: Arc<Topic>,
+    /// `None` if it is deleted.
+    then: Option<Arc<Topic>>,
+    old: TopicConfig,
+    new: TopicConfig,
+    /// The new number of partitions.
+    partitions: Option<u64>,
+    /// The offsets of DeleteRecords.
+    starts: BTreeMap<PartitionIndex, Offset>,
+}
+
+/// In the order of their names.
+pub(super) fn touched(
+    [before, after]: [&Metadata; 2],
+    defaults: [&TopicConfig; 2],
+    edits: &[Edit],
+) -> Vec<Touched> {
+    let (mut partitions, mut starts) = (BTreeMap::new(), BTreeMap::new());
+    for edit in edits {
+        if let Edit::Partitions { topic, to } = edit {
+            partitions.insert(topic.as_str(), u64::from(to.unsigned_abs()));
+        } else if let Edit::DeleteRecords { topic, before } = edit {
+            starts.insert(
+                topic.as_str(),
+                before.iter().map(|it| (it.partition, it.offset)).collect(),
+            );
+        }
+    }
+    let all = before.topics().map(|topic| {
+        let then = after.topic(topic.id);
+        Touched {
+            topic: Arc::clone(topic),
+            then: then.cloned(),
+            old: defaults[0].with(topic.configs()),
+            new: defaults[1].with(then.unwrap_or(topic).configs()),
+            partitions: partitions.remove(&*topic.name),
+            starts: starts.remove(&*topic.name).unwrap_or_default(),
+        }
+    });
+    all.filter(|it| {
+        it.deletes()
+            || it.begins_compaction()
+            || it.partitions.is_some()
+            || it.reassigned().is_some()
+            || it.stops_producers()
+    })
+    .collect()
+}
+
+impl Touched {
+    pub(super) const fn begins_compaction(&self) -> bool {
+        self.new.cleanup.compact && !self.old.cleanup.compact
+    }
+
+    fn keeps_less(&self) -> bool {
+        // -1 becomes the greatest number.
+        let limits = |it: &TopicConfig| {
+            [it.retention_ms, it.retention_bytes, it.retention_generations].map(i64::cast_unsigned)
+        };
+        !INTERNAL_TOPICS.contains(&&*self.topic.name)
+            && limits(&self.new).iter().zip(&limits(&self.old)).any(|(new, old)| new < old)
+    }
+
+    fn deletes(&self) -> bool {
+        self.then.is_none() || self.keeps_less() || !self.starts.is_empty()
+    }
+
+    fn reassigned(&self) -> Option<&Topic> {
+        self.then.as_deref().filter(|then| then.replicas_target != self.topic.replicas_target)
+    }
+
+    fn stops_producers(&self) -> bool {
+        let replicas = self.reassigned().map_or_else(
+            || {
+                self.topic
+                    .partitions()
+                    .iter()
+                    .map(|(_, it)| it.open().replicas.len())
+                    .min()
+                    .unwrap_or(0)
+            },
+            |then| then.replicas_target.into(),
+        );
+        let least = self.new.min_insync_replicas;
+        least > self.old.min_insync_replicas && usize::try_from(least).is_ok_and(|it| it > replicas)
+    }
+
+    /// Adds the effects on this topic to the plan.
+    pub(super) fn judge(&self, survey: &Survey, now: TimestampMs, plan: &mut EditPlan) {
+        let (name, none) = (&*self.topic.name, Positions::new());
+        let status = survey.topics.get(name).expect("the survey has each touched topic");
+        let groups = survey.positions.get(name).unwrap_or(&none);
+        let unknown = self
+            .topic
+            .partitions()
+            .iter()
+            .filter(|(it, _)| status.partition(**it).is_none())
+            .count();
+        if unknown > 0 {
+            plan.unknown.push(format!(
+                "{name}: the newest records of {} are not counted",
+                count(unknown, "partition")
+            ));
+        }
+        let (mut effects, mut is_severe) = (Vec::new(), self.then.is_none());
+        if self.deletes() {
+            let (loss, unread_bytes) = self.loss(status, groups, now);
+            effects.push(loss_text(&loss, &unread_bytes, unknown > 0));
+            is_severe |= loss.records > 0 || unknown > 0;
+            plan.losses.extend(is_severe.then(|| (name.to_owned(), loss)));
+        }
+        if self.keeps_less() && self.then.is_some() {
+            let keeps = TopicStatus { keeps: keeps_of(&keep(&self.new)), ..TopicStatus::default() };
+            effects.push(format!(
+                "from then on, retention deletes what exceeds {}",
+                keeps.retention()
+            ));
+        }
+        if self.begins_compaction() {
+            effects.push("compaction deletes all but the newest record of each key, and new records without a key are refused".into());
+            effects.extend(
+                (status.records > 0)
+                    .then(|| keys_text(survey.samples.get(&self.topic.id), status.records)),
+            );
+            is_severe |= status.records > 0 || unknown > 0;
+        }
+        if let Some(to) = self.partitions {
+            effects.push(format!("new records of about {} % of the keys go to another partition than their old ones; this cannot be undone", moved_percent(status.partitions, to)));
+        }
+        effects.extend(self.reassigned().map(|then| copies_text(then, status)));
+        if self.stops_producers() {
+            effects.push("it has fewer replicas than min.insync.replicas: producers with acks=all are refused".into());
+        }
+        effects.extend(users_text(status, groups));
+        plan.effects.extend(effects.iter().map(|effect| format!("{name}: {effect}")));
+        if is_severe {
+            plan.danger = Danger::Severe;
+            plan.losses.entry(name.to_owned()).or_default();
+        }
+    }
+
+    /// What is deleted at once, and the bytes of it that each group has not read.
+    fn loss(
+        &self,
+        status: &TopicStatus,
+        groups: &Positions,
+        now: TimestampMs,
+    ) -> (RecordLoss, BTreeMap<String, u64>) {
+        let (mut loss, mut unread_bytes) = (RecordLoss::default(), BTreeMap::new());
+        for (index, chain) in self.topic.partitions() {
+            let (mut segments, from) = (sealed_of(chain), chain.log_start());
+            let open = open_of(chain, status.partition(*index));
+            let mut to = self.starts.get(index).copied().unwrap_or(from);
+            if self.keeps_less() {
+                let decision =
+                    retention::judge(&segments, Some(&open), from, &keep(&self.new), now);
+                to = to.max(decision.roll_first.map_or(decision.log_start, |_| open.end));
+            }
+            let to = if self.then.is_none() { open.end } else { to.min(open.end) }.max(from);
+            segments.push(open);
+            loss.records += to.since(from);
+            loss.bytes += bytes_between(&segments, from, to);
+            for (group, offsets) in groups {
+                // Without a committed offset, it has read nothing there.
+                let next = offsets.get(index).map_or(from, |next| from.max(*next));
+                if next < to {
+                    *loss.unread.entry(group.clone()).or_default() += to.since(next);
+                    *unread_bytes.entry(group.clone()).or_default() +=
+                        bytes_between(&segments, next, to);
+                }
+            }
+        }
+        (loss, unread_bytes)
+    }
+}
+
+/// The open segment; empty if its leader has not reported it.
+fn open_of(chain: &Partition, status: Option<&PartitionStatus>) -> Segment {
+    let (key, opened_at) = (chain.open().key, chain.open().opened_at);
+    let sealed: u64 = chain.sealed().iter().map(|(_, it)| it.bytes).sum();
+    Segment {
+        epoch: key.epoch,
+        base: key.base,
+        end: status.map_or(key.base, |it| it.end.max(key.base)),
+        bytes: status.map_or(0, |it| it.bytes.saturating_sub(sealed)),
+        max_timestamp: status
+            .and_then(|it| it.last_write_ms)
+            .map_or(opened_at, |it| believed(it, opened_at)),
+        written_at: None,
+    }
+}
+
+/// A part of a segment counts by its share of the offsets.
+fn bytes_between(segments: &[Segment], from: Offset, to: Offset) -> u64 {
+    let parts = segments.iter().filter(|it| it.base.max(from) < it.end.min(to)).map(|it| {
+        let offsets = it.end.min(to).since(it.base.max(from));
+        u128::from(it.bytes) * u128::from(offsets) / u128::from(it.end.since(it.base))
+    });
+    parts.sum::<u128>().try_into().unwrap_or(u64::MAX)
+}
+
+fn loss_text(loss: &RecordLoss, unread_bytes: &BTreeMap<String, u64>, may_be_more: bool) -> String {
+    if loss.records == 0 && !may_be_more {
+        return "deletes no records now".into();
+    }
+    let size = |records, bytes| format!("{} ({})", count(records, "record"), Size(bytes));
+    let mut text = format!(
+        "deletes {}{}",
+        if may_be_more { "at least " } else { "" },
+        size(loss.records, loss.bytes)
+    );
+    if !loss.unread.is_empty() {
+        let each = loss.unread.iter().map(|(group, records)| {
+            format!("{} of it unread by {group}", size(*records, unread_bytes[group]))
+        });
+        text += &format!(", {}", listed(each, ""));
+    }
+    text
+}
+
+fn keys_text(sample: Option<&Sample>, records: u64) -> String {
+    match sample.filter(|it| it.records > 0) {
+        None => "records without a key would be deleted; none were read to count them".into(),
+        Some(it) if it.records >= records => format!(
+            "{} of its {} have no key and would be deleted (all were read)",
+            it.without_key,
+            count(it.records, "record")
+        ),
+        Some(it) => format!(
+            "in a sample of the oldest {} of its {records} records, {} have no key and would be deleted",
+            it.records, it.without_key
+        ),
+    }
+}
+
+/// The share of hashes whose remainder differs for the two numbers of partitions.
+fn moved_percent(old: u64, new: u64) -> u64 {
+    let divisor =
+        (1..=old).rev().find(|it| old.is_multiple_of(*it) && new.is_multiple_of(*it)).unwrap_or(1);
+    100 * (new - divisor) / new
+}
+
+fn copies_text(then: &Topic, status: &TopicStatus) -> String {
+    let (mut copied, mut freed) = (0, 0);
+    for (index, chain) in then.partitions() {
+        let Some(assignment) = chain.assignment() else { continue };
+        let mut add = |replicas: &[ReplicaId], bytes: u64| {
+            let stay = replicas.iter().filter(|it| assignment.to.contains(&it.node)).count();
+            copied += bytes * (assignment.to.len() - stay) as u64;
+            freed += bytes * (replicas.len() - stay) as u64;
+        };
+        add(&chain.open().replicas, open_of(chain, status.partition(*index)).bytes);
+        for (_, sealed) in chain.sealed().iter().filter(|(_, it)| !it.replicas.is_empty()) {
+            add(&sealed.replicas, sealed.bytes);
+        }
+    }
+    let alone =
+        if then.replicas_target == 1 { "; then the loss of one disk loses records" } else { "" };
+    format!(
+        "copies {} between nodes and frees {}, in the background{alone}",
+        Size(copied),
+        Size(freed)
+    )
+}
+
+fn users_text(status: &TopicStatus, groups: &Positions) -> Option<String> {
+    let kinds: [(&str, Vec<&String>); 3] = [
+        ("producer", status.writers.iter().collect()),
+        ("consumer", status.readers.iter().collect()),
+        ("group", groups.keys().collect()),
+    ];
+    let kinds = kinds.into_iter().filter(|(_, names)| !names.is_empty());
+    let all: Vec<String> = kinds
+        .map(|(noun, names)| {
+            format!("{} ({})", count(names.len(), noun), listed(names.into_iter().cloned(), ""))
+        })
+        .collect();
+    (!all.is_empty()).then(|| format!("in use by {}", all.join(", ")))
+}

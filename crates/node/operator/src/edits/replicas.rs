@@ -1,0 +1,56 @@
+//! Another replication factor is a reassignment of all partitions of a topic. Pure.
+
+use walrus_admin_api::finding::count;
+use walrus_broker::nodes;
+use walrus_controller::placement::{self, LeaderPolicy, Nodes, Occasion, Previous, Request};
+use walrus_metadata::{Assign, Assignment, ReplicaId, Topic};
+use walrus_replication::RollReason;
+use walrus_types::{NodeId, TopicPartition};
+
+/// Each partition keeps its leader, and as many of its replicas as it can.
+pub(super) fn assignments(
+    nodes: &Nodes,
+    topic: &Topic,
+    to: i16,
+    min_insync: i64,
+) -> Result<Vec<Assign>, String> {
+    let Some(target) = usize::try_from(to).ok().filter(|_| i64::from(to) >= min_insync.max(1))
+    else {
+        return Err(format!(
+            "the replication factor must not be below min.insync.replicas, which is {min_insync}"
+        ));
+    };
+    let ids =
+        |replicas: &[ReplicaId]| -> Vec<NodeId> { replicas.iter().map(|it| it.node).collect() };
+    let each = topic.partitions().iter().map(|(index, chain)| {
+        let open = chain.open();
+        let previous = Previous { replicas: &open.replicas, leader: open.leader.node, short: &[] };
+        let request = Request {
+            partition: *index,
+            target,
+            min_insync: 1,
+            previous: Some(previous),
+            policy: LeaderPolicy::Keep,
+            occasion: Occasion::Planned(RollReason::Reshape),
+            salt: nodes::salt(topic.id),
+            assigned: &[],
+        };
+        let placed =
+            nodes::placement(&placement::place(nodes, &request).map_err(|why| why.to_string())?);
+        let mut to = ids(&placed.replicas);
+        if to.len() < target {
+            return Err(format!(
+                "only {} can take replicas now, not {target}",
+                count(to.len(), "node")
+            ));
+        }
+        to.sort_by_key(|node| *node != placed.leader.node);
+        to.truncate(target);
+        Ok(Assign {
+            partition: TopicPartition { topic: topic.id, partition: *index },
+            expected: chain.assignment().map(|known| Assignment::clone(known)),
+            assignment: Some(Assignment { to, from: ids(&open.replicas) }),
+        })
+    });
+    each.collect()
+}

@@ -1,0 +1,194 @@
+//! What would stop, or be at risk, if some nodes were gone now: the gate of a rolling restart.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use tokio::task::spawn_blocking;
+use walrus_admin_api::{
+    ApiError, finding::count, impact::NodeImpact, snapshot::NodeStats, topic::listed,
+};
+use walrus_metadata::{Metadata, NodeState, Partition, ReplicaId, Topic};
+use walrus_types::NodeId;
+
+use crate::{
+    Operator,
+    ask::{self, Question},
+    operations::{min_insync, node_change::no_such_node, refusal::broken_off},
+};
+
+/// The nodes of a question.
+#[derive(Debug, Default)]
+struct Outage {
+    gone: BTreeSet<NodeId>,
+    /// Those that are fenced, are stopping, or do not respond now.
+    down: BTreeSet<NodeId>,
+    voters: Vec<NodeId>,
+    /// Topics with the replication factor 1 may stop.
+    accepts_unreplicated: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Trouble {
+    NoLeader,
+    TooFewNodes,
+    Unreadable,
+    OneReplica,
+    Accepted,
+}
+
+/// # Errors
+/// A node is unknown, or there is no metadata quorum.
+pub async fn of(
+    operator: &Arc<Operator>,
+    gone: BTreeSet<NodeId>,
+    accepts_unreplicated: bool,
+) -> Result<NodeImpact, ApiError> {
+    // A node is fenced only a while after it has stopped.
+    let (stats, silent) =
+        ask::others::<NodeStats>(operator, &Question::NodeStats, ask::ANSWER_MAX).await;
+    let metadata = operator.current_metadata().await?;
+    if let Some(unknown) = gone.iter().find(|id| metadata.node(**id).is_none()) {
+        return Err(no_such_node(*unknown));
+    }
+    let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
+    let unready =
+        stats.into_iter().filter_map(|it| it.status.filter(|it| it.state != "ready")?.identity);
+    let down = fenced
+        .map(|(id, _)| *id)
+        .chain(unready.map(|it| it.node))
+        .chain(silent.iter().map(|it| it.node))
+        .collect();
+    let voters = operator
+        .broker
+        .raft
+        .quorum()
+        .members()
+        .iter()
+        .filter(|it| it.votes)
+        .map(|it| it.peer.node)
+        .collect();
+    let (outage, operator) =
+        (Outage { gone, down, voters, accepts_unreplicated }, Arc::clone(operator));
+    spawn_blocking(move || outage.judge(&metadata, |topic| min_insync(&operator, topic)))
+        .await
+        .map_err(|why| broken_off(&why))
+}
+
+/// Whether this node should wait before it stops. Not for what waiting cannot change: topics with
+/// one replica, and a cluster of fewer than three nodes.
+pub async fn is_needed(operator: &Arc<Operator>) -> bool {
+    let members = operator
+        .broker
+        .metadata()
+        .nodes()
+        .iter()
+        .filter(|(_, it)| it.state != NodeState::Removed)
+        .count();
+    members >= 3
+        && !of(operator, [operator.broker.identity.node].into(), true).await.is_ok_and(|it| it.safe)
+}
+
+impl Outage {
+    fn stays(&self, node: NodeId) -> bool {
+        !self.gone.contains(&node) && !self.down.contains(&node)
+    }
+
+    fn judge(&self, metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> NodeImpact {
+        let mut impact =
+            NodeImpact { nodes: self.gone.iter().copied().collect(), ..NodeImpact::default() };
+        let (left, voters) =
+            (self.voters.iter().filter(|it| self.stays(**it)).count(), self.voters.len());
+        if left <= voters / 2 {
+            impact.stops.push(format!(
+                "the metadata quorum would have {left} of {}: no client could write or read",
+                count(voters, "voter")
+            ));
+        }
+        impact
+            .risks
+            .extend(self.down.difference(&self.gone).map(|node| format!("{node} is down already")));
+        let active = metadata
+            .nodes()
+            .iter()
+            .filter(|(id, it)| it.state == NodeState::Active && self.stays(**id))
+            .count();
+        let (mut found, mut moves) = (BTreeMap::<Trouble, Vec<String>>::new(), 0);
+        for topic in metadata.topics() {
+            let lacks_nodes = active < min_insync(topic);
+            for (index, chain) in topic.partitions() {
+                let trouble = match self.trouble(chain, topic.replicas_target, lacks_nodes) {
+                    Some(_) if self.accepts_unreplicated && topic.replicas_target == 1 => {
+                        Trouble::Accepted
+                    }
+                    Some(trouble) => trouble,
+                    None => {
+                        moves += usize::from(self.gone.contains(&chain.open().leader.node));
+                        continue;
+                    }
+                };
+                found.entry(trouble).or_default().push(format!("{}/{index}", topic.name));
+            }
+        }
+        for (trouble, mut names) in found {
+            let (list, what) = match trouble {
+                Trouble::NoLeader => (
+                    &mut impact.stops,
+                    "could not be written or read, with too few replicas for a new leader",
+                ),
+                Trouble::TooFewNodes => (
+                    &mut impact.stops,
+                    "would refuse acks=all, with fewer active nodes than min.insync.replicas",
+                ),
+                Trouble::Unreadable => {
+                    (&mut impact.stops, "would lack the only copy of older records")
+                }
+                Trouble::OneReplica => {
+                    (&mut impact.risks, "would have records with only one replica of three or more")
+                }
+                Trouble::Accepted => {
+                    (&mut impact.notes, "with the replication factor 1 would stop")
+                }
+            };
+            names.sort_by_key(|name| name.starts_with("__"));
+            list.push(format!(
+                "{} {what}: {}",
+                count(names.len(), "partition"),
+                listed(names.into_iter(), "")
+            ));
+        }
+        impact.safe = impact.stops.is_empty() && impact.risks.is_empty();
+        if impact.safe {
+            impact.notes.push(format!("{} would get another leader", count(moves, "partition")));
+        }
+        impact
+    }
+
+    /// The worst that happens to a partition.
+    fn trouble(&self, chain: &Partition, target: u8, lacks_nodes: bool) -> Option<Trouble> {
+        let left =
+            |replicas: &[ReplicaId]| replicas.iter().filter(|it| self.stays(it.node)).count();
+        let open = chain.open();
+        // Then the missing replicas may have committed records alone.
+        if !self.stays(open.leader.node)
+            && open.replicas.len() - left(&open.replicas) >= open.write_quorum.into()
+        {
+            return Some(Trouble::NoLeader);
+        }
+        if lacks_nodes {
+            return Some(Trouble::TooFewNodes);
+        }
+        // What the bucket has is read from there.
+        let sealed =
+            chain.sealed().iter().filter(|(_, it)| it.folder == 0).map(|(_, it)| &it.replicas);
+        let hit = sealed
+            .chain([&open.replicas])
+            .filter(|all| all.iter().any(|it| self.gone.contains(&it.node)));
+        match hit.map(|replicas| left(replicas)).min()? {
+            0 => Some(Trouble::Unreadable),
+            1 if target >= 3 => Some(Trouble::OneReplica),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Changes of users.
+
+use std::sync::Arc;
+
+use walrus_admin_api::{ApiError, Code};
+use walrus_frontend::login;
+use walrus_metadata::security::{
+    self, Change, Credential, Mechanism, Revoked, Role, Security, one_spelling,
+};
+
+use crate::Operator;
+
+/// # Errors
+/// Says what a name may be.
+pub fn check_name(name: &str) -> Result<(), ApiError> {
+    if name.is_empty() || name.chars().any(char::is_control) {
+        return Err(ApiError::new(
+            Code::BadRequest,
+            "a user name has at least one character and no control characters",
+        ));
+    }
+    Ok(())
+}
+
+/// Gives a user a password that nobody knows.
+pub(crate) fn unknown_password(user: &str) -> Change {
+    let [salt, stored_key, server_key] = rand::random::<[[u8; 32]; 3]>().map(Vec::from);
+    let credential = Credential { salt, iterations: 4096, stored_key, server_key };
+    Change::SetCredential { user: user.to_owned(), mechanism: Mechanism::ScramSha256, credential }
+}
+
+/// What gives a user this role, whatever its certificate says and however its name was spelt.
+///
+/// # Errors
+/// The settings make the user an administrator.
+pub fn role_changes(
+    operator: &Operator,
+    name: &str,
+    role: Option<Role>,
+) -> Result<Vec<Change>, ApiError> {
+    let (security, issued) =
+        (Arc::clone(operator.broker.metadata().security()), login::issued_role(name));
+    let by_settings = login::role_of(
+        &operator.broker.config.security,
+        &Security::default(),
+        &security::user(name),
+    );
+    if issued.is_none() && role.is_none() && by_settings.is_some() {
+        return Err(ApiError::new(
+            Code::Refused,
+            format!("{name} is a super user, and so an administrator"),
+        )
+        .hint("remove it from security.super-users of all nodes"));
+    }
+    let mut users: Vec<_> = security
+        .users()
+        .keys()
+        .filter(|other| one_spelling(other) == one_spelling(name))
+        .cloned()
+        .collect();
+    // A certificate with a role needs no entry to lose it.
+    if users.is_empty() && (role.is_some() || issued.is_none()) {
+        users.push(name.to_owned());
+    }
+    let mut changes: Vec<_> =
+        users.into_iter().map(|user| Change::SetRole { user, role }).collect();
+    let revoked = Revoked::Role(one_spelling(name).into());
+    if issued.is_some() && (issued != role || security.revoked().contains(&revoked)) {
+        changes.push(Change::SetRevoked(revoked, issued != role));
+    }
+    Ok(changes)
+}
