@@ -238,6 +238,7 @@ rounds:
     lost zone: {isolate: rack b, for: 4s}
     drain: {drain: leader of orders/2, for: 3s}
     roll: {rollover: 100/s}
+    setting: {configure: segments.entries-max, to: 10, for: 4s}
     rolling restart: {rolling-restart: all}
     join: {join: }
     removal: {replace: node 1}

@@ -45,6 +45,10 @@ phases:
       - at: 40s
         kill: random
         for: 10s
+      - at: 70s
+        configure: segments.entries-max
+        to: 500
+        for: 20s
 
   calm:
     lasts: 20s

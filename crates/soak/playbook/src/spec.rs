@@ -512,6 +512,8 @@ pub enum Fault {
     MoveLeaders { topic: String },
     /// Lowers `retention.bytes` of a topic until the end.
     Retention { topic: String, bytes: u64 },
+    /// Sets a setting of the cluster, and removes it at the end.
+    Configure { key: String, value: String },
     /// Kills all nodes, recovers the cluster from one, and starts the others empty.
     Recover,
     /// Kills all nodes, and restores the cluster from its bucket on empty ones.

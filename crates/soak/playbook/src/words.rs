@@ -36,6 +36,7 @@ impl Fault {
             Self::TransferController => "transfer-controller",
             Self::MoveLeaders { .. } => "move-leaders",
             Self::Retention { .. } => "retention",
+            Self::Configure { .. } => "configure",
             Self::Restore { .. } => "restore",
         }
     }
@@ -91,6 +92,7 @@ impl Fault {
             Self::Retention { topic, bytes: kept } => {
                 format!("keep only {} of each partition of {topic}", bytes(*kept))
             }
+            Self::Configure { key, value } => format!("set {key} to {value}"),
             Self::Recover => format!("lose all nodes but {whom}, and recover"),
             Self::Restore { case } => format!("lose all nodes, and restore {}", restored(*case)),
         }

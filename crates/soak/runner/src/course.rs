@@ -34,6 +34,10 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long to wait for a healthy cluster after the run.
 const HEALTHY_MAX: Duration = Duration::from_secs(180);
 
+/// The same after a run that was stopped or has failed.
+const HEALTHY_IN_A_HURRY: Duration = Duration::from_secs(5);
+/// A run whose first record is not acknowledged in this time proves nothing.
+const FIRST_RECORD_MS_MAX: u64 = 20_000;
 /// How long reading back waits for a record, and how long after a run that has already failed.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PATIENCE_AFTER_FAILURE: Duration = Duration::from_secs(15);
@@ -62,6 +66,9 @@ pub async fn follow(
     let mut actions = JoinSet::new();
     let mut result = drive(run, playbook, timeline, &mut clients, &mut actions).await;
     let mut was_stopped = run.is_stopped();
+    if was_stopped {
+        run.log.note("stopping: faults are undone and records read back; a second signal ends the run at once");
+    }
     // All faults are undone while the load still runs.
     while !actions.is_empty() {
         if result.is_err() {
@@ -75,8 +82,10 @@ pub async fn follow(
         }
     }
     was_stopped |= result.is_ok() && run.is_stopped();
-    let patience = if result.is_ok() { PATIENCE } else { PATIENCE_AFTER_FAILURE };
-    let finished = finish(run, playbook, &mut clients, patience).await;
+    if let Err(why) = &result {
+        run.log.note(format!("stopping: {why}"));
+    }
+    let finished = finish(run, playbook, &mut clients, result.is_err()).await;
     drop(counting);
     let how = match result.and(finished) {
         Err(why) => How::Broken(why.to_string()),
@@ -152,6 +161,19 @@ async fn until(run: &Run, clients: &mut Clients, then: Instant) -> Result<(), Er
 /// Checks that clients and nodes still run, and restarts crashed nodes, as a service manager would.
 async fn check_all(run: &Run, clients: &mut Clients) -> Result<(), Error> {
     clients.check()?;
+    if run
+        .log
+        .state()
+        .in_vain_since
+        .is_some_and(|since| run.log.now() > since + FIRST_RECORD_MS_MAX)
+    {
+        let what = format!("no record was acknowledged in {} s", FIRST_RECORD_MS_MAX / 1_000);
+        let why = run.cluster.trouble().await?.or_else(|| clients.first_error());
+        return Err(Error::failed(
+            what,
+            why.unwrap_or_else(|| "the folder clients of the report has their logs".into()),
+        ));
+    }
     for member in run.cluster.members() {
         // A locked process belongs to an action, which checks it.
         let Ok(mut process) = member.process.try_lock() else { continue };
@@ -174,10 +196,15 @@ async fn finish(
     run: &Run,
     playbook: &Playbook,
     clients: &mut Clients,
-    patience: Duration,
+    has_failed: bool,
 ) -> Result<(), Error> {
     let stopped = clients.stop().await;
-    if let Err(why) = run.cluster.healthy(HEALTHY_MAX).await {
+    let healthy = tokio::select! {
+        healthy = run.cluster.healthy(if has_failed { HEALTHY_IN_A_HURRY } else { HEALTHY_MAX }) => healthy,
+        () = run.stopped() => run.cluster.healthy(HEALTHY_IN_A_HURRY).await,
+    };
+    let patience = if has_failed { PATIENCE_AFTER_FAILURE } else { PATIENCE };
+    if let Err(why) = healthy {
         run.log.note(why.to_string());
     }
     let topics = playbook.topics.iter().map(|topic| topic.name.clone());

@@ -58,6 +58,7 @@ struct Client {
     child: Child,
     /// The file with its standard error.
     stderr_file: PathBuf,
+    history: PathBuf,
     reader: Option<JoinHandle<()>>,
 }
 
@@ -154,17 +155,19 @@ impl Clients {
         let stderr_file = self.folder.join("clients").join(format!("{name}.log"));
         let history = self.folder.join("history").join(format!("{name}.jsonl"));
         command.args(["--origin-us", &self.log.origin_us().to_string()]);
-        command.arg("--history").arg(history);
+        command.arg("--history").arg(&history);
         match &self.password {
             Some(password) => login::pass_tunnelled(&mut command, password),
             None => login::pass_to(&mut command, &self.login),
         }
         command.stdin(input).stdout(Stdio::piped());
+        // A backtrace would push the cause out of the last lines.
+        command.env("RUST_LIB_BACKTRACE", "0");
         command.stderr(File::create(&stderr_file).map_err(failed)?);
         let mut child = command.process_group(0).spawn().map_err(failed)?;
         let (log, output) = (Arc::clone(&self.log), child.stdout.take());
         let reader = output.map(|output| thread::spawn(move || pass_on(output, &log)));
-        Ok(Client { child, stderr_file, reader })
+        Ok(Client { child, stderr_file, history, reader })
     }
 
     /// Checks that all clients still run.
@@ -178,6 +181,21 @@ impl Clients {
             }
         }
         Ok(())
+    }
+
+    /// The first error that the histories of the running clients have.
+    pub fn first_error(&self) -> Option<String> {
+        self.running.iter().find_map(|(name, client)| {
+            let lines =
+                BufReader::new(File::open(&client.history).ok()?).lines().map_while(Result::ok);
+            let mut entries = lines.filter_map(|line| serde_json::from_str::<Entry>(&line).ok());
+            entries.find_map(|entry| match entry {
+                Entry::Refused { why, .. } | Entry::Unknown { why, .. } => {
+                    Some(format!("{name}: {why}"))
+                }
+                _ => None,
+            })
+        })
     }
 
     /// Stops all clients, and waits until they know the outcomes of their records.

@@ -49,6 +49,7 @@ pub const fn injector(fault: &Fault) -> Injector {
         }
         Fault::Join
         | Fault::Replace
+        | Fault::Configure { .. }
         | Fault::Recover
         | Fault::Upgrade { .. }
         | Fault::Restore { .. } => Injector::Nodes,

@@ -43,6 +43,8 @@ pub struct State {
     /// The last second of each workload.
     pub last: BTreeMap<String, Sample>,
     pub acked: u64,
+    /// Since when records are sent without a fault, while none was ever acknowledged.
+    pub in_vain_since: Option<u64>,
     pub read: u64,
     pub refused: u64,
     pub unknown: u64,
@@ -101,8 +103,11 @@ impl State {
                 }
                 self.add_line(*t, text);
             }
-            RunEntry::Sample { workload, sample, .. } => {
+            RunEntry::Sample { t, workload, sample } => {
                 self.acked += sample.acked;
+                let is_calm = self.faults.values().all(|fault| fault.ended.is_some());
+                let since = self.in_vain_since.or_else(|| (sample.sent > 0).then_some(*t));
+                self.in_vain_since = since.filter(|_| self.acked == 0 && is_calm);
                 self.read += sample.read;
                 self.refused += sample.refused;
                 self.unknown += sample.unknown;

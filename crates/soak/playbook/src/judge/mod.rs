@@ -125,12 +125,12 @@ fn pruned(playbook: &Playbook, seen: &Seen) -> Option<Finding> {
         || playbook.topics.iter().flat_map(|topic| topic.config.keys()).any(|name| deletes(name))
         || playbook.phases.iter().any(|phase| {
             let random = phase.random.iter().flat_map(|random| &random.any_of);
-            phase
-                .steps
-                .iter()
-                .map(|step| &step.action)
-                .chain(random)
-                .any(|action| matches!(action.fault, Fault::Retention { .. }))
+            phase.steps.iter().map(|step| &step.action).chain(random).any(|action| {
+                match &action.fault {
+                    Fault::Configure { key, .. } => deletes(key),
+                    other => matches!(other, Fault::Retention { .. }),
+                }
+            })
         });
     (seen.pruned > 0 && !is_asked_for).then(|| Finding {
         outcome: Outcome::Fail,

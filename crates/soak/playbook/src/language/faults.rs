@@ -168,6 +168,12 @@ pub const FAULTS: &[Verb] = &[
         keys: &[],
     },
     Verb {
+        name: "configure",
+        kind: Kind::Text,
+        about: "sets this setting for all local nodes, as `walrusctl config set` does",
+        keys: &[FOR, Key::new("to", Kind::Text, Refused, "its value")],
+    },
+    Verb {
         name: "retention",
         kind: Kind::Topic,
         about: "lowers `retention.bytes` of a topic",

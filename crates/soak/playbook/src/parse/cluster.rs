@@ -47,6 +47,7 @@ pub(super) fn cluster(reading: &mut Reading, node: Option<&Node>) -> Option<Targ
         let context = fields.value(reading, "context", values::text);
         return Some(Target::Existing(Existing { context, commands }));
     }
+    reading.known.checks = None;
     let brokers = fields.values(reading, "bootstrap", values::text);
     let brokers = brokers.iter().flat_map(|(_, text)| text.split(','));
     let bootstrap =
@@ -58,7 +59,7 @@ fn local(reading: &mut Reading, fields: &Fields<'_>) -> Option<Local> {
     let nodes = fields.value(reading, "nodes", values::count);
     let racks = fields.values(reading, "racks", values::text);
     let racks: Vec<String> = racks.into_iter().map(|(_, rack)| rack).collect();
-    let settings = fields.settings(reading, "settings");
+    let settings = fields.settings(reading, "settings", reading.known.checks.map(|it| it.setting));
     let settings = settings.into_iter().map(|(key, value)| (key, scalar(value))).collect();
     let walrusd = fields.value(reading, "walrusd", values::text);
     let bucket = fields.value(reading, "bucket", values::text);
@@ -135,8 +136,25 @@ pub(super) fn topics(reading: &mut Reading, node: Option<&Node>) -> Vec<Topic> {
         if reading.known.topics.insert(name.clone(), partitions).is_some() {
             reading.wrong(key.place, format!("{} again", shown(key)), "each topic once", None);
         }
-        let replication_factor = fields.value(reading, "replication-factor", values::count);
-        let config = fields.settings(reading, "config");
+        let replication_factor: Option<u16> =
+            fields.value(reading, "replication-factor", values::count);
+        let config =
+            fields.settings(reading, "config", reading.known.checks.map(|it| it.topic_config));
+        let min_insync = config.get("min.insync.replicas").and_then(|it| it.parse().ok());
+        for (key, what, needed) in [
+            ("replication-factor", "replicas", replication_factor),
+            ("config", "in-sync replicas", min_insync),
+        ] {
+            if let (Some(node), Some(needed), Some(_)) =
+                (fields.node(key), needed, reading.known.checks)
+            {
+                reading.known.needs.push((
+                    node.place,
+                    format!("a topic that needs {needed} {what}"),
+                    needed.into(),
+                ));
+            }
+        }
         topics.push(Topic { name, partitions, replication_factor, config });
     }
     topics

@@ -176,6 +176,10 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
             let bytes = fields.value(reading, "to", values::bytes);
             Fault::Retention { topic: topic?, bytes: bytes? }
         }
+        "configure" => Fault::Configure {
+            key: fields.value(reading, name, values::text)?,
+            value: fields.value(reading, "to", values::text)?,
+        },
         "restore" => Fault::Restore { case: fields.value(reading, name, values::restore_case)? },
         _ => return None,
     };

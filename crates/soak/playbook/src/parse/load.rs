@@ -83,7 +83,7 @@ fn produce(reading: &mut Reading, fields: &Fields<'_>) -> Option<Produce> {
     let codecs = fields.values(reading, "compression", values::codec);
     let compression: Vec<Codec> = codecs.into_iter().flat_map(|(_, codecs)| codecs).collect();
     let acks = fields.value(reading, "acks", values::acks);
-    let client_config = fields.settings(reading, "client-config");
+    let client_config = fields.settings(reading, "client-config", None);
     let tombstones = fields.value(reading, "tombstones", values::share).unwrap_or_default();
     let keys = fields.value(reading, "keys", values::count);
     let transactions = transactions(reading, fields);
@@ -149,7 +149,7 @@ fn consume(reading: &mut Reading, fields: &Fields<'_>) -> Option<Consume> {
     let clients = fields.value(reading, "clients", values::count);
     let group = fields.value(reading, "group", values::text);
     let churn = fields.value(reading, "churn", values::duration);
-    let client_config = fields.settings(reading, "client-config");
+    let client_config = fields.settings(reading, "client-config", None);
     if let (Some(node), None) = (fields.node("churn"), &group) {
         reading.wrong(
             node.place,

@@ -57,7 +57,7 @@ impl fmt::Display for Mistakes {
 }
 
 /// The most similar word, if one is similar enough. Case and separators are ignored.
-pub(super) fn nearest<'w>(given: &str, words: impl IntoIterator<Item = &'w str>) -> Option<String> {
+pub fn nearest<'w>(given: &str, words: impl IntoIterator<Item = &'w str>) -> Option<String> {
     let given = plain(given);
     let near =
         words.into_iter().map(|word| (strsim::levenshtein(&plain(word), &given), word)).min()?;

@@ -20,8 +20,12 @@ use std::{
 
 use walrus_admin_api::yaml::{Node, Value};
 
-pub use self::mistake::{Mistake, Mistakes};
 use self::reading::Reading;
+pub use self::{
+    mistake::{Mistake, Mistakes, nearest},
+    reading::{Check, Checks, shown},
+    syntax::mistake as syntax_mistake,
+};
 use crate::{
     language::{EXPECT, Key, PLAYBOOK, VERSION, Without, plain},
     spec::{Expect, Playbook},
@@ -47,7 +51,21 @@ pub fn parse(
     set: &Variables,
     read: &dyn Fn(&Path) -> io::Result<String>,
 ) -> Result<Playbook, Mistakes> {
+    parse_checked(path, set, read, None)
+}
+
+/// Like [`parse`], and checks settings and topic configs too.
+///
+/// # Errors
+/// All mistakes in the playbook.
+pub fn parse_checked(
+    path: &Path,
+    set: &Variables,
+    read: &dyn Fn(&Path) -> io::Result<String>,
+    checks: Option<Checks>,
+) -> Result<Playbook, Mistakes> {
     let mut reading = Reading::default();
+    reading.known.checks = checks;
     let root = include::read(&mut reading, path, read);
     if reading.count() > 0 {
         // After such mistakes sections are missing, and references to them would be reported as

@@ -26,6 +26,16 @@ pub(super) struct Reading {
     pub(super) known: Known,
 }
 
+/// Takes a name and a value. Returns the value as a node takes it, or what is expected instead.
+pub type Check = fn(&str, &str) -> Result<String, String>;
+
+/// The rules of nodes, which this crate does not know.
+#[derive(Debug, Clone, Copy)]
+pub struct Checks {
+    pub setting: Check,
+    pub topic_config: Check,
+}
+
 /// Names that other sections refer to.
 #[derive(Debug, Default)]
 pub(super) struct Known {
@@ -41,6 +51,8 @@ pub(super) struct Known {
     pub(super) needs: Vec<(Place, String, u32)>,
     /// Racks of local nodes.
     pub(super) racks: Vec<String>,
+    /// `None` also for Kafka, whose rules are others.
+    pub(super) checks: Option<Checks>,
 }
 
 impl Reading {
@@ -220,10 +232,15 @@ impl<'n> Fields<'n> {
     }
 
     /// Reads settings. `segments: {bytes-max: 1MiB}` becomes `segments.bytes-max`.
-    pub(super) fn settings(&self, reading: &mut Reading, name: &str) -> BTreeMap<String, String> {
+    pub(super) fn settings(
+        &self,
+        reading: &mut Reading,
+        name: &str,
+        check: Option<Check>,
+    ) -> BTreeMap<String, String> {
         let mut settings = BTreeMap::new();
         if let Some(node) = self.node(name) {
-            add_settings(reading, "", node, &mut settings);
+            add_settings(reading, "", node, check, &mut settings);
         }
         settings
     }
@@ -233,14 +250,25 @@ fn add_settings(
     reading: &mut Reading,
     section: &str,
     node: &Node,
+    check: Option<Check>,
     settings: &mut BTreeMap<String, String>,
 ) {
     for (key, value) in reading.entries(node, Kind::Settings) {
         let name = format!("{section}{}", key.text().unwrap_or_default());
         match &value.value {
-            Value::Map(_) => add_settings(reading, &format!("{name}."), value, settings),
+            Value::Map(_) => add_settings(reading, &format!("{name}."), value, check, settings),
             Value::Text(text) => {
-                if settings.insert(name, text.clone()).is_some() {
+                let checked = check.map_or_else(|| Ok(text.clone()), |check| check(&name, text));
+                let text = checked.unwrap_or_else(|expected| {
+                    reading.wrong(
+                        value.place,
+                        format!("`{name}` with {}", shown(value)),
+                        expected,
+                        None,
+                    );
+                    text.clone()
+                });
+                if settings.insert(name, text).is_some() {
                     reading.wrong(key.place, format!("{} again", shown(key)), "it once", None);
                 }
             }
@@ -250,7 +278,7 @@ fn add_settings(
 }
 
 /// Quotes a value for messages.
-pub(super) fn shown(node: &Node) -> String {
+pub fn shown(node: &Node) -> String {
     match &node.value {
         Value::Nothing => "nothing".into(),
         Value::List(_) => "a list".into(),

@@ -44,11 +44,11 @@ const CAUSES: &[(&str, &str, &str)] = &[
     ),
     ("did not find expected alphabetic", "a `*` or `&` without a name", "quotes around the text"),
     ("more than one document", "a second document after `---`", "one playbook in a file"),
-    ("recursion limit", "values within values, more than 100 deep", "a playbook"),
-    ("repetition limit", "aliases that repeat each other", "a playbook"),
+    ("recursion limit", "values within values, more than 100 deep", "fewer levels"),
+    ("repetition limit", "aliases that repeat each other", "fewer aliases"),
 ];
 
-pub(super) fn mistake(path: &Path, text: &str, error: &serde_yaml::Error) -> Mistake {
+pub fn mistake(path: &Path, text: &str, error: &serde_yaml::Error) -> Mistake {
     let (line, column) = error.location().map_or((1, 1), |at| (at.line(), at.column()));
     let why = error.to_string();
     let (at, found, expected) = before(text, line, &why).unwrap_or_else(|| {

@@ -6,6 +6,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use walrus_admin_api::{
     cluster::ClusterStatus,
+    definition::SettingList,
+    edit::{Edit, EditRequest, Edited},
     features::{ClusterFeatures, FinishRequest},
     plan::{Wanted, Which},
     raft::RaftStatus,
@@ -238,6 +240,34 @@ pub(super) async fn retention(act: &mut Act<'_>, topic: &str, bytes: u64) -> Res
         act.run.undos.done(undo);
     }
     Ok(())
+}
+
+/// Sets a setting of the cluster for the time of the action.
+pub(super) async fn configure(act: &mut Act<'_>, key: &str, value: &str) -> Result<(), Error> {
+    let admin = act.run.cluster.admin()?;
+    let set = async |value: Option<&str>| {
+        let values = [(key.to_owned(), value.map(str::to_owned))].into();
+        let request = EditRequest { edits: vec![Edit::Settings { node: None, values }] };
+        repeated(async || admin.send::<Edited>("/v1/edits", &request).await).await.map(drop)
+    };
+    set(Some(value)).await?;
+    let effect = async {
+        loop {
+            let all = admin.get::<SettingList>("/v1/settings").await.map(|list| list.items);
+            let mut values = all
+                .iter()
+                .flatten()
+                .filter(|it| it.key == key || it.kafka_name.as_deref() == Some(key));
+            if let (Some(only), None) = (values.next(), values.next())
+                && only.source == "cluster"
+            {
+                return format!("{key} is {} on all nodes that run", only.value);
+            }
+            sleep(POLL_EVERY).await;
+        }
+    };
+    act.hold_and_watch(effect).await;
+    Ok(set(None).await?)
 }
 
 /// Saves how to undo an action. Local nodes do not need this: they end with the run.

@@ -109,6 +109,7 @@ impl Act<'_> {
             Fault::TransferController => membership::transfer_controller(self).await,
             Fault::MoveLeaders { topic } => membership::move_leaders(self, topic).await,
             Fault::Retention { topic, bytes } => membership::retention(self, topic, *bytes).await,
+            Fault::Configure { key, value } => membership::configure(self, key, value).await,
             Fault::Recover => Box::pin(restore::from_survivor(self, members)).await,
             Fault::Restore { case } => Box::pin(restore::carry_out(self, *case)).await,
         }

@@ -175,6 +175,7 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         Fault::Clock { .. } => Some("wall clocks are not simulated"),
         Fault::Remove | Fault::Replace => Some("repair of sealed segments is not simulated"),
         Fault::Retention { .. } => Some("retention is not simulated"),
+        Fault::Configure { .. } => Some("settings are not simulated"),
         Fault::Recover => Some("a recovery is not simulated"),
         Fault::Restore { .. } => Some("the simulated cluster has no bucket"),
     }
