@@ -4,7 +4,10 @@ mod bucket;
 mod client;
 mod cluster;
 mod completions;
+mod config;
 mod consume;
+mod context;
+mod definition;
 mod event;
 mod gc;
 mod group;
@@ -15,6 +18,8 @@ mod order;
 mod playbook;
 mod playbook_run;
 mod produce;
+mod raft;
+mod restart;
 mod security;
 mod segment;
 mod shell;
@@ -26,25 +31,29 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Parser, Subcommand, ValueEnum};
 use walrus_admin_api::Endpoint;
-use walrus_types::{NodeId, OperationId};
+use walrus_types::OperationId;
 
-pub(crate) use self::kafka::topic as topic_name;
 pub use self::{
     bucket::{Bucket, FromBucket, Restore},
     client::Client,
-    cluster::{Cluster, Upgrade},
+    cluster::{Cluster, Found, Join, Upgrade},
     completions::{Complete, Shells},
+    config::{Config, Quota, QuotaOf, SettingOf},
     consume::{Consume, Format, Isolation, Start},
+    context::{Context, NewContext},
+    definition::{Apply, Export, Files},
     event::{Event, EventFilter, EventWatch, Events},
     gc::Gc,
     group::{Group, Position},
     history::History,
     kafka::Bootstrap,
-    node::{Change, Node},
+    node::{Change, Node, Remove},
     order::{Consent, Follow, Order, Planned},
     playbook::{Chosen, Playbook},
     playbook_run::PlaybookRun,
     produce::Produce,
+    raft::Raft,
+    restart::{Impact, Restart},
     security::{Acl, Role, RoleOrNone, Token, User, Who},
     segment::{Place, Rollover, Segment},
     shell::Shell,
@@ -110,9 +119,10 @@ Exit status:
   4    not allowed
   5    no node answered in time
   6    refused; the error names the reason
-  7    the cluster is not healthy
+  7    the cluster is not healthy, or stopping the nodes is not safe
   8    not finished in time; the operation goes on in the cluster
   9    not proven: a playbook did not show what it was to show
+  10   diff: the cluster differs from the files
   130  interrupted (SIGINT); operations go on in the cluster
   141  standard output was closed";
 
@@ -259,6 +269,62 @@ Examples:
         #[arg(long, value_name = "TIME", default_value = "1d", value_parser = walrus_types::units::past_flag)]
         since: walrus_types::TimestampMs,
     },
+    /// Show and change settings of the cluster, of a node or of a group
+    Config {
+        #[command(subcommand)]
+        verb: Config,
+    },
+    /// Limit the rates of users, client IDs and addresses
+    Quota {
+        #[command(subcommand)]
+        verb: Option<Quota>,
+    },
+    /// Write settings, topics, group configs, users, ACLs and quotas as YAML, without secrets
+    ///
+    /// What has no place in the file is listed on standard error.
+    #[command(after_help = "\
+Examples:
+  walrusctl export > cluster.yaml
+  walrusctl export --bootstrap kafka1:9092 > cluster.yaml
+  walrusctl export --schema > cluster.schema.json")]
+    Export(Export),
+    /// Show how the cluster differs from files; the exit status is 10 if it does
+    #[command(after_help = "\
+Example:
+  walrusctl diff -f cluster.yaml")]
+    Diff(Files),
+    /// Make the cluster as files describe it
+    ///
+    /// Shows one plan, with its effects on records and clients. It is safe to repeat.
+    #[command(after_help = "\
+Examples:
+  walrusctl apply -f cluster.yaml --dry-run
+  walrusctl apply -f clusters/prod --yes
+  walrusctl apply -f cluster.yaml --prune --confirm=delete-2")]
+    Apply(Apply),
+    /// Show what would stop or be at risk if nodes were gone now
+    ///
+    /// The exit status is 0 if it is safe to stop them, and 7 if it is not.
+    #[command(after_help = "\
+Examples:
+  walrusctl impact 2 --wait
+  walrusctl impact --rack zone-a")]
+    Impact(Impact),
+    /// The same as cluster bootstrap
+    #[command(after_help = "\
+Example:
+  walrusctl --endpoint node1:7071 bootstrap --yes --wait")]
+    Bootstrap(Found),
+    /// The same as cluster join
+    #[command(after_help = "\
+Example:
+  walrusctl --endpoint node2:7071 join node1:6001 --yes --wait")]
+    Join(Join),
+    /// The same as node remove
+    #[command(after_help = "\
+Example:
+  walrusctl remove 1 --confirm=1 --wait")]
+    Remove(Remove),
     /// Check the health and status of the cluster, upgrade and restore it
     Cluster {
         #[command(subcommand)]
@@ -413,77 +479,6 @@ Examples:
         /// Folder for one page of each command
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
-    },
-}
-
-/// `walrusctl context`.
-#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum Context {
-    /// List the contexts; a star marks the current one
-    #[command(after_help = "\
-Example:
-  walrusctl context list")]
-    List,
-    /// Make a context the current one, in the file of contexts
-    #[command(after_help = "\
-Example:
-  walrusctl context use staging")]
-    Use {
-        /// Name of the context
-        #[arg(value_name = "NAME")]
-        name: String,
-    },
-    /// Show which cluster commands use
-    ///
-    /// Flags come first, then WALRUS_ENDPOINTS, WALRUS_CONTEXT and the current context.
-    #[command(after_help = "\
-Example:
-  WALRUS_CONTEXT=staging walrusctl context show")]
-    Show,
-}
-
-/// `walrusctl raft`.
-#[derive(Debug, Subcommand)]
-pub enum Raft {
-    /// Show leader, voters and how far each node is behind
-    #[command(after_help = "\
-Examples:
-  walrusctl raft status
-  walrusctl raft status -o json | jq .leader")]
-    Status,
-    /// Choose the voters, in place of the controller, which spreads them over racks
-    #[command(after_help = "\
-Examples:
-  walrusctl raft voters 1 4 7 --yes --wait
-  walrusctl raft voters --automatic --yes")]
-    Voters {
-        /// Three to five node IDs
-        #[arg(value_name = "NODE", value_delimiter = ',', required_unless_present = "automatic")]
-        nodes: Vec<NodeId>,
-        /// Let the controller choose again
-        #[arg(long, conflicts_with = "nodes")]
-        automatic: bool,
-        /// Confirmation, plan and wait.
-        #[command(flatten)]
-        how: Planned,
-    },
-    /// Make another voter the leader; the leader is the controller
-    #[command(after_help = "\
-Example:
-  walrusctl raft transfer 3 --yes --wait")]
-    Transfer {
-        /// Node ID, like 1 or n1
-        #[arg(value_name = "NODE")]
-        node: NodeId,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
-        /// Dry run, plan and reason.
-        #[command(flatten)]
-        order: Order,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
     },
 }
 

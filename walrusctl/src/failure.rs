@@ -28,6 +28,8 @@ pub enum Exit {
     Running = 8,
     /// A playbook run could not test what the playbook requires.
     NotProven = 9,
+    /// The cluster differs from the files.
+    Differs = 10,
     /// SIGINT.
     Interrupted = 130,
     /// Standard output was closed.
@@ -67,8 +69,14 @@ impl Failure {
             Exit::NotProven => "not_proven",
             Exit::Interrupted => "interrupted",
             Exit::Pipe => "pipe",
+            Exit::Differs => "differs",
         };
         Self { exit, code: code.into(), message: format!("{what}: {why}"), next: None }
+    }
+
+    /// An error in what the user has typed.
+    pub fn usage(error: ApiError) -> Self {
+        Self { exit: Exit::Usage, code: "usage".into(), ..error.into() }
     }
 
     /// With a next step.

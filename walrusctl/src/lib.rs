@@ -6,6 +6,7 @@
 pub mod cli;
 pub mod cmd;
 pub mod consent;
+mod definition;
 pub mod failure;
 pub mod follow;
 mod lines;
@@ -98,7 +99,11 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
         Command::Playbook { verb } => return playbook::run(verb, console),
         _ => {}
     }
-    let environment = Environment::read();
+    let mut environment = Environment::read();
+    if let Command::Node { verb: cli::Node::MayStop(_) } = args.command {
+        // The folder of a node has no login, and the probe needs none.
+        environment.tls_dir = None;
+    }
     let asked = environment.asked(&args.endpoints, args.context.as_deref());
     if let Command::Tls { verb } = &args.command
         && !matches!(verb, cli::Tls::Revoke { .. } | cli::Tls::Revoked)
@@ -107,7 +112,7 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
         return tls::run(verb, dir.as_deref(), console);
     }
     if let Command::Context { verb } = &args.command {
-        return context::run(verb, args.config.as_deref(), asked, console);
+        return context::run(verb, args.config.as_deref(), args.tls_dir.as_deref(), asked, console);
     }
     if let Command::Playbook { verb: Playbook::Run(run) } = &args.command {
         let choose = |named: Option<&str>| {

@@ -5,7 +5,9 @@ use walrus_admin_api::Endpoint;
 
 use super::{
     bucket::Restore,
+    node::Remove,
     order::{Consent, Follow},
+    restart::Restart,
 };
 
 /// `walrusctl cluster`.
@@ -18,31 +20,28 @@ pub enum Cluster {
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node1:7071 cluster bootstrap --yes --wait")]
-    Bootstrap {
-        /// Confirmation and dry run.
-        #[command(flatten)]
-        consent: Consent,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
-    },
+    Bootstrap(Found),
     /// Join a node that waits (walrusd --await-bootstrap) to a cluster
     ///
     /// The node that joins is the one at the first endpoint.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node2:7071 cluster join node1:6001 --yes --wait")]
-    Join {
-        /// Peer port of any node of the cluster
-        #[arg(value_name = "HOST:PEERPORT")]
-        peer: Endpoint,
-        /// Confirmation and dry run.
-        #[command(flatten)]
-        consent: Consent,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
-    },
+    Join(Join),
+    /// The same as node remove
+    #[command(after_help = "\
+Example:
+  walrusctl cluster remove 1 --confirm=1 --wait")]
+    Remove(Remove),
+    /// Restart or upgrade one node after the other, the controller last
+    ///
+    /// Each node waits until walrusctl impact says that it may stop. The command ends at the first
+    /// trouble, and names the nodes that are left.
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster restart --exec 'ssh {host} sudo systemctl restart walrusd'
+  walrusctl cluster restart --exec 'kubectl delete pod walrus-{node}' --yes")]
+    Restart(Restart),
     /// Get topics, groups, users and rules back from a bucket, into a cluster without topics
     ///
     /// Shows the plan first. Offsets stay the same, and no segment is downloaded. Start the new nodes
@@ -109,4 +108,29 @@ Examples:
         #[command(flatten)]
         consent: Consent,
     },
+}
+
+/// Arguments of `bootstrap`.
+#[derive(Debug, clap::Args)]
+pub struct Found {
+    /// Confirmation and dry run.
+    #[command(flatten)]
+    pub consent: Consent,
+    /// Whether to wait for the end.
+    #[command(flatten)]
+    pub follow: Follow,
+}
+
+/// Arguments of `join`.
+#[derive(Debug, clap::Args)]
+pub struct Join {
+    /// Peer port of any node of the cluster
+    #[arg(value_name = "HOST:PEERPORT")]
+    pub peer: Endpoint,
+    /// Confirmation and dry run.
+    #[command(flatten)]
+    pub consent: Consent,
+    /// Whether to wait for the end.
+    #[command(flatten)]
+    pub follow: Follow,
 }

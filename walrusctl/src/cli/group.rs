@@ -1,12 +1,9 @@
 //! The command line of `walrusctl group`.
 
-use std::{str::FromStr, time::SystemTime};
-
 use clap::Subcommand;
-use walrus_types::TimestampMs;
+pub use walrus_kafka_client::reset::Position;
 
 use super::{
-    consume::Start,
     kafka::{self, Bootstrap},
     order::Consent,
     segment::Place,
@@ -73,6 +70,26 @@ Examples:
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
+    /// Give a group the committed offsets of another one
+    ///
+    /// The group that gets them must have no members, and need not exist.
+    #[command(after_help = "\
+Example:
+  walrusctl group copy billing billing-v2 --yes")]
+    Copy {
+        /// The group that has the offsets
+        #[arg(value_name = "FROM", value_parser = kafka::group)]
+        from: String,
+        /// The group that gets them
+        #[arg(value_name = "TO", value_parser = kafka::group)]
+        to: String,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
     /// Delete a group and its committed offsets
     ///
     /// Consumers that use this group ID later start where their auto.offset.reset says. The group
@@ -94,51 +111,10 @@ Examples:
     },
 }
 
-/// The new position of a group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Position {
-    /// The first stored record.
-    Earliest,
-    /// After the last record.
-    Latest,
-    /// An offset.
-    Offset(i64),
-    /// This many records after the committed offset; before it when negative.
-    Shift(i64),
-    /// The first record of this time or later.
-    Time(TimestampMs),
-}
-
-impl FromStr for Position {
-    type Err = String;
-
-    fn from_str(given: &str) -> Result<Self, String> {
-        let refuse = || {
-            format!(
-                "{given:?} is not a position: give earliest, latest, an offset like 1200, a shift \
-                 like -100 or +1, a time like 2026-01-31T08:00:00Z, or 15m for 15 minutes ago"
-            )
-        };
-        if given.starts_with(['+', '-']) {
-            return given.parse().map(Self::Shift).map_err(|_not_a_number| refuse());
-        }
-        Ok(match given.parse() {
-            Ok(Start::Beginning) => Self::Earliest,
-            Ok(Start::End) => Self::Latest,
-            Ok(Start::Offset(offset)) => Self::Offset(offset),
-            Ok(Start::Time(at)) => Self::Time(at),
-            Ok(Start::Ago(ago)) => {
-                let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-                let at = now.saturating_sub(ago).as_millis();
-                Self::Time(TimestampMs(i64::try_from(at).unwrap_or(i64::MAX)))
-            }
-            Ok(Start::Last(_)) | Err(_) => return Err(refuse()),
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use walrus_types::TimestampMs;
+
     use super::*;
 
     #[test]

@@ -1,5 +1,6 @@
 //! The client port, and the names of topics and groups, on the command line.
 
+pub(crate) use walrus_admin_api::topic::name as topic;
 use walrus_kafka_client::Endpoint;
 
 /// The flag for clusters whose admin port cannot be reached.
@@ -22,20 +23,6 @@ fn client_port(given: &str) -> Result<Endpoint, String> {
     })
 }
 
-/// Parses a topic name, by Kafka's rules.
-pub(crate) fn topic(given: &str) -> Result<String, String> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    if given.is_empty() || given.len() > 249 || given == "." || given == ".." {
-        return Err("a topic name has 1 to 249 characters and is not . or ..".to_owned());
-    }
-    match given.chars().find(|c| !fits(*c)) {
-        None => Ok(given.to_owned()),
-        Some(c) => Err(format!(
-            "{c:?} is not allowed in a topic name: use letters, digits, dot, dash and _"
-        )),
-    }
-}
-
 /// Parses a group ID: any text that is not empty.
 pub(super) fn group(given: &str) -> Result<String, String> {
     if given.is_empty() {
@@ -43,6 +30,11 @@ pub(super) fn group(given: &str) -> Result<String, String> {
     } else {
         Ok(given.to_owned())
     }
+}
+
+pub(super) fn topic_or_partition(given: &str) -> Result<String, String> {
+    let name = given.rsplit_once('/').filter(|(_, index)| index.parse::<i32>().is_ok());
+    topic(name.map_or(given, |(name, _)| name)).map(|_| given.to_owned())
 }
 
 #[cfg(test)]

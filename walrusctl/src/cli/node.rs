@@ -26,6 +26,13 @@ Examples:
 Example:
   walrusctl --endpoint node1:7071 --answer-timeout 3s node ready")]
     Ready,
+    /// Check whether the node on this machine may stop, without a login
+    ///
+    /// For stop hooks: exit status 0 if it may, 7 if the cluster needs it. walrusctl impact says why.
+    #[command(after_help = "\
+Example:
+  walrusctl node may-stop --wait --timeout 1h")]
+    MayStop(Follow),
     /// Drain a node: move its partitions away and place nothing new on it
     ///
     /// The node keeps serving clients. It stays drained, also after a restart, until node undrain.
@@ -71,20 +78,7 @@ Example:
 Examples:
   walrusctl node remove 1 --dry-run
   walrusctl node remove 1 --confirm=1 --wait")]
-    Remove {
-        /// Node ID, like 1 or n1
-        #[arg(value_name = "NODE")]
-        node: NodeId,
-        /// Repeat the node ID to skip the confirmation prompt
-        #[arg(long, value_name = "NODE")]
-        confirm: Option<NodeId>,
-        /// Dry run, plan and reason.
-        #[command(flatten)]
-        order: Order,
-        /// Whether to wait for the end.
-        #[command(flatten)]
-        follow: Follow,
-    },
+    Remove(Remove),
 }
 
 fn size(given: &str) -> Result<u64, &'static str> {
@@ -100,6 +94,23 @@ pub struct Change {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Dry run, plan and reason.
+    #[command(flatten)]
+    pub order: Order,
+    /// Whether to wait for the end.
+    #[command(flatten)]
+    pub follow: Follow,
+}
+
+/// Arguments of `remove`.
+#[derive(Debug, clap::Args)]
+pub struct Remove {
+    /// Node ID, like 1 or n1
+    #[arg(value_name = "NODE")]
+    pub node: NodeId,
+    /// Repeat the node ID to skip the confirmation prompt
+    #[arg(long, value_name = "NODE")]
+    pub confirm: Option<NodeId>,
     /// Dry run, plan and reason.
     #[command(flatten)]
     pub order: Order,

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use clap::ValueEnum;
 use walrus_kafka_client::Codec;
 
-use super::kafka::{Bootstrap, topic};
+use super::kafka::{Bootstrap, topic_or_partition};
 
 /// Arguments of `walrusctl produce`.
 #[derive(Debug, clap::Args)]
 pub struct Produce {
     /// Topic to write to; the cluster creates it if its settings allow that
-    #[arg(value_name = "TOPIC", value_parser = topic)]
+    #[arg(value_name = "TOPIC[/PARTITION]", value_parser = topic_or_partition)]
     pub topic: String,
     /// Read the lines of a file instead of standard input
     #[arg(short, long, value_name = "FILE")]

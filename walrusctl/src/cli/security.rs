@@ -98,6 +98,9 @@ pub struct Who {
     /// Only for clients with this IP address
     #[arg(long, value_name = "ADDRESS")]
     pub host: Option<IpAddr>,
+    /// Show which connected clients would be denied, without changing anything
+    #[arg(short = 'n', long)]
+    pub dry_run: bool,
 }
 
 /// `walrusctl acl`.

@@ -4,8 +4,10 @@ use clap::Subcommand;
 
 use super::{
     bucket::FromBucket,
+    group::Position,
     kafka::{Bootstrap, topic},
     order::Consent,
+    segment::Place,
 };
 
 /// `walrusctl topic`.
@@ -58,7 +60,7 @@ Examples:
         #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
         replication_factor: Option<i16>,
         /// Set a config of the topic; may be repeated
-        #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
+        #[arg(short, long, value_name = "NAME=VALUE", value_parser = config)]
         set: Vec<(String, String)>,
         /// Succeed if the topic exists already, and leave it unchanged
         #[arg(long)]
@@ -72,10 +74,10 @@ Examples:
     },
     /// Change configs of a topic; the others stay unchanged
     ///
-    /// Shows the old and the new values and asks first: a shorter retention deletes records.
+    /// First shows the old and the new values, and which records they delete.
     #[command(after_help = "\
 Examples:
-  walrusctl topic alter orders --set retention.ms=604800000
+  walrusctl topic alter orders --set retention.ms=7d
   walrusctl topic alter orders --unset retention.ms --yes
       Return to the cluster's default")]
     Alter {
@@ -106,6 +108,40 @@ Example:
         /// New number of partitions
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         to: i32,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+        /// Address of the client port.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+    },
+    /// Change the replication factor of a topic; its records are copied in the background
+    #[command(after_help = "\
+Example:
+  walrusctl topic replication-factor orders --to 3")]
+    ReplicationFactor {
+        /// Topic name
+        #[arg(value_name = "TOPIC", value_parser = topic)]
+        topic: String,
+        /// New number of replicas
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        to: i16,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Delete the oldest records of a topic or a partition
+    #[command(after_help = "\
+Examples:
+  walrusctl topic delete-records orders/2 --before 1200
+  walrusctl topic delete-records orders --before 7d --dry-run")]
+    DeleteRecords {
+        /// The topic, or one of its partitions
+        #[arg(value_name = "TOPIC[/PARTITION]")]
+        place: Place,
+        /// The first record that stays: an offset, a time like 2026-01-31T08:00:00Z, 7d for seven days ago, or end
+        #[arg(long, value_name = "POSITION")]
+        before: Position,
         /// Confirmation and dry run.
         #[command(flatten)]
         consent: Consent,
@@ -177,14 +213,21 @@ Examples:
 #[group(required = true, multiple = true)]
 pub struct ConfigChanges {
     /// Set a config; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = config)]
     pub set: Vec<(String, String)>,
     /// Return a config to its default; may be repeated
     #[arg(short, long, value_name = "NAME")]
     pub unset: Vec<String>,
 }
 
-fn pair(given: &str) -> Result<(String, String), String> {
+/// With durations and sizes as numbers, which is all that Kafka's protocol takes.
+fn config(given: &str) -> Result<(String, String), String> {
+    let (name, value) = pair(given)?;
+    let value = walrus_config::topic::plain(&name, &value);
+    Ok((name, value))
+}
+
+pub(super) fn pair(given: &str) -> Result<(String, String), String> {
     match given.split_once('=') {
         Some((name, value)) if !name.trim().is_empty() => {
             Ok((name.trim().to_owned(), value.trim().to_owned()))

@@ -10,7 +10,7 @@ use walrus_admin_client::Client;
 
 use super::{features, node};
 use crate::{
-    cli::{Cluster, Consent, Follow, Upgrade},
+    cli::{Cluster, Consent, Follow, Found, Join, Upgrade},
     consent::confirm,
     failure::{Exit, Failure},
     follow::{Deadline, POLL_EVERY, follow},
@@ -23,11 +23,15 @@ use crate::{
 /// The request failed, or the cluster is not healthy.
 pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
-        Cluster::Bootstrap { consent, follow } => {
+        Cluster::Restart(how) => super::restart::run(how, client, console).await,
+        Cluster::Bootstrap(Found { consent, follow }) => {
             let what = "start a new cluster";
             form(client, console, what, None, consent, follow).await
         }
-        Cluster::Join { peer, consent, follow } => {
+        Cluster::Remove(what) => {
+            node::change(crate::cli::Node::Remove(what), client, console).await
+        }
+        Cluster::Join(Join { peer, consent, follow }) => {
             let (what, peer) =
                 (format!("join the cluster of the node at {peer}"), peer.to_string());
             form(client, console, &what, Some(peer), consent, follow).await
@@ -63,11 +67,13 @@ async fn form(
         });
     }
     console.note(format_args!("the node at {at} will {what}"));
-    if consent.dry_run && myself.awaits_bootstrap {
+    // One that still looks for its cluster takes another address.
+    let may_accept = myself.awaits_bootstrap || (peer.is_some() && myself.state == "starting");
+    if consent.dry_run && may_accept {
         return Ok(());
     }
     // A node that does not wait for this returns an error with the reason.
-    if myself.awaits_bootstrap {
+    if may_accept {
         confirm(console, consent.yes, "Go on?")?;
     }
     let answer: FormAnswer = match peer {
@@ -88,7 +94,7 @@ async fn form(
         why.unwrap_or_else(|| "the node does not serve clients yet".into())
     };
     let ask = || client.get_at(at, "/v1/self");
-    let who = follow(Deadline::after(wait.timeout), ask, ended, left).await??;
+    let who = follow(Deadline::after(wait.timeout), ask, ended, left).await.map_err(|why| why.next("the node goes on trying; if the address is not a peer port (--raft-port), repeat the command with the right one"))??;
     let answer = FormAnswer { cluster: Some(who.cluster.clone()), ..answer };
     console.show(&answer, |_| {
         format!("{} is in cluster {} and serves clients\n", who.node, who.cluster)

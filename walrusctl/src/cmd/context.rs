@@ -6,11 +6,12 @@ use std::{
 };
 
 use serde::Serialize;
+use serde_json::json;
 use walrus_admin_api::Kind;
 use walrus_admin_client::context::{self, Asked, Config, ConfigError, NoContext, default_path};
 
 use crate::{
-    cli::Context,
+    cli::{Context, NewContext},
     failure::{Exit, Failure},
     out::{Console, Flush, table},
 };
@@ -75,11 +76,28 @@ impl Shown {
 pub(crate) fn run(
     verb: &Context,
     file: Option<&Path>,
+    tls_dir: Option<&Path>,
     asked: Asked<'_>,
     console: &Console,
 ) -> Result<(), Failure> {
-    let (path, config) = config(file)?;
+    let (path, config) = load(file, file.is_some() && !matches!(verb, Context::Add(_)))?;
     match verb {
+        Context::Add(new) if config.contexts.contains_key(&new.name) => Err(Failure::new(
+            Exit::Refused,
+            "nothing was changed",
+            format!("context {} exists already", new.name),
+        )
+        .next("choose another name, or edit the file")),
+        Context::Add(new) => {
+            let path = path.ok_or_else(no_place)?;
+            add(
+                &path,
+                &section(new, asked, tls_dir)?,
+                config.contexts.is_empty().then_some(&new.name),
+            )?;
+            console.note(format_args!("added context {} to {}", new.name, path.display()));
+            Ok(())
+        }
         Context::List => {
             let meant = config.choose(asked).ok().and_then(|chosen| chosen.name);
             let items = config.contexts.iter().map(|(name, context)| {
@@ -114,6 +132,49 @@ pub(crate) fn run(
     }
 }
 
+/// A new context as TOML, whose strings and lists are those of JSON.
+fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result<String, Failure> {
+    let endpoints: Vec<String> = asked.endpoints.iter().map(ToString::to_string).collect();
+    if endpoints.is_empty() {
+        return Err(Failure::new(
+            Exit::Usage,
+            "a context needs an endpoint",
+            "add --endpoint HOST:ADMINPORT",
+        ));
+    }
+    let mut text = format!("\n[contexts.{}]\nendpoints = {}\n", json!(new.name), json!(endpoints));
+    text.extend(new.production.then_some("production = true\n"));
+    text.extend(new.user.as_ref().map(|user| format!("user = {}\n", json!(user))));
+    for (key, path) in [
+        ("tls-dir", tls_dir),
+        ("ca", new.ca.as_deref()),
+        ("password-file", new.password_file.as_deref()),
+        ("token-file", new.token_file.as_deref()),
+    ] {
+        let Some(path) = path else { continue };
+        // Commands run in other folders too.
+        let found = path
+            .metadata()
+            .and_then(|_| std::path::absolute(path))
+            .map_err(|why| Failure::new(Exit::Usage, path.display(), why))?;
+        text += &format!("{key} = {}\n", json!(found.to_string_lossy()));
+    }
+    Ok(text)
+}
+
+/// Appends a section to the file, which need not exist.
+fn add(path: &Path, section: &str, current: Option<&str>) -> Result<(), Failure> {
+    let failed = |why| Failure::new(Exit::Failed, format!("cannot write {}", path.display()), why);
+    path.parent().map_or(Ok(()), std::fs::create_dir_all).map_err(failed)?;
+    std::fs::File::options().create(true).append(true).open(path).map_err(failed)?;
+    let mut text = context::read(path).map_err(failed)? + section;
+    if let Some(name) = current {
+        text = context::with_current(path, &text, name).map_err(wrong)?;
+    }
+    context::parse(path, &text).map_err(wrong)?;
+    replace(path, &text).map_err(failed)
+}
+
 fn rows(items: &[Shown]) -> String {
     let head = [
         ("", Flush::Left),
@@ -128,13 +189,17 @@ fn rows(items: &[Shown]) -> String {
 
 /// Reads the file of contexts. A file that `--config` names must exist.
 pub(crate) fn config(named: Option<&Path>) -> Result<(Option<PathBuf>, Config), Failure> {
+    load(named, named.is_some())
+}
+
+fn load(named: Option<&Path>, must_exist: bool) -> Result<(Option<PathBuf>, Config), Failure> {
     let variable = |name| std::env::var_os(name).filter(|set| !set.is_empty()).map(PathBuf::from);
     let (xdg, home) = (variable("XDG_CONFIG_HOME"), variable("HOME"));
     let path = named.map(Path::to_owned);
     let Some(path) = path.or_else(|| default_path(xdg.as_deref(), home.as_deref())) else {
         return Ok((None, Config::default()));
     };
-    let config = context::load(&path, named.is_some()).map_err(wrong)?;
+    let config = context::load(&path, must_exist).map_err(wrong)?;
     Ok((Some(path), config))
 }
 

@@ -77,7 +77,7 @@ pub(super) async fn list(client: &Client, console: &Console, which: Events) -> R
                 event.version.to_string(),
                 event.severity.name().to_owned(),
                 event.subject.clone(),
-                event.text(),
+                event.undo.iter().fold(event.text(), |text, undo| format!("{text}; undo: {undo}")),
             ]
         };
         table(&head, &all.items.iter().map(row).collect::<Vec<_>>())

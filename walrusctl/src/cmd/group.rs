@@ -1,7 +1,6 @@
 //! `walrusctl group`.
 
 mod change;
-mod plan;
 
 use walrus_admin_api::{
     escape,
@@ -15,7 +14,7 @@ use crate::{
     out::{Console, Flush, age, bytes, table},
 };
 
-pub(super) use self::change::{delete, reset};
+pub(super) use self::change::{chosen, copy, delete, reset};
 
 /// Lists the groups of the cluster with their lag.
 ///

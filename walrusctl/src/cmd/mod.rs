@@ -6,14 +6,18 @@ mod bundle;
 mod client;
 mod cluster;
 pub(crate) mod completions;
+mod config;
 mod consume;
 pub(crate) mod context;
+mod definition;
 mod drill;
+mod edit;
 mod event;
 mod features;
 mod gc;
 mod group;
 pub(crate) mod history;
+mod impact;
 mod join_token;
 mod kafka;
 mod node;
@@ -24,7 +28,9 @@ pub(crate) mod playbook_run;
 mod playbook_runs;
 mod playbook_sim;
 mod produce;
+mod quota;
 mod raft;
+mod restart;
 mod rollover;
 mod security;
 mod segment;
@@ -41,7 +47,7 @@ use walrus_types::PartitionIndex;
 use self::operation::{Agreed, Asked};
 
 use crate::{
-    cli::{self, Command, Event, Gc, Group, Node, Playbook, Raft, Segment},
+    cli::{self, Cluster, Command, Event, Gc, Group, Node, Playbook, Raft, Segment},
     failure::Failure,
     man,
     out::Console,
@@ -65,14 +71,16 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Rollover(what) => rollover::run(what, client, console).await,
         Command::Segment { verb } => of_segment(verb, client, console).await,
         Command::Op { verb } => operation::op(verb, client, console).await,
-        Command::Group { verb: Group::List } => group::list(client, console).await,
-        Command::Group { verb: Group::Get { group } } => group::get(client, console, &group).await,
-        Command::Group { verb: Group::Reset { group, to, places, consent, bootstrap } } => {
-            group::reset(client, console, &group, &bootstrap, to, &places, consent).await
-        }
-        Command::Group { verb: Group::Delete { group, consent, bootstrap } } => {
-            group::delete(client, console, &group, &bootstrap, consent).await
-        }
+        Command::Group { verb } => of_group(verb, client, console).await,
+        Command::Config { verb } => config::run(verb, client, console).await,
+        Command::Quota { verb } => quota::run(verb, client, console).await,
+        Command::Export(what) => definition::export(what, client, console).await,
+        Command::Diff(files) => definition::diff(files, client, console).await,
+        Command::Apply(what) => definition::apply(what, client, console).await,
+        Command::Impact(what) => impact::run(what, client, console).await,
+        Command::Bootstrap(how) => cluster::run(Cluster::Bootstrap(how), client, console).await,
+        Command::Join(how) => cluster::run(Cluster::Join(how), client, console).await,
+        Command::Remove(what) => node::change(Node::Remove(what), client, console).await,
         Command::Bucket { verb } => bucket::run(verb, client, console).await,
         Command::Txn { verb } => txn::run(verb, client, console).await,
         Command::Client { verb: cli::Client::List { node, limit } } => {
@@ -115,6 +123,22 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         | Command::Shell(_)
         | Command::Completions { .. }
         | Command::Complete(_) => Ok(()),
+    }
+}
+
+async fn of_group(verb: Group, client: &Client, console: &Console) -> Result<(), Failure> {
+    match verb {
+        Group::List => group::list(client, console).await,
+        Group::Get { group } => group::get(client, console, &group).await,
+        Group::Reset { group, to, places, consent, bootstrap } => {
+            group::reset(client, console, &group, &bootstrap, to, &places, consent).await
+        }
+        Group::Delete { group, consent, bootstrap } => {
+            group::delete(client, console, &group, &bootstrap, consent).await
+        }
+        Group::Copy { from, to, consent, bootstrap } => {
+            group::copy(client, console, (&from, &to), &bootstrap, consent).await
+        }
     }
 }
 

@@ -131,7 +131,8 @@ pub(super) async fn change(
             let Some(told) = carry_out(client, console, asked).await? else { return Ok(()) };
             console.show(&told, |_| format!("{node} is active\n"))
         }
-        cli::Node::Remove { node, confirm, order, follow } => {
+        cli::Node::MayStop(wait) => super::impact::may_stop(wait, client, console).await,
+        cli::Node::Remove(cli::Remove { node, confirm, order, follow }) => {
             let wanted = Wanted::Remove { node };
             let agreed = Agreed::Name(confirm.map(|node| node.0.to_string()));
             let Some(told) =

@@ -9,9 +9,10 @@ use std::{
 
 use serde::Serialize;
 use walrus_admin_api::Kind;
+use walrus_config::dynamic;
 use walrus_playbook::{
     explain::Explained,
-    parse::{Mistake, Mistakes, load},
+    parse::{Checks, Mistake, Mistakes, Variables, parse_checked},
     schema,
     spec::Playbook as Spec,
     template::TEMPLATE,
@@ -174,4 +175,18 @@ fn new(file: &Path, console: &Console) -> Result<(), Failure> {
         }
         Err(why) => Err(Failure::new(Exit::Failed, format!("cannot write {name}"), why)),
     }
+}
+
+/// Reads a playbook, with the rules of nodes for settings and topic configs.
+fn load(
+    path: &std::path::Path,
+    set: &Variables,
+) -> Result<walrus_playbook::spec::Playbook, Mistakes> {
+    let setting = |name: &str, value: &str| match dynamic::read(name, name, value) {
+        // Listeners have sections of their own.
+        Err(why) if !name.starts_with("listeners.") => Err(format!("a setting of nodes: {why}")),
+        _ => Ok(value.to_owned()),
+    };
+    let checks = Checks { setting, topic_config: crate::definition::read::topic_config };
+    parse_checked(path, set, &walrus_admin_api::settings::read, Some(checks))
 }

@@ -66,7 +66,21 @@ impl Produced {
 /// # Errors
 /// The input cannot be read, or a record cannot be written. The message has the number of records
 /// that were written.
-pub(super) async fn run(what: Produce, client: &Client, console: &Console) -> Result<(), Failure> {
+pub(super) async fn run(
+    mut what: Produce,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    if let Some((topic, index)) = what.topic.rsplit_once('/') {
+        if what.partition.is_some() {
+            return Err(Failure::new(
+                Exit::Usage,
+                "two partitions are named",
+                "leave out --partition",
+            ));
+        }
+        (what.partition, what.topic) = (index.parse().ok(), topic.to_owned());
+    }
     let mut blocks = open(what.file.as_deref())?;
     let kafka = connect(client, &what.bootstrap).await?;
     let topic = kafka.topic_or_created(&what.topic).await?;

@@ -3,6 +3,8 @@
 use std::{fs::File, io, path::Path};
 
 use walrus_admin_api::{
+    acl::{self, principal},
+    edit::Edit,
     escape,
     security::{
         DeleteRequest, RevocationList, RevocationRequest, Rule, RuleDecision, RuleList,
@@ -13,6 +15,7 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::Client;
 
+use super::edit;
 use crate::{
     cli::{self, Role, RoleOrNone, Who},
     consent::confirm,
@@ -163,7 +166,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
     match verb {
         cli::Acl::Allow(who) => {
             let hint = needs_group(&who);
-            change(client, console, rules(&who, "allow")?, vec![]).await?;
+            change(client, console, rules(&who, "allow")?, vec![], who.dry_run).await?;
             note_unknown(client, console, &who.user).await;
             if hint {
                 let user = &who.user;
@@ -175,13 +178,13 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             Ok(())
         }
         cli::Acl::Deny(who) => {
-            change(client, console, rules(&who, "deny")?, vec![]).await?;
+            change(client, console, rules(&who, "deny")?, vec![], who.dry_run).await?;
             note_unknown(client, console, &who.user).await;
             Ok(())
         }
         cli::Acl::Remove { who, deny } => {
             let permission = if deny { "deny" } else { "allow" };
-            change(client, console, vec![], rules(&who, permission)?).await
+            change(client, console, vec![], rules(&who, permission)?, who.dry_run).await
         }
         cli::Acl::List { user } => {
             let mut all: RuleList = client.get("/v1/rules").await?;
@@ -200,7 +203,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             Ok(())
         }
         cli::Acl::Test { user, operation, resource: given, host } => {
-            let (resource, name, _pattern) = split(&given)?;
+            let (resource, name, _pattern) = acl::resource(&given).map_err(Failure::usage)?;
             let next = format!("walrusctl acl allow {user} {operation} {given}");
             let (principal, host) = (principal(&user), host.map(|host| host.to_string()));
             let question = RuleQuestion { principal, operation, resource, name, host };
@@ -243,8 +246,15 @@ async fn change(
     console: &Console,
     add: Vec<Rule>,
     remove: Vec<Rule>,
+    dry_run: bool,
 ) -> Result<(), Failure> {
-    add.iter().try_for_each(check_matches)?;
+    add.iter().try_for_each(acl::check_matches).map_err(Failure::usage)?;
+    let added = add.iter().cloned().map(|rule| Edit::AddAcl { rule });
+    let edits = added.chain(remove.iter().cloned().map(|rule| Edit::RemoveAcl { rule })).collect();
+    if dry_run {
+        return edit::run(client, console, edits, cli::Consent { yes: false, dry_run }).await;
+    }
+    edit::advise(client, console, &cli::Bootstrap::default(), edits).await;
     let unchanged = match remove.first().map(|rule| rule.permission.as_str()) {
         Some("allow") => "no such rule allows; to remove one that denies, add --deny",
         Some(_) => "no such rule denies",
@@ -256,30 +266,6 @@ async fn change(
         (added, 0) => format!("{} added\n", counted(added)),
         (_, removed) => format!("{} removed\n", counted(removed)),
     })
-}
-
-/// Refuses a rule that would protect nothing, or allow nothing, without anybody noticing.
-fn check_matches(Rule { principal, resource, name, pattern, .. }: &Rule) -> Result<(), Failure> {
-    let refuse = |why: &str, next| {
-        Err(Failure::new(Exit::Usage, "the rule can match nothing", why).next(next))
-    };
-    // The subject of a certificate for many hosts has a star.
-    if principal != "User:*" && principal.contains('*') && !principal.contains('=') {
-        return refuse(
-            "a star in the name of a user is no wildcard",
-            "name one user, or all with *",
-        );
-    }
-    let is_prefix = pattern == "prefixed";
-    if resource != "topic"
-        || (name == "*" && !is_prefix)
-        || (is_prefix && name.trim_matches('.').is_empty())
-    {
-        return Ok(());
-    }
-    cli::topic_name(name)
-        .map(drop)
-        .or_else(|why| refuse(&why, "use a name, or a prefix with one * at its end"))
 }
 
 fn counted(rules: u64) -> String {
@@ -304,51 +290,6 @@ fn listed(rules: &[Rule]) -> String {
         vec![permission, principal, operation, resource, host]
     };
     table(&head, &rules.iter().map(row).collect::<Vec<_>>())
-}
-
-/// A name without a type is a user.
-fn principal(user: &str) -> String {
-    if user.starts_with("User:") { user.to_owned() } else { format!("User:{user}") }
-}
-
-/// Type, name and pattern of `topic:orders*`.
-fn split(resource: &str) -> Result<(String, String, &'static str), Failure> {
-    if resource.eq_ignore_ascii_case("cluster") {
-        return Ok(("cluster".into(), "kafka-cluster".into(), "literal"));
-    }
-    let wrong = || {
-        Failure::new(Exit::Usage, format_args!("{resource:?} is not a resource"), "nothing changed")
-            .next("use topic:NAME, group:NAME, transactional-id:NAME or cluster")
-    };
-    let (kind, name) = resource.split_once(':').ok_or_else(wrong)?;
-    let (name, pattern) = match name.strip_suffix('*') {
-        Some("") | None => (name, "literal"),
-        Some(prefix) => (prefix, "prefixed"),
-    };
-    if name.is_empty() {
-        return Err(wrong());
-    }
-    Ok((kind.to_lowercase(), name.to_owned(), pattern))
-}
-
-fn rules(who: &Who, permission: &str) -> Result<Vec<Rule>, Failure> {
-    let host = who.host.map_or_else(|| "*".to_owned(), |host| host.to_string());
-    let mut rules = Vec::new();
-    for resource in &who.resources {
-        let (resource, name, pattern) = split(resource)?;
-        for operation in who.operations.split(',').map(str::trim).filter(|one| !one.is_empty()) {
-            rules.push(Rule {
-                permission: permission.to_owned(),
-                principal: principal(&who.user),
-                operation: operation.to_owned(),
-                resource: resource.clone(),
-                name: name.clone(),
-                pattern: pattern.to_owned(),
-                host: host.clone(),
-            });
-        }
-    }
-    Ok(rules)
 }
 
 /// Whether somebody may read a topic now, but no group was named.
@@ -413,24 +354,8 @@ pub(super) async fn token(
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_resource_is_read_as_people_type_it() {
-        for (given, expected) in [
-            ("topic:orders", Some(("topic", "orders", "literal"))),
-            ("Topic:orders*", Some(("topic", "orders", "prefixed"))),
-            ("topic:*", Some(("topic", "*", "literal"))),
-            ("group:a:b", Some(("group", "a:b", "literal"))),
-            ("CLUSTER", Some(("cluster", "kafka-cluster", "literal"))),
-            ("orders", None),
-            ("topic:", None),
-        ] {
-            let read = split(given).ok();
-            let read = read.as_ref().map(|(kind, name, pattern)| (&**kind, &**name, *pattern));
-            assert_eq!(read, expected, "{given}");
-        }
-    }
+fn rules(who: &Who, permission: &str) -> Result<Vec<Rule>, Failure> {
+    let host = who.host.map_or_else(|| "*".to_owned(), |host| host.to_string());
+    acl::rules(permission, &who.user, &who.operations, &who.resources, &host)
+        .map_err(Failure::usage)
 }

@@ -6,7 +6,7 @@ use clap::ValueEnum;
 
 pub use self::start::Start;
 use super::{
-    kafka::{Bootstrap, group, topic},
+    kafka::{Bootstrap, group, topic_or_partition},
     produce::separator,
 };
 
@@ -102,9 +102,4 @@ impl From<Format> for crate::lines::Format {
             Format::Raw => Self::Raw,
         }
     }
-}
-
-fn topic_or_partition(given: &str) -> Result<String, String> {
-    let name = given.rsplit_once('/').filter(|(_, index)| index.parse::<i32>().is_ok());
-    topic(name.map_or(given, |(name, _)| name)).map(|_| given.to_owned())
 }

@@ -9,9 +9,11 @@ use walrus_admin_api::{
     printable,
 };
 use walrus_admin_client::Client;
-use walrus_kafka_client::{At, GroupOffset, ResponseError};
+use walrus_kafka_client::{
+    GroupOffset, ResponseError,
+    reset::{Move, Reset},
+};
 
-use super::plan::{Bounds, Move, Reset};
 use crate::{
     cli::{Bootstrap, Consent, Place, Position},
     cmd::kafka,
@@ -39,20 +41,7 @@ pub(in crate::cmd) async fn reset(
     let mut plan = Reset { group: group.to_owned(), done: false, items: Vec::new() };
     for (topic, partitions) in chosen(&kafka, &committed, places).await? {
         let partitions: Vec<i32> = partitions.into_iter().collect();
-        let begins = kafka.offsets(&topic, &partitions, At::Beginning).await?;
-        let ends = kafka.offsets(&topic, &partitions, At::End).await?;
-        let times = match to {
-            Position::Time(time) => kafka.offsets(&topic, &partitions, At::Time(time.0)).await?,
-            _ => BTreeMap::new(),
-        };
-        for partition in partitions {
-            let is_it = |one: &&GroupOffset| one.topic == topic && one.partition == partition;
-            let bounds = Bounds {
-                begin: begins.get(&partition).copied().unwrap_or(0),
-                end: ends.get(&partition).copied().unwrap_or(0),
-                now: committed.iter().find(is_it).map(|one| one.offset),
-                at_time: times.get(&partition).copied(),
-            };
+        for (partition, bounds) in kafka.bounds(&topic, &partitions, &committed, to).await? {
             match bounds.target(to) {
                 Some(then) => plan.items.push(Move::new(&topic, partition, bounds, then)),
                 None => console.note(format_args!(
@@ -64,22 +53,87 @@ pub(in crate::cmd) async fn reset(
     if plan.items.is_empty() {
         return Err(nothing_to_reset(group, !places.is_empty()));
     }
+    carry_out(&kafka, console, plan, consent).await
+}
+
+/// Commits the offsets of one group for another one.
+///
+/// # Errors
+/// As [`reset`].
+pub(in crate::cmd) async fn copy(
+    client: &Client,
+    console: &Console,
+    (from, to): (&str, &str),
+    bootstrap: &Bootstrap,
+    consent: Consent,
+) -> Result<(), Failure> {
+    check_members(client, to, bootstrap).await?;
+    let kafka = kafka::connect(client, bootstrap).await?;
+    let (wanted, committed) = (kafka.group_offsets(from).await?, kafka.group_offsets(to).await?);
+    if wanted.is_empty() {
+        let why = format!("group {from} has no committed offsets");
+        return Err(
+            Failure::new(Exit::NotFound, "nothing to copy", why).next("walrusctl group list")
+        );
+    }
+    let mut plan = Reset { group: to.to_owned(), done: false, items: Vec::new() };
+    for offsets in wanted.chunk_by(|one, other| one.topic == other.topic) {
+        let partitions: Vec<i32> = offsets.iter().map(|one| one.partition).collect();
+        let bounds =
+            kafka.bounds(&offsets[0].topic, &partitions, &committed, Position::Latest).await?;
+        plan.items.extend(
+            offsets
+                .iter()
+                .map(|it| Move::new(&it.topic, it.partition, bounds[&it.partition], it.offset)),
+        );
+    }
+    carry_out(&kafka, console, plan, consent).await
+}
+
+/// The plan as a table.
+fn moves_text(plan: &Reset) -> String {
+    let head = [
+        ("TOPIC/P", Flush::Left),
+        ("OLD OFFSET", Flush::Right),
+        ("NEW OFFSET", Flush::Right),
+        ("READ AGAIN", Flush::Right),
+        ("SKIPPED", Flush::Right),
+    ];
+    let count = |records: u64| if records == 0 { String::new() } else { records.to_string() };
+    let row = |one: &Move| {
+        vec![
+            format!("{}/{}", one.topic, one.partition),
+            one.now.map_or_else(String::new, |offset| offset.to_string()),
+            one.then.to_string(),
+            count(one.again),
+            count(one.skipped),
+        ]
+    };
+    table(&head, &plan.items.iter().map(row).collect::<Vec<_>>())
+}
+
+async fn carry_out(
+    kafka: &walrus_kafka_client::Client,
+    console: &Console,
+    mut plan: Reset,
+    consent: Consent,
+) -> Result<(), Failure> {
     if consent.dry_run {
-        return console.show(&plan, Reset::text);
+        return console.show(&plan, moves_text);
     }
     if !plan.items.iter().any(Move::changes) {
         return console
             .show(&plan, |_| "nothing to do: the group has these offsets already\n".to_owned());
     }
-    console.note(plan.text().trim_end());
+    console.note(moves_text(&plan).trim_end());
     confirm(console, consent.yes, format_args!("{}. Reset it?", plan.summary()))?;
-    commit(&kafka, &plan).await?;
+    commit(kafka, &plan).await?;
     plan.done = true;
     console.show(&plan, |plan| plan.summary() + "\n")
 }
 
 /// The partitions to reset: the ones of `--topic`, otherwise all with a committed offset.
-async fn chosen(
+pub(in crate::cmd) async fn chosen(
     kafka: &walrus_kafka_client::Client,
     committed: &[GroupOffset],
     places: &[Place],
@@ -108,12 +162,8 @@ async fn chosen(
 }
 
 async fn commit(kafka: &walrus_kafka_client::Client, plan: &Reset) -> Result<(), Failure> {
-    let mut topics = BTreeMap::<&str, BTreeMap<i32, i64>>::new();
-    for one in plan.items.iter().filter(|one| one.changes()) {
-        topics.entry(&one.topic).or_default().insert(one.partition, one.then);
-    }
     let mut done = Vec::new();
-    for (topic, offsets) in topics {
+    for (topic, offsets) in plan.commits() {
         if let Err(why) = kafka.commit_offsets(&plan.group, topic, &offsets).await {
             let mut failure = changed_meanwhile(&plan.group, why);
             if !done.is_empty() {

@@ -1,16 +1,17 @@
 //! `walrusctl topic`.
 
+mod records;
 mod show;
 
 use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
-use walrus_admin_api::{Kind, bucket::BucketStatus, escape, topic::TopicList};
+use walrus_admin_api::{Kind, bucket::BucketStatus, edit::Edit, escape, topic::TopicList};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Config, ConfigChange, NewTopic, ResponseError};
 
 use self::show::{Change, Described, Listed};
-use super::{bucket, kafka::connect};
+use super::{bucket, edit, kafka::connect};
 use crate::{
     cli::{Bootstrap, ConfigChanges, Consent, Topic},
     consent::confirm,
@@ -48,27 +49,30 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             create(&kafka, console, &new, if_not_exists, dry_run).await
         }
         Topic::Alter { topic, configs, consent, bootstrap } => {
-            let kafka = connect(client, &bootstrap).await?;
             let ConfigChanges { set, unset } = configs;
             let set =
                 set.into_iter().map(|(name, value)| ConfigChange { name, value: Some(value) });
             let unset = unset.into_iter().map(|name| ConfigChange { name, value: None });
             let changes: Vec<ConfigChange> = set.chain(unset).collect();
-            alter(&kafka, console, &topic, &changes, consent).await
+            alter((client, &bootstrap), console, &topic, &changes, consent).await
         }
         Topic::AddPartitions { topic, to, consent, bootstrap } => {
-            let kafka = connect(client, &bootstrap).await?;
-            add_partitions(&kafka, console, &topic, to, consent).await
+            add_partitions((client, &bootstrap), console, &topic, to, consent).await
         }
         Topic::Delete { topics, purge, consent, bootstrap } => {
-            let kafka = connect(client, &bootstrap).await?;
             // Without a bucket the deletion leaves nothing to purge.
             let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
-            delete(&kafka, console, &topics, consent).await?;
+            delete((client, &bootstrap), console, &topics, consent).await?;
             for topic in topics.into_iter().filter(|_| purge && !consent.dry_run) {
                 bucket::purge(client, console, topic).await?;
             }
             Ok(())
+        }
+        Topic::ReplicationFactor { topic, to, consent } => {
+            edit::run(client, console, vec![Edit::ReplicationFactor { topic, to }], consent).await
+        }
+        Topic::DeleteRecords { place, before, consent, bootstrap } => {
+            records::delete((client, &bootstrap), console, place, before, consent).await
         }
         Topic::Undelete { topic, name, how } => {
             bucket::fork(client, console, &topic, name.as_ref().unwrap_or(&topic), true, how).await
@@ -115,12 +119,13 @@ async fn create(
 }
 
 async fn alter(
-    kafka: &Kafka,
+    (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
     topic: &str,
     changes: &[ConfigChange],
     consent: Consent,
 ) -> Result<(), Failure> {
+    let kafka = &connect(client, bootstrap).await?;
     let changes_text = changes_text(&kafka.topic_configs(topic).await?, changes)?;
     // The cluster validates the values before the user is asked.
     kafka.alter_topic(topic, changes, true).await?;
@@ -128,6 +133,14 @@ async fn alter(
         console.note(format_args!("  {change}"));
     }
     let mut change = Change::new(topic, "can be altered", consent.dry_run);
+    let values = changes.iter().map(|it| (it.name.clone(), it.value.clone())).collect();
+    change.plan = edit::advise(
+        client,
+        console,
+        bootstrap,
+        vec![Edit::TopicConfigs { topic: topic.into(), values }],
+    )
+    .await;
     if !consent.dry_run {
         confirm(console, consent.yes, format_args!("Alter topic {topic}?"))?;
         kafka.alter_topic(topic, changes, false).await?;
@@ -156,15 +169,23 @@ fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<Stri
 }
 
 async fn add_partitions(
-    kafka: &Kafka,
+    (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
     topic: &str,
     to: i32,
     consent: Consent,
 ) -> Result<(), Failure> {
+    let kafka = &connect(client, bootstrap).await?;
     let has = kafka.topic(topic).await?.partitions.len();
     kafka.add_partitions(topic, to, true).await?;
     let mut change = Change::new(topic, "can have more partitions", consent.dry_run);
+    change.plan = edit::advise(
+        client,
+        console,
+        bootstrap,
+        vec![Edit::Partitions { topic: topic.into(), to }],
+    )
+    .await;
     if !consent.dry_run {
         let question = format_args!(
             "Increase topic {topic} from {has} to {to} partitions? This cannot be undone, and new \
@@ -179,11 +200,12 @@ async fn add_partitions(
 }
 
 async fn delete(
-    kafka: &Kafka,
+    (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
     topics: &[String],
     consent: Consent,
 ) -> Result<(), Failure> {
+    let kafka = &connect(client, bootstrap).await?;
     // Checks that all topics exist before the first is deleted.
     let mut records = Vec::new();
     for topic in topics {
@@ -192,6 +214,8 @@ async fn delete(
         console.note(format_args!("  topic {topic}: {text}"));
         records.push(text);
     }
+    let edits = topics.iter().map(|topic| Edit::DeleteTopic { topic: topic.clone(), id: None });
+    let mut plan = edit::advise(client, console, bootstrap, edits.collect()).await;
     if !consent.dry_run {
         let which = match topics {
             [one] => format!("topic {one}"),
@@ -206,6 +230,7 @@ async fn delete(
         }
         let mut change = Change::new(topic, what, consent.dry_run);
         change.detail = Some(records);
+        change.plan = plan.take();
         console.show(&change, show::change)?;
     }
     Ok(())

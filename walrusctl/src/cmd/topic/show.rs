@@ -241,6 +241,9 @@ pub(super) struct Change {
     pub(super) change: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) detail: Option<String>,
+    /// The effects of the whole command on records and clients, if the admin port has named them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) plan: Option<walrus_admin_api::edit::EditPlan>,
     dry_run: bool,
 }
 
@@ -250,7 +253,13 @@ impl Kind for Change {
 
 impl Change {
     pub(super) fn new(topic: &str, change: &str, dry_run: bool) -> Self {
-        Self { topic: topic.to_owned(), change: change.to_owned(), detail: None, dry_run }
+        Self {
+            topic: topic.to_owned(),
+            change: change.to_owned(),
+            detail: None,
+            plan: None,
+            dry_run,
+        }
     }
 }
 

@@ -1,0 +1,139 @@
+//! The command lines of `walrusctl config` and `walrusctl quota`.
+
+use clap::Subcommand;
+use walrus_types::NodeId;
+
+use super::{order::Consent, topic::pair};
+
+/// `walrusctl config`.
+#[derive(Debug, Subcommand)]
+pub enum Config {
+    /// List settings with their values and sources, and which nodes need a restart
+    #[command(after_help = "\
+Examples:
+  walrusctl config list --changed
+  walrusctl config list --group billing")]
+    List {
+        /// Leave out those that have their default
+        #[arg(long)]
+        changed: bool,
+        /// Whose.
+        #[command(flatten)]
+        of: SettingOf,
+    },
+    /// Show one setting
+    #[command(after_help = "\
+Example:
+  walrusctl config get topics.retention-ms")]
+    Get {
+        /// Its key, or Kafka's name of it
+        #[arg(value_name = "KEY")]
+        key: String,
+        /// Whose.
+        #[command(flatten)]
+        of: SettingOf,
+    },
+    /// Change settings without a restart; they override flags, variables and files
+    #[command(after_help = "\
+Examples:
+  walrusctl config set topics.retention-ms=3d --dry-run
+  walrusctl config set log.filter=debug --node 2 --yes
+  walrusctl config set consumer.session.timeout.ms=60s --group billing")]
+    Set {
+        /// New values
+        #[arg(value_name = "KEY=VALUE", value_parser = pair, required = true)]
+        values: Vec<(String, String)>,
+        /// Whose.
+        #[command(flatten)]
+        of: SettingOf,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Remove settings, so that flags, variables, files and defaults apply again
+    #[command(after_help = "\
+Example:
+  walrusctl config unset log.filter --node 2 --yes")]
+    Unset {
+        /// What to remove
+        #[arg(value_name = "KEY", required = true)]
+        keys: Vec<String>,
+        /// Whose.
+        #[command(flatten)]
+        of: SettingOf,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+}
+
+/// Whose settings are meant; without a flag, those of the cluster.
+#[derive(Debug, clap::Args)]
+#[group(multiple = false)]
+pub struct SettingOf {
+    /// Only this node
+    #[arg(long, value_name = "NODE")]
+    pub node: Option<NodeId>,
+    /// The configs of this group
+    #[arg(long, value_name = "GROUP")]
+    pub group: Option<String>,
+}
+
+/// `walrusctl quota`.
+#[derive(Debug, Subcommand)]
+pub enum Quota {
+    /// List the quotas
+    #[command(after_help = "\
+Example:
+  walrusctl quota list")]
+    List,
+    /// Set quotas, per second and node; the plan names the clients that they throttle
+    ///
+    /// The keys are producer_byte_rate, consumer_byte_rate, request_percentage and
+    /// controller_mutation_rate, and for an address connection_creation_rate.
+    #[command(after_help = "\
+Examples:
+  walrusctl quota set producer_byte_rate=10MiB --user alice
+  walrusctl quota set consumer_byte_rate=50MiB --client-id '<default>' --dry-run")]
+    Set {
+        /// New values
+        #[arg(value_name = "KEY=VALUE", value_parser = pair, required = true)]
+        values: Vec<(String, String)>,
+        /// Whose.
+        #[command(flatten)]
+        of: QuotaOf,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Remove quotas
+    #[command(after_help = "\
+Example:
+  walrusctl quota unset producer_byte_rate --user alice")]
+    Unset {
+        /// What to remove
+        #[arg(value_name = "KEY", required = true)]
+        keys: Vec<String>,
+        /// Whose.
+        #[command(flatten)]
+        of: QuotaOf,
+        /// Confirmation and dry run.
+        #[command(flatten)]
+        consent: Consent,
+    },
+}
+
+/// Whose quotas are meant.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = true)]
+pub struct QuotaOf {
+    /// A user, or `<default>` for each one without a quota
+    #[arg(long, value_name = "USER")]
+    pub user: Option<String>,
+    /// A client.id, or `<default>`
+    #[arg(long, value_name = "ID")]
+    pub client_id: Option<String>,
+    /// An IP address, or `<default>`
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["user", "client_id"])]
+    pub ip: Option<String>,
+}

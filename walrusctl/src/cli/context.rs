@@ -1,0 +1,60 @@
+//! The command line of `walrusctl context`.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+
+/// `walrusctl context`.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum Context {
+    /// Add a context with the given --endpoint and --tls-dir; the first one becomes the current one
+    #[command(after_help = "\
+Examples:
+  walrusctl context add staging --endpoint node1:7071 --endpoint node2:7071
+  walrusctl context add prod --endpoint prod1:7071 --tls-dir certs --production")]
+    Add(NewContext),
+    /// List the contexts; a star marks the current one
+    #[command(after_help = "\
+Example:
+  walrusctl context list")]
+    List,
+    /// Make a context the current one, in the file of contexts
+    #[command(after_help = "\
+Example:
+  walrusctl context use staging")]
+    Use {
+        /// Name of the context
+        #[arg(value_name = "NAME")]
+        name: String,
+    },
+    /// Show which cluster commands use
+    ///
+    /// Flags come first, then WALRUS_ENDPOINTS, WALRUS_CONTEXT and the current context.
+    #[command(after_help = "\
+Example:
+  WALRUS_CONTEXT=staging walrusctl context show")]
+    Show,
+}
+
+/// Arguments of `context add`.
+#[derive(Debug, Clone, PartialEq, Eq, clap::Args)]
+pub struct NewContext {
+    /// Name of the context
+    #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub name: String,
+    /// The console starts read-only
+    #[arg(long)]
+    pub production: bool,
+    /// CA certificate of the nodes: connect with TLS
+    #[arg(long, value_name = "FILE")]
+    pub ca: Option<PathBuf>,
+    /// Log in as this user
+    #[arg(long, value_name = "USER", requires = "password_file")]
+    pub user: Option<String>,
+    /// File with the password of the user
+    #[arg(long, value_name = "FILE", requires = "user")]
+    pub password_file: Option<PathBuf>,
+    /// File with a token of the admin API
+    #[arg(long, value_name = "FILE", conflicts_with = "user")]
+    pub token_file: Option<PathBuf>,
+}

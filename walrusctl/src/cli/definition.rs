@@ -1,0 +1,41 @@
+//! The command lines of `walrusctl export`, `diff` and `apply`.
+
+use std::path::PathBuf;
+
+use super::{kafka::Bootstrap, order::Consent};
+
+/// Arguments of `export`.
+#[derive(Debug, clap::Args)]
+pub struct Export {
+    /// Write the JSON Schema of such files instead, for editors
+    #[arg(long)]
+    pub schema: bool,
+    /// With addresses, the cluster is read by Kafka's protocol.
+    #[command(flatten)]
+    pub bootstrap: Bootstrap,
+}
+
+/// The files that describe a cluster.
+#[derive(Debug, clap::Args)]
+pub struct Files {
+    /// A file, a folder with .yaml and .yml files, or - for standard input; may be repeated
+    #[arg(short = 'f', long = "file", value_name = "PATH", required = true)]
+    pub paths: Vec<PathBuf>,
+}
+
+/// Arguments of `apply`.
+#[derive(Debug, clap::Args)]
+pub struct Apply {
+    /// The files.
+    #[command(flatten)]
+    pub files: Files,
+    /// Also delete what the files lack, in the sections that they have
+    #[arg(long)]
+    pub prune: bool,
+    /// The text that a plan with deletions asks for, like delete-2; --yes is not enough for those
+    #[arg(long, value_name = "TEXT")]
+    pub confirm: Option<String>,
+    /// Confirmation and dry run.
+    #[command(flatten)]
+    pub consent: Consent,
+}

@@ -1,0 +1,51 @@
+//! The command line of `walrusctl raft`.
+
+use clap::Subcommand;
+use walrus_types::NodeId;
+
+use super::order::{Follow, Order, Planned};
+
+/// `walrusctl raft`.
+#[derive(Debug, Subcommand)]
+pub enum Raft {
+    /// Show leader, voters and how far each node is behind
+    #[command(after_help = "\
+Examples:
+  walrusctl raft status
+  walrusctl raft status -o json | jq .leader")]
+    Status,
+    /// Choose the voters, in place of the controller, which spreads them over racks
+    #[command(after_help = "\
+Examples:
+  walrusctl raft voters 1 4 7 --yes --wait
+  walrusctl raft voters --automatic --yes")]
+    Voters {
+        /// Three to five node IDs
+        #[arg(value_name = "NODE", value_delimiter = ',', required_unless_present = "automatic")]
+        nodes: Vec<NodeId>,
+        /// Let the controller choose again
+        #[arg(long, conflicts_with = "nodes")]
+        automatic: bool,
+        /// Confirmation, plan and wait.
+        #[command(flatten)]
+        how: Planned,
+    },
+    /// Make another voter the leader; the leader is the controller
+    #[command(after_help = "\
+Example:
+  walrusctl raft transfer 3 --yes --wait")]
+    Transfer {
+        /// Node ID, like 1 or n1
+        #[arg(value_name = "NODE")]
+        node: NodeId,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+        /// Dry run, plan and reason.
+        #[command(flatten)]
+        order: Order,
+        /// Whether to wait for the end.
+        #[command(flatten)]
+        follow: Follow,
+    },
+}

@@ -1,0 +1,45 @@
+//! The command lines of `walrusctl impact` and `walrusctl cluster restart`.
+
+use std::time::Duration;
+
+use walrus_types::NodeId;
+
+use super::order::{Consent, Follow};
+use crate::pace::duration;
+
+/// Arguments of `impact`.
+#[derive(Debug, clap::Args)]
+pub struct Impact {
+    /// Node IDs, like 1 or n1
+    #[arg(value_name = "NODE", value_delimiter = ',', required_unless_present = "rack")]
+    pub nodes: Vec<NodeId>,
+    /// All nodes of this rack
+    #[arg(long, value_name = "NAME")]
+    pub rack: Option<String>,
+    /// Let topics with the replication factor 1 stop
+    #[arg(long)]
+    pub accept_unreplicated: bool,
+    /// Whether to wait until it is safe.
+    #[command(flatten)]
+    pub follow: Follow,
+}
+
+/// Arguments of `cluster restart`.
+#[derive(Debug, clap::Args)]
+pub struct Restart {
+    /// Shell command that restarts one node; {node} is its ID, {host} the host of its peer port
+    #[arg(long, value_name = "COMMAND")]
+    pub exec: String,
+    /// Only these nodes [default: all]
+    #[arg(value_name = "NODE", value_delimiter = ',')]
+    pub nodes: Vec<NodeId>,
+    /// Let topics with the replication factor 1 stop
+    #[arg(long)]
+    pub accept_unreplicated: bool,
+    /// The longest wait for each step of a node
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
+    pub timeout: Duration,
+    /// Confirmation and dry run.
+    #[command(flatten)]
+    pub consent: Consent,
+}
