@@ -8,6 +8,7 @@ mod compose;
 mod console;
 mod console_acts;
 mod console_records;
+mod console_tasks;
 mod consumer_protocol;
 mod control_plane;
 mod crash;

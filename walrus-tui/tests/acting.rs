@@ -89,7 +89,7 @@ fn what_is_chosen_or_typed_is_planned_first() {
         ("2jaj\n", Wanted::TransferRaft { to: node(2) }),
         ("2jajj\n", Wanted::Drain { node: node(2) }),
         ("2jajjj\n", Wanted::Remove { node: node(2) }),
-        ("2jajjjjjjkkk\n", all(Which::LedBy(node(2)))),
+        ("2jajjjjjjkkkkk\n", all(Which::LedBy(node(2)))),
         ("4/orders/3\na\n", rollover("orders", Some(3))),
         ("4/orders/3\n\na\n", rollover("orders", Some(3))),
         ("4/orders/3\n\naj\n", rollover("orders", None)),
@@ -168,7 +168,9 @@ fn a_drain_is_agreed_to_by_name_begun_and_followed_to_its_end() {
     let Some(Dialog::Confirming(confirming)) = &world.app.dialog else {
         panic!("{:?}", world.app.dialog)
     };
-    let plan = confirming.plan.id;
+    let Some(ChangeRequest::Run { plan, .. }) = confirming.plan.request else {
+        panic!("{confirming:?}")
+    };
     assert_eq!(world.press("n1\n"), [], "another name");
     assert!(world.plan_is_shown());
     drop(world.app.update(Message::Paste("n2".into()), world.now));

@@ -2,6 +2,8 @@
 
 use crossterm::event::{KeyEvent, KeyModifiers};
 use walrus_admin_api::{
+    finding::ObjectKind,
+    in_shell,
     node::{Node, NodeState},
     operation::OperationState,
     plan::{TopicOrPartition as Part, Wanted, Which},
@@ -9,7 +11,7 @@ use walrus_admin_api::{
 };
 
 use super::{
-    App, Effect, Place,
+    App, Effect, Place, Typing,
     command::rollover,
     dialog::{ChangeResponse, Dialog, DialogResult, MenuItem},
     lists::{Listing, RowOf, told_operations},
@@ -27,7 +29,8 @@ impl App {
         if let Err(why) = self.permit() {
             return self.tell(why.to_string());
         }
-        let wishes = self.wishes();
+        let mut wishes = self.wishes();
+        wishes.extend(self.commands().into_iter().map(MenuItem::Type));
         if wishes.is_empty() {
             let what = "no actions here: select a node (2), a topic (3) or an operation (0)";
             return self.tell(what.to_owned());
@@ -61,6 +64,10 @@ impl App {
     fn came(&mut self, came: DialogResult) -> Vec<Effect> {
         match came {
             DialogResult::Over => Vec::new(),
+            DialogResult::Types(start) => {
+                self.typing = Some(Typing::Command(start));
+                Vec::new()
+            }
             DialogResult::On(dialog) => {
                 self.dialog = Some(dialog);
                 Vec::new()
@@ -89,10 +96,18 @@ impl App {
             ChangeResponse::Begun(Ok(operation)) => Some((operation.id, operation.state)),
             ChangeResponse::Planned(_)
             | ChangeResponse::Begun(Err(_))
+            | ChangeResponse::Proposed(..)
+            | ChangeResponse::Done(_)
             | ChangeResponse::Stopped(_) => None,
         };
         if let ChangeResponse::Stopped(Ok(run)) = &response {
             self.tell(format!("run {} of playbook {} is stopping", run.run, run.name));
+        }
+        if let ChangeResponse::Done(done) = &response {
+            self.tell(
+                done.as_ref()
+                    .map_or_else(|why| format!("failed: {why}"), |what| format!("done: {what}")),
+            );
         }
         let was_sent = matches!(self.dialog, Some(Dialog::Sent(_)));
         let (now, is_production) = (self.clock(), self.target.is_production);
@@ -141,6 +156,39 @@ impl App {
             }
             _ => self.first_operation(),
         }
+    }
+
+    /// The beginnings of the commands that fit the selected row and the screen.
+    fn commands(&self) -> Vec<String> {
+        let mut all = self.chosen_object().map_or_else(Vec::new, |object| {
+            let name = in_shell(&object.name);
+            match object.kind {
+                ObjectKind::Topic | ObjectKind::Partition => {
+                    let topic = name.split('/').next().unwrap_or_default();
+                    vec![
+                        format!("topic alter {topic} "),
+                        format!("produce {name} "),
+                        format!("topic delete {topic}"),
+                    ]
+                }
+                ObjectKind::Group => vec![
+                    format!("group reset {name} "),
+                    format!("config group={name} "),
+                    "txn abort ".into(),
+                ],
+                ObjectKind::Client => vec![format!("quota client-id={name} ")],
+                ObjectKind::Node => vec![format!("config node={name} "), "config ".into()],
+            }
+        });
+        let general: &[&str] = match self.place() {
+            Place::Screen(Screen::Topics) => &["topic create "],
+            Place::Screen(Screen::Security) => {
+                &["acl allow ", "acl deny ", "acl remove ", "quota user="]
+            }
+            _ => &[],
+        };
+        all.extend(general.iter().map(ToString::to_string));
+        all
     }
 
     /// Before a row is selected on the operations screen, actions apply to the newest operation.

@@ -8,7 +8,7 @@ use walrus_admin_api::{
 };
 use walrus_types::{NodeId, units};
 
-use super::{dialog::MenuItem, lists::told_operations, stopping};
+use super::{dialog::MenuItem, lists::told_operations, stopping, task};
 use crate::{
     model::{Model, PartitionName},
     screen::Screen,
@@ -60,7 +60,7 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     if let Some((kind, name)) = typed.strip_prefix("why ").and_then(|rest| rest.split_once(' ')) {
         return Some(Goal::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
     }
-    if let Some(wish) = wish(model, typed) {
+    if let Some(wish) = wish(model, typed).or_else(|| task::parse(typed).map(MenuItem::Task)) {
         return Some(Goal::Do(wish));
     }
     if let Ok(screen) = Screen::from_str(typed, true) {
@@ -205,10 +205,21 @@ pub fn offers(model: &Model, contexts: &[String], typed: &str) -> Vec<String> {
         .chain(["quit", "ro", "rw"].map(str::to_owned))
         .chain(contexts.iter().map(|name| format!("{CONTEXT}{name}")))
         .chain(VERBS.iter().map(|verb| format!("{verb} ")))
+        .chain(
+            task::FORMS
+                .iter()
+                .map(|(start, _)| (*start).to_owned())
+                .filter(|start| is_begun(start, typed)),
+        )
         .chain(objects(model, typed))
         .chain(topics.iter().map(|topic| topic.topic.clone()))
         .chain(groups.iter().map(|group| group.group.clone()));
     names.filter(|name| name.starts_with(typed)).take(OFFERED_MAX).collect()
+}
+
+/// Commands are offered after their first word, so that `top` still completes to the screen.
+fn is_begun(start: &str, typed: &str) -> bool {
+    start.split(' ').next().is_some_and(|first| typed.starts_with(first))
 }
 
 /// The longest common prefix of the suggestions.

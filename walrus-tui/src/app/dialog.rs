@@ -13,12 +13,12 @@ use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use walrus_admin_api::{
     ApiError,
     operation::Operation,
-    plan::{Danger, Plan, Wanted, Which},
+    plan::{Danger, Wanted, Which},
 };
 use walrus_types::{OperationId, UptimeMs};
 
 use super::stopping::Stopping;
-pub use crate::source::change::{ChangeRequest, ChangeResponse, unreachable};
+pub use crate::source::change::{ChangeRequest, ChangeResponse, Proposal, Task, unreachable};
 
 /// Minimum time that a plan is visible before a key can confirm it.
 pub const READ_MS: u64 = 400;
@@ -30,6 +30,9 @@ const TYPED_MAX: usize = 260;
 pub enum MenuItem {
     /// A change with a plan.
     Plan(Wanted),
+    Task(Task),
+    /// Opens the command line with this text.
+    Type(String),
     /// Cancel an operation.
     Cancel {
         id: OperationId,
@@ -75,6 +78,8 @@ impl MenuItem {
                 format!("unsafe-seal {} without its lost replicas", wanted.subject())
             }
             Self::Plan(other) => format!("{} {}", other.verb().replace('_', " "), other.subject()),
+            Self::Task(_) => "change".to_owned(),
+            Self::Type(start) => format!(":{start}..."),
             Self::Cancel { what, .. } => format!("cancel {what}"),
             Self::Stop { run, name } => format!("stop run {run} of playbook {name}"),
         }
@@ -116,6 +121,8 @@ pub enum Dialog {
     },
     /// Waiting for the plan.
     Planning(Wanted),
+    /// The same for a task.
+    Proposing(Task),
     /// Showing the plan.
     Confirming(Confirming),
     /// Asking whether to stop a playbook run.
@@ -129,7 +136,7 @@ pub enum Dialog {
 /// A plan that the user reads and confirms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Confirming {
-    pub plan: Box<Plan>,
+    pub plan: Box<Proposal>,
     /// The required confirmation.
     pub confirmation: Confirmation,
     /// Text that the user has typed.
@@ -144,7 +151,7 @@ impl Confirming {
     /// Whether the plan can be confirmed.
     #[must_use]
     pub fn may_go(&self) -> bool {
-        self.plan.refusals.is_empty() && self.plan.changes
+        self.plan.refusals.is_empty() && self.plan.request.is_some()
     }
 
     /// Whether the typed text is the name of the target.
@@ -165,6 +172,8 @@ pub enum DialogResult {
     Asks(ChangeRequest, Dialog),
     /// Copy the equivalent `walrusctl` command.
     Copies(String, Dialog),
+    /// The dialog closes, and the command line opens with this text.
+    Types(String),
 }
 
 impl Dialog {
@@ -175,6 +184,10 @@ impl Dialog {
             MenuItem::Plan(wanted) => {
                 DialogResult::Asks(ChangeRequest::Plan(wanted.clone()), Self::Planning(wanted))
             }
+            MenuItem::Task(task) => {
+                DialogResult::Asks(ChangeRequest::Propose(task.clone()), Self::Proposing(task))
+            }
+            MenuItem::Type(start) => DialogResult::Types(start),
             MenuItem::Cancel { id, what } => DialogResult::Asks(
                 ChangeRequest::Cancel(id),
                 Self::Sent(format!("cancelling {what}")),
@@ -193,10 +206,12 @@ impl Dialog {
             Self::Stopping(stopping) => stopping.key(key, now),
             Self::Confirming(confirming) => confirming.key(key, now),
             // The request continues in the background if the user closes the dialog.
-            Self::Planning(_) | Self::Sent(_) | Self::Refused(_) => match key.code {
-                KeyCode::Esc | KeyCode::Enter => DialogResult::Over,
-                _ => DialogResult::On(self),
-            },
+            Self::Proposing(_) | Self::Planning(_) | Self::Sent(_) | Self::Refused(_) => {
+                match key.code {
+                    KeyCode::Esc | KeyCode::Enter => DialogResult::Over,
+                    _ => DialogResult::On(self),
+                }
+            }
         }
     }
 
@@ -208,20 +223,33 @@ impl Dialog {
         now: UptimeMs,
         is_production: bool,
     ) -> Option<Self> {
+        let confirming = |plan: Box<Proposal>| {
+            let confirmation = Confirmation::of(plan.danger, is_production);
+            let (typed, goes, since) = (String::new(), false, now);
+            Self::Confirming(Confirming { plan, confirmation, typed, goes, since })
+        };
         match (self, response) {
             (Self::Planning(wanted), ChangeResponse::Planned(Ok(plan)))
                 if plan.wanted == wanted =>
             {
-                let confirmation = Confirmation::of(plan.danger, is_production);
-                let (typed, goes, since) = (String::new(), false, now);
-                Some(Self::Confirming(Confirming { plan, confirmation, typed, goes, since }))
+                Some(confirming(Box::new((*plan).into())))
+            }
+            (Self::Proposing(task), ChangeResponse::Proposed(of, plan)) if task == of => {
+                Some(plan.map_or_else(Self::Refused, confirming))
             }
             (Self::Planning(_), ChangeResponse::Planned(Err(why)))
             | (
                 Self::Sent(_),
-                ChangeResponse::Begun(Err(why)) | ChangeResponse::Stopped(Err(why)),
+                ChangeResponse::Begun(Err(why))
+                | ChangeResponse::Stopped(Err(why))
+                | ChangeResponse::Done(Err(why)),
             ) => Some(Self::Refused(why)),
-            (Self::Sent(_), ChangeResponse::Begun(Ok(_)) | ChangeResponse::Stopped(Ok(_))) => None,
+            (
+                Self::Sent(_),
+                ChangeResponse::Begun(Ok(_))
+                | ChangeResponse::Stopped(Ok(_))
+                | ChangeResponse::Done(Ok(_)),
+            ) => None,
             // The user closed the dialog of that request before the response arrived.
             (other, _) => Some(other),
         }
@@ -290,10 +318,12 @@ impl Confirming {
     }
 
     fn go(self) -> DialogResult {
-        let plan = self.plan;
-        let confirm = (self.confirmation == Confirmation::Type).then_some(self.typed);
-        let sent = format!("{} {}", plan.wanted.verb(), plan.subject);
-        DialogResult::Asks(ChangeRequest::Run { plan: plan.id, confirm }, Dialog::Sent(sent))
+        let Proposal { verb, subject, request, .. } = *self.plan;
+        let Some(mut request) = request else { return DialogResult::Over };
+        if let ChangeRequest::Run { confirm, .. } = &mut request {
+            *confirm = (self.confirmation == Confirmation::Type).then_some(self.typed);
+        }
+        DialogResult::Asks(request, Dialog::Sent(format!("{verb} {subject}")))
     }
 }
 
@@ -307,7 +337,7 @@ pub(super) fn was_read(since: UptimeMs, key: &KeyEvent, now: UptimeMs) -> bool {
 mod tests {
     use walrus_admin_api::{
         Code,
-        plan::{Impact, TopicOrPartition},
+        plan::{Impact, Plan, TopicOrPartition},
     };
     use walrus_types::{NodeId, PlanId, TimestampMs};
 
@@ -347,7 +377,7 @@ mod tests {
         for code in keys {
             match dialog.key(&KeyEvent::new(*code, KeyModifiers::NONE), UptimeMs(1_000 + late)) {
                 DialogResult::On(next) | DialogResult::Copies(_, next) => dialog = next,
-                DialogResult::Over => return None,
+                DialogResult::Over | DialogResult::Types(_) => return None,
                 DialogResult::Asks(act, _) => return Some(act),
             }
         }

@@ -21,6 +21,7 @@ pub mod records;
 pub mod seek;
 mod step;
 pub mod stopping;
+pub mod task;
 mod typing;
 pub mod window;
 

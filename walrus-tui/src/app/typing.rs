@@ -48,6 +48,9 @@ impl App {
             (KeyCode::Enter, Typing::Command(text)) => {
                 self.typing = None;
                 let goal = command::goal(&self.model, &self.contexts, text);
+                // An incomplete command stays, with its form beside it.
+                self.typing =
+                    super::task::form(text).filter(|_| goal.is_none()).map(|_| typing.clone());
                 return Some(goal.map_or_else(Vec::new, |goal| self.reach(goal)));
             }
             (KeyCode::Enter, Typing::Time(text)) => {

@@ -2,11 +2,80 @@
 
 use walrus_admin_api::{
     ApiError, Code,
+    edit::Edit,
     operation::Operation,
-    plan::{Plan, Wanted},
+    plan::{Danger, Impact, Plan, Wanted},
     playbook::PlaybookRun,
 };
-use walrus_types::{OperationId, PlanId};
+use walrus_kafka_client::reset::Reset;
+use walrus_types::{OperationId, PlanId, TimestampMs};
+
+/// A change that is no operation of the controller, as the user has typed it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Task {
+    Edit(Vec<Edit>),
+    /// In a topic or partition, or wherever the group has offsets.
+    Reset {
+        group: String,
+        to: String,
+        place: Option<(String, Option<i32>)>,
+    },
+    /// The open transaction with this id.
+    Abort(String),
+    Write(NewRecord),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewRecord {
+    pub topic: String,
+    pub partition: Option<i32>,
+    pub key: Option<String>,
+    pub value: String,
+}
+
+/// A [`Task`], fixed to what its plan has shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Work {
+    Edit(Vec<Edit>),
+    Reset(Reset),
+    Abort { id: String, started_ms: TimestampMs },
+    Write(NewRecord),
+}
+
+/// The plan of an operation or of a task, as the dialog shows it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proposal {
+    pub verb: &'static str,
+    /// What the user types to confirm it.
+    pub subject: String,
+    pub danger: Danger,
+    pub effects: Vec<String>,
+    pub warnings: Vec<String>,
+    pub refusals: Vec<ApiError>,
+    pub impact: Option<Impact>,
+    /// The same with `walrusctl`.
+    pub command: String,
+    /// What carries it out; `None` if there is nothing to do.
+    pub request: Option<ChangeRequest>,
+}
+
+impl From<Plan> for Proposal {
+    fn from(plan: Plan) -> Self {
+        let Plan { id, wanted, subject, danger, effects, warnings, refusals, command, .. } = plan;
+        let request = plan.changes.then_some(ChangeRequest::Run { plan: id, confirm: None });
+        Self {
+            verb: wanted.verb(),
+            subject,
+            danger,
+            effects,
+            warnings,
+            refusals,
+            impact: Some(plan.impact),
+            command,
+            request,
+        }
+    }
+}
 
 /// A request to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,15 +91,20 @@ pub enum ChangeRequest {
     Cancel(OperationId),
     /// Stop a playbook run.
     Stop(u64),
+    /// Make the plan of a task.
+    Propose(Task),
+    Do(Work),
 }
 
 impl ChangeRequest {
     /// The response to report if no node could be reached.
     #[must_use]
-    pub const fn failed(&self, why: ApiError) -> ChangeResponse {
+    pub fn failed(&self, why: ApiError) -> ChangeResponse {
         match self {
             Self::Plan(_) => ChangeResponse::Planned(Err(why)),
             Self::Run { .. } | Self::Cancel(_) => ChangeResponse::Begun(Err(why)),
+            Self::Propose(task) => ChangeResponse::Proposed(task.clone(), Err(why)),
+            Self::Do(_) => ChangeResponse::Done(Err(why)),
             Self::Stop(_) => ChangeResponse::Stopped(Err(why)),
         }
     }
@@ -43,11 +117,14 @@ pub enum ChangeResponse {
     /// The operation that was started or cancelled.
     Begun(Result<Box<Operation>, ApiError>),
     Stopped(Result<Box<PlaybookRun>, ApiError>),
+    Proposed(Task, Result<Box<Proposal>, ApiError>),
+    /// What was done, in a sentence.
+    Done(Result<String, ApiError>),
 }
 
 /// The error for a request without a response.
 #[must_use]
 pub fn unreachable(why: String) -> ApiError {
     ApiError::new(Code::Unavailable, why)
-        .hint("the outcome is unknown: check the operations screen (0)")
+        .hint("the outcome is unknown: check the operations screen (0) and the events (8)")
 }

@@ -9,6 +9,7 @@ mod access;
 mod beside;
 mod records;
 mod search;
+mod tasks;
 
 use std::{
     sync::{Arc, mpsc::SyncSender},

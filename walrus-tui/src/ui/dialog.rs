@@ -1,12 +1,12 @@
 //! Draws the dialog for changes of the cluster: menu, plan and confirmation.
 
-use walrus_admin_api::plan::{Impact, Plan};
+use walrus_admin_api::plan::Impact;
 
 use super::{overlay::boxed, paint::Canvas, text};
 use crate::{
     app::{
         App,
-        dialog::{Confirmation, Confirming, Dialog, MenuItem},
+        dialog::{Confirmation, Confirming, Dialog, MenuItem, Proposal},
         stopping::Stopping,
     },
     model::change::Level,
@@ -22,6 +22,7 @@ pub(super) fn draw(app: &App, dialog: &Dialog, canvas: &mut Canvas<'_>) {
             let what = format!("{} {}", wanted.verb(), wanted.subject());
             lines(canvas, "Plan", &[(Style::Text, format!("planning: {what}"))]);
         }
+        Dialog::Proposing(_) => lines(canvas, "Plan", &[(Style::Text, "planning".into())]),
         Dialog::Stopping(Stopping { run, name, .. }) => {
             let what = "The run undoes its faults, reads back the records and ends with a verdict \
                         on the part that was run.";
@@ -76,7 +77,7 @@ fn agree(app: &App, confirming: &Confirming, canvas: &mut Canvas<'_>) {
     let plan = &confirming.plan;
     let cluster = app.model.seen().map_or("", |snapshot| snapshot.cluster.as_str());
     let of = app.target.context.as_deref().unwrap_or(cluster);
-    let title = format!("Plan: {} {} of {of}", plan.wanted.verb(), plan.subject);
+    let title = format!("Plan: {} {} of {of}", plan.verb, plan.subject);
     let mut told = told(plan);
     told.push((Style::Text, String::new()));
     told.push((Style::Dim, plan.command.clone()));
@@ -85,7 +86,7 @@ fn agree(app: &App, confirming: &Confirming, canvas: &mut Canvas<'_>) {
     lines(canvas, &title, &told);
 }
 
-fn told(plan: &Plan) -> Vec<(Style, String)> {
+fn told(plan: &Proposal) -> Vec<(Style, String)> {
     let mut told: Vec<(Style, String)> = Vec::new();
     let effects = plan.effects.iter().enumerate();
     told.extend(effects.map(|(at, effect)| (Style::Text, format!("{}  {effect}", at + 1))));
@@ -94,8 +95,9 @@ fn told(plan: &Plan) -> Vec<(Style, String)> {
         told.push((Style::Error, format!("x  {}", refusal.message)));
         told.extend(refusal.hint.iter().map(|hint| (Style::Text, format!("   {hint}"))));
     }
-    told.push((Style::Text, String::new()));
-    told.push((Style::Dim, impact(&plan.impact)));
+    if let Some(numbers) = &plan.impact {
+        told.extend([(Style::Text, String::new()), (Style::Dim, impact(numbers))]);
+    }
     told
 }
 
@@ -117,7 +119,7 @@ fn impact(impact: &Impact) -> String {
 fn question(confirming: &Confirming, canvas: &Canvas<'_>) -> Vec<(Style, String)> {
     let cursor = canvas.theme.glyph("█", "_");
     if !confirming.may_go() {
-        let what = if confirming.plan.changes { "refused" } else { "nothing to do" };
+        let what = if confirming.plan.refusals.is_empty() { "nothing to do" } else { "refused" };
         return vec![(Style::Strong, format!("{what}: esc goes back"))];
     }
     let Confirming { confirmation, typed, goes, plan, .. } = confirming;

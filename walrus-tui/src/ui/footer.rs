@@ -130,7 +130,9 @@ fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
         Typing::File(text) => ("write to: ", text.as_str()),
     };
     let end = canvas.put(1, 0, what, theme.strong());
-    let end = canvas.put(end, 0, text, theme.text());
+    // Of a long text, the end is shown.
+    let hidden = text.chars().count().saturating_sub(canvas.width().saturating_sub(end + 1));
+    let end = canvas.put(end, 0, &text.chars().skip(hidden).collect::<String>(), theme.text());
     let end = canvas.put(end, 0, theme.glyph("█", "_"), theme.text());
     let hint = match typing {
         Typing::Filter => String::new(),
@@ -139,6 +141,7 @@ fn typed(app: &App, typing: &Typing, canvas: &mut Canvas<'_>) {
             "TEXT key=K header=N=V @OFFSET @TIME latest follow where @.a>1".to_owned()
         }
         Typing::File(_) => "file name ending in .txt, .json or .svg".to_owned(),
+        Typing::Command(text) if let Some(form) = crate::app::task::form(text) => form.to_owned(),
         Typing::Command(text) => match command::offers(&app.model, &app.contexts, text) {
             offers if !offers.is_empty() => offers.join("  "),
             _ if command::goal(&app.model, &app.contexts, text).is_some() => {

@@ -9,9 +9,12 @@ use walrus_admin_api::{
     plan::{Plan, RunRequest},
     playbook::{PlaybookRun, StopRequest},
 };
-use walrus_admin_client::{Client, ClientError, Credentials, actor};
+use walrus_admin_client::{Client, Credentials, actor};
 
-use super::{ANSWER_MAX, records};
+use super::{
+    ANSWER_MAX, records,
+    tasks::{self, refused},
+};
 use crate::source::{
     ClusterAccess,
     change::{ChangeRequest, ChangeResponse, unreachable},
@@ -38,10 +41,6 @@ impl LiveAccess {
 
     async fn ask(&self, act: ChangeRequest, known: Vec<Endpoint>) -> ChangeResponse {
         let client = self.client(known, ACT_MAX);
-        let refused = |why: ClientError| match why.refusal() {
-            Some(error) => error.clone(),
-            None => unreachable(why.to_string()),
-        };
         match act {
             ChangeRequest::Plan(wanted) => {
                 let plan = client.send::<Plan>("/v1/plans", &wanted).await;
@@ -53,6 +52,11 @@ impl LiveAccess {
                 let begun = client.send::<Operation>(&path, &request).await;
                 ChangeResponse::Begun(begun.map(Box::new).map_err(refused))
             }
+            ChangeRequest::Propose(task) => ChangeResponse::Proposed(
+                task.clone(),
+                tasks::propose(&client, task).await.map(Box::new),
+            ),
+            ChangeRequest::Do(work) => ChangeResponse::Done(tasks::carry_out(&client, work).await),
             ChangeRequest::Cancel(id) => {
                 let request = CancelRequest { actor: actor() };
                 let path = format!("/v1/operations/{id}/cancel");

@@ -25,6 +25,17 @@ const NO_LEADER: &str = "The leases screen shows the leader of each partition.";
 /// # Errors
 /// The error and a hint for the user.
 pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, ReadError> {
+    let kafka = connect(admin).await?;
+    let page = match &reading.search {
+        Some((query, cursor)) => {
+            super::search::step(&kafka, &reading.of, query, cursor.clone()).await
+        }
+        None => page(&kafka, &reading.of, reading.before).await,
+    };
+    page.map_err(|why| unread(&reading.of, &why))
+}
+
+pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
     let addresses = admin.kafka_addresses().await.map_err(|why| {
         let why = format!("Cannot get the address of a client port: {why}");
         ReadError { why, next: None }
@@ -36,14 +47,7 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
     let limits = Limits { connect: ANSWER_MAX, answer: ANSWER_MAX, retry: ANSWER_MAX };
     let credentials = admin.credentials();
     let security = Security::new(credentials.tls().cloned(), credentials.login().cloned());
-    let kafka = Kafka::new(addresses, limits).secured(security);
-    let page = match &reading.search {
-        Some((query, cursor)) => {
-            super::search::step(&kafka, &reading.of, query, cursor.clone()).await
-        }
-        None => page(&kafka, &reading.of, reading.before).await,
-    };
-    page.map_err(|why| unread(&reading.of, &why))
+    Ok(Kafka::new(addresses, limits).secured(security))
 }
 
 /// Adds a hint to an error.

@@ -55,6 +55,10 @@ impl Simulated {
                 ChangeResponse::Begun(self.run_plan(*plan, "you").map(Box::new))
             }
             ChangeRequest::Cancel(id) => ChangeResponse::Begun(self.cancel(*id).map(Box::new)),
+            ChangeRequest::Propose(_) | ChangeRequest::Do(_) => act.failed(ApiError::new(
+                Code::Refused,
+                "the demo has only drains, rollovers and the like; this needs a real cluster",
+            )),
             ChangeRequest::Stop(run) => ChangeResponse::Stopped(self.stop_run(*run).map(Box::new)),
         }
     }

@@ -1,0 +1,53 @@
+//! The console changes what `walrusctl` changes, each after its plan.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use walrus_tests::{
+    Cluster, configured, folder, load::until, program, terminal::Terminal,
+    transactions::RawProducer,
+};
+
+/// The keys that confirm a harmless plan.
+const CHOOSE: &str = "\x1b[C\r";
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 1, &configured(folder.path(), "")?)?;
+    let node = cluster.node(1);
+    cluster.ctl(&["topic", "create", "a"])?;
+    cluster.ctl(&["group", "reset", "g", "--topic", "a", "--to", "0", "--yes"])?;
+    let mut producer = RawProducer::init(node.client_address(), "tx", "a", false, 600_000)?;
+    ensure!(producer.add()? == 0 && producer.send("k", "v")? == 0);
+    let arguments = ["--endpoint".to_owned(), node.admin_address().to_string()];
+    let mut terminal = Terminal::start(&program("walrus-tui")?, &arguments, (160, 50))?;
+    terminal.until("the cluster", |shows| shows.contains("OK"))?;
+    terminal.types(":ro\r:topic delete a\r")?;
+    terminal.until("a refusal", |shows| shows.contains("unlocks it for 10 minutes"))?;
+    terminal.types(":rw\r")?;
+    for (command, plan, keys, path, after) in [
+        ("topic create b partitions=2", "create topic b", CHOOSE, "definition", "\"partitions\":2"),
+        ("topic alter b retention.ms=1h", "deletes no records now", "y", "definition", "3600000"),
+        ("config topics.partitions=7", "not set -> 7", "y", "definition", "topics.partitions"),
+        ("quota user=u producer_byte_rate=1KiB", "-> 1024", "y", "definition", "1024"),
+        ("acl allow u read topic:b", "add ACL", "y", "definition", "User:u"),
+        ("produce b/1 key=k 'x y'", "the value x y", "y", "topics/b", "\"records\":1"),
+        ("group reset g latest", "skip 1", "g\r", "groups/g", "\"committed\":1"),
+        ("txn abort tx", "its records in 1 partition", "tx\r", "transactions/tx", "CompleteAbort"),
+        ("topic delete b", "deletes 1 record", "b\r", "topics/b", "not_found"),
+    ] {
+        let is_done =
+            || node.admin_get(&format!("/v1/{path}")).is_ok_and(|it| it.1.contains(after));
+        terminal.types(&format!(":{command}\r"))?;
+        terminal.until(plan, |shows| shows.contains(plan) && shows.contains("walrusctl"))?;
+        // No key confirms a plan that nobody can have read.
+        std::thread::sleep(Duration::from_millis(600));
+        ensure!(!is_done(), "{command}");
+        terminal.types(keys)?;
+        until(command, is_done)?;
+        terminal.until("its end", |shows| !shows.contains("Plan:") && !shows.contains("Sent"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,204 @@
+//! Plans and carries out tasks, with the requests that `walrusctl` sends for them.
+
+use std::{collections::BTreeMap, time::SystemTime};
+
+use walrus_admin_api::{
+    ApiError, Code,
+    edit::{Edit, EditPlan, EditRequest, Edited},
+    escape,
+    finding::count,
+    group::GroupStatus,
+    in_shell,
+    plan::Danger,
+    transaction::{AbortRequest, TransactionStatus},
+};
+use walrus_admin_client::{Client, ClientError};
+use walrus_kafka_client::{
+    self as kafka, Codec, Producer, Writing,
+    reset::{Move, Reset},
+};
+
+use super::records;
+use crate::source::change::{ChangeRequest, NewRecord, Proposal, Task, Work, unreachable};
+
+pub(super) fn refused(why: ClientError) -> ApiError {
+    match why {
+        ClientError::Refused { error, .. } => error,
+        other => unreachable(other.to_string()),
+    }
+}
+
+fn failed(why: kafka::Error) -> ApiError {
+    let error = ApiError::new(Code::Refused, why.to_string());
+    match why {
+        kafka::Error::Refused { .. } => error,
+        _ => error.hint("if a change was sent, its outcome is unknown"),
+    }
+}
+
+async fn connect(client: &Client) -> Result<kafka::Client, ApiError> {
+    records::connect(client).await.map_err(|it| ApiError {
+        code: Code::Unavailable,
+        message: it.why,
+        hint: it.next.map(Into::into),
+    })
+}
+
+fn place(topic: &str, partition: Option<i32>) -> String {
+    partition.map_or_else(|| topic.to_owned(), |index| format!("{topic}/{index}"))
+}
+
+fn proposal(verb: &'static str, subject: String, command: String, work: Option<Work>) -> Proposal {
+    Proposal {
+        verb,
+        subject,
+        danger: Danger::Severe,
+        effects: Vec::new(),
+        warnings: Vec::new(),
+        refusals: Vec::new(),
+        impact: None,
+        command,
+        request: work.map(ChangeRequest::Do),
+    }
+}
+
+pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, ApiError> {
+    match task {
+        Task::Edit(edits) => {
+            let subject = edits.first().map(Edit::subject).unwrap_or_default();
+            let command = edits.iter().flat_map(Edit::commands).collect::<Vec<_>>().join(" && ");
+            let EditPlan { edits, changes, effects, unknown, refusals, danger, .. } =
+                client.send("/v1/edits/plan", &EditRequest { edits }).await.map_err(refused)?;
+            let work = (!edits.is_empty()).then_some(Work::Edit(edits));
+            Ok(Proposal {
+                danger,
+                effects: changes,
+                warnings: [effects, unknown].concat(),
+                refusals,
+                ..proposal("change", subject, command, work)
+            })
+        }
+        Task::Reset { group, to, place } => reset(client, group, &to, place).await,
+        Task::Abort(id) => {
+            let status: TransactionStatus =
+                client.get(&format!("/v1/transactions/{}", escape(&id))).await.map_err(refused)?;
+            let partitions =
+                count(status.partitions.len() as u64 + status.partitions_more, "partition");
+            let effect = status.open_ms.map_or_else(|| "it has no open transaction".to_owned(), |ms| format!("aborts a transaction that is open for {} s: its records in {partitions} are lost to read_committed consumers", ms / 1_000));
+            let work =
+                status.started_ms.map(|started_ms| Work::Abort { id: id.clone(), started_ms });
+            let command = format!("walrusctl txn abort {}", in_shell(&id));
+            Ok(Proposal { effects: vec![effect], ..proposal("abort", id, command, work) })
+        }
+        Task::Write(record) => {
+            let NewRecord { topic, partition, key, value } = &record;
+            connect(client).await?.topic(topic).await.map_err(failed)?;
+            let (line, flag) = key.as_ref().map_or_else(
+                || (value.clone(), ""),
+                |key| (format!("{key}|{value}"), " --key-separator '|'"),
+            );
+            let to = place(topic, *partition);
+            let command = format!(
+                "printf '%s\\n' {} | walrusctl produce {}{flag}",
+                in_shell(&line),
+                in_shell(&to)
+            );
+            let key =
+                key.as_ref().map_or_else(|| "no key".to_owned(), |key| format!("the key {key}"));
+            let effects =
+                vec![format!("writes a record to {to}, with {key} and the value {value}")];
+            Ok(Proposal {
+                danger: Danger::Moderate,
+                effects,
+                ..proposal("produce", topic.clone(), command, Some(Work::Write(record)))
+            })
+        }
+    }
+}
+
+async fn reset(
+    client: &Client,
+    group: String,
+    to: &str,
+    only: Option<(String, Option<i32>)>,
+) -> Result<Proposal, ApiError> {
+    let position = to.parse().map_err(|why: String| ApiError::new(Code::BadRequest, why))?;
+    let status: GroupStatus =
+        client.get(&format!("/v1/groups/{}", escape(&group))).await.map_err(refused)?;
+    if status.group.members > 0 {
+        let what = format!("group {group} has {}", count(status.group.members, "member"));
+        return Err(ApiError::new(Code::Refused, what).hint("stop its consumers first"));
+    }
+    let kafka = connect(client).await?;
+    let committed = kafka.group_offsets(&group).await.map_err(failed)?;
+    let mut command = format!("walrusctl group reset {} --to {}", in_shell(&group), in_shell(to));
+    let mut chosen = BTreeMap::<String, Vec<i32>>::new();
+    match only {
+        None => committed
+            .iter()
+            .for_each(|it| chosen.entry(it.topic.clone()).or_default().push(it.partition)),
+        Some((topic, partition)) => {
+            command += &format!(" --topic={}", in_shell(&place(&topic, partition)));
+            let all = kafka.topic(&topic).await.map_err(failed)?.partitions;
+            chosen.insert(
+                topic,
+                partition
+                    .map_or_else(|| all.iter().map(|it| it.index).collect(), |index| vec![index]),
+            );
+        }
+    }
+    let mut plan = Reset { group: group.clone(), done: false, items: Vec::new() };
+    for (topic, partitions) in chosen {
+        let bounds =
+            kafka.bounds(&topic, &partitions, &committed, position).await.map_err(failed)?;
+        let moves = bounds
+            .into_iter()
+            .filter_map(|(index, it)| Some(Move::new(&topic, index, it, it.target(position)?)));
+        plan.items.extend(moves.filter(Move::changes));
+    }
+    let effects = plan
+        .items
+        .iter()
+        .map(|it| format!("{}/{} continues at offset {}", it.topic, it.partition, it.then))
+        .collect();
+    let warnings = vec![plan.summary()];
+    let work = (!plan.items.is_empty()).then_some(Work::Reset(plan));
+    Ok(Proposal { effects, warnings, ..proposal("reset", group, command, work) })
+}
+
+pub(super) async fn carry_out(client: &Client, work: Work) -> Result<String, ApiError> {
+    match work {
+        Work::Edit(edits) => {
+            let done: Edited =
+                client.send("/v1/edits", &EditRequest { edits }).await.map_err(refused)?;
+            Ok(count(done.changes.len(), "change"))
+        }
+        Work::Reset(plan) => {
+            let kafka = connect(client).await?;
+            for (topic, offsets) in plan.commits() {
+                kafka.commit_offsets(&plan.group, topic, &offsets).await.map_err(failed)?;
+            }
+            Ok(plan.summary())
+        }
+        Work::Abort { id, started_ms } => {
+            let path = format!("/v1/transactions/{}/abort", escape(&id));
+            client
+                .send::<TransactionStatus>(&path, &AbortRequest { started_ms })
+                .await
+                .map_err(refused)?;
+            Ok(format!("the transaction of {id} is aborted"))
+        }
+        Work::Write(record) => write(&connect(client).await?, &record).await.map_err(failed),
+    }
+}
+
+async fn write(kafka: &kafka::Client, record: &NewRecord) -> Result<String, kafka::Error> {
+    let writing = Writing { partition: record.partition, compression: Codec::None };
+    let mut producer = Producer::new(kafka, kafka.topic(&record.topic).await?, writing).await?;
+    let (key, value) = (record.key.as_deref().map(str::as_bytes), Some(record.value.as_bytes()));
+    producer
+        .send(&kafka::NewRecord { timestamp: SystemTime::now().into(), key, value, headers: &[] })
+        .await?;
+    producer.flush().await?;
+    Ok(format!("written to {}", place(&record.topic, producer.written().into_keys().next())))
+}
