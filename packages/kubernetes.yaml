@@ -124,7 +124,7 @@ spec:
       annotations:
         walrus/settings: 5610911773cf9da5a6796c9eec07f5ba40b33ffa3d39aec856f4efeba914dd33
     spec:
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 86460
       automountServiceAccountToken: false
       # They would be variables that begin with WALRUS_, as walrusd's own do.
       enableServiceLinks: false
@@ -201,6 +201,12 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 60
+          # The node goes on serving while the cluster needs it, for example because another is down.
+          lifecycle:
+            preStop:
+              exec:
+                command: [walrusctl, node, may-stop, --wait, --timeout=86400s]
           resources:
             limits:
               memory: 2Gi

@@ -17,6 +17,8 @@ settings:
     stop-ms: 30s
 # More than node.stop-ms: then Kubernetes kills the node.
 terminationGracePeriodSeconds: 60
+# Before that, a pod that the cluster needs goes on serving for up to this time. 0: it stops at once.
+stopGateSeconds: 86400
 
 # TLS on every port, with certificates from secrets; without them nothing is encrypted. Either one
 # secret has the files of `walrusctl tls issue node`, or two come from cert-manager, with the keys
@@ -66,7 +68,7 @@ volumeMounts: []
 # An existing account, for the workload identity of a cloud. The namespace's default one, if empty.
 serviceAccountName: ""
 
-# RollingUpdate also restarts a node while another one is down. With OnDelete you delete each pod.
+# With OnDelete you delete each pod, for example through walrusctl cluster restart.
 updateStrategy: RollingUpdate
 
 # Only nodes of this release reach the peer port. It needs a network plugin that knows network

@@ -135,9 +135,21 @@ impl<'a> Pod<'a> {
         ready.map(drop).with_context(|| fs::read_to_string(&self.log).unwrap_or_default())
     }
 
+    /// The exit status of its stop hook, with a shorter wait.
+    fn gate(&self, timeout: &str) -> Result<Option<i32>> {
+        let words = self.manifest.container()["lifecycle"]["preStop"]["exec"]["command"]
+            .as_sequence()
+            .context("a hook")?;
+        let mut words =
+            words.iter().filter_map(Value::as_str).filter(|it| !it.starts_with("--timeout="));
+        let mut command = self.host.command(program(words.next().context("a program")?)?);
+        Ok(command.args(words).args(["--timeout", timeout]).output()?.status.code())
+    }
+
     /// Stops it as Kubernetes does.
     fn stop(mut self) -> Result<()> {
-        let grace = self.manifest.pod()["terminationGracePeriodSeconds"].as_u64();
+        let grace =
+            self.manifest.container()["livenessProbe"]["terminationGracePeriodSeconds"].as_u64();
         let grace = Duration::from_secs(grace.context("a grace period")?);
         let began = Instant::now();
         let pid = self.walrusd.id().to_string();
@@ -203,6 +215,10 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
             (0..4).map(|node| format!("walrus-{node}.walrus-nodes.default.svc:9091")).collect();
         let found = brokers(lab.hosts()[1].addresses().client)?;
         ensure!(found == expected, "{found:?}");
+        pods.remove(3).stop()?;
+        ensure!(pods[0].gate("2s")? == Some(8), "a pod may stop while another one is down");
+        pods.push(start(3)?);
+        ensure!(pods[0].gate("1m")? == Some(0));
         pods.into_iter().try_for_each(Pod::stop)
     })
 }

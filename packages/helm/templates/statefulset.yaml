@@ -1,6 +1,8 @@
 {{- $name := include "walrus.name" . }}
 {{- $host := printf "$(POD_NAME).%s-nodes.$(POD_NAMESPACE).svc" $name }}
 {{- $tls := include "walrus.tls" . }}
+{{- /* With --reuse-values, a release of an older chart lacks the value. */}}
+{{- $gate := ternary .Values.stopGateSeconds 86400 (hasKey .Values "stopGateSeconds") | int }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -29,7 +31,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $gate }}
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ . }}
       {{- end }}
@@ -158,6 +160,14 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+          {{- with $gate }}
+          # The node goes on serving while the cluster needs it, for example because another is down.
+          lifecycle:
+            preStop:
+              exec:
+                command: [walrusctl, node, may-stop, --wait, --timeout={{ . }}s]
+          {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
