@@ -121,7 +121,9 @@ fn run(script: &str, admin: SocketAddr) -> Result<String> {
     let walrusctl = program("walrusctl")?;
     let programs = walrusctl.parent().context("a program is in a folder")?;
     let path = std::env::var("PATH").unwrap_or_default();
+    let folder = folder()?;
     let output = Command::new("sh")
+        .current_dir(folder.path())
         .args(["-e", "-c", script])
         .env("PATH", format!("{}:{path}", programs.display()))
         .env("WALRUS_ENDPOINTS", admin.to_string())
