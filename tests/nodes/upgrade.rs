@@ -86,6 +86,11 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
     ensure!(before["finalized"] == 1 && before["newest"] == 3, "{before}");
     ensure!(before["missing"] == Value::Array(vec![]), "{before}");
 
+    // A node that goes back would ignore it.
+    let setting = ["config", "set", "topics.retention-ms=30d", "--yes"];
+    ensure!(
+        world.cluster.ctl(&setting).is_err_and(|why| why.to_string().contains("finished upgrade"))
+    );
     let (status, body) = world.finish(3)?;
     ensure!(status == 200, "{body}");
     for id in world.cluster.ids() {
@@ -93,6 +98,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
             world.features(id).is_ok_and(|found| found["finalized"] == 3)
         })?;
     }
+    world.cluster.ctl(&setting)?;
     world.load.goes_on("at the new level")?;
     released_nodes_are_refused(&mut world, folder.path())?;
 

@@ -51,7 +51,7 @@ p.yaml: found a file that cannot be read: line 2 is not UTF-8: save the file as 
         "\
 p.yaml:6:18: found `kil`, expected one of kill, restart, rolling-restart, upgrade, finish-upgrade, \
 pause, isolate, cut, delay, reset, loss, throttle, slow-disk, full-disk, failing-disk, clock, join, drain, \
-remove, replace, rollover, transfer-controller, move-leaders, retention, recover, restore; did you mean `kill`?
+remove, replace, rollover, transfer-controller, move-leaders, configure, retention, recover, restore; did you mean `kill`?
 ! walrusctl: the playbook is not valid: 1 mistake
 = 1
 ",
@@ -145,5 +145,34 @@ fn report_names_the_verdict_and_the_page_or_says_which_folder_it_wants() -> Resu
     let (status, out, err) = ctl(folder.path(), &["report", "."])?;
     assert_eq!((status, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("incomplete") && out.ends_with("report: ./report.html\n"), "{out}");
+    Ok(())
+}
+
+#[test]
+fn validate_knows_settings_topic_configs_and_the_number_of_nodes() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("p.yaml");
+    for (cluster, topic, line) in [
+        ("nodes: 3", "config: {retention.ms: 1 hour}", None),
+        ("bootstrap: 'k:1'", "config: {of.a.vendor: 1}", None),
+        ("nodes: 3", "replication-factor: 5", Some(3)),
+        ("nodes: 3", "config: {min.insync.replicas: 4}", Some(3)),
+        ("nodes: 3", "config: {min.insync.replica: 2}", Some(3)),
+        ("settings: {segment.bytes: 1MiB}", "", Some(2)),
+    ] {
+        let rest = "workloads: {w: {produce: a}}\nphases: {calm: {lasts: 10s}}";
+        std::fs::write(
+            &file,
+            format!("playbook: 1\ncluster: {{{cluster}}}\ntopics: {{a: {{{topic}}}}}\n{rest}"),
+        )?;
+        let ran = crate::tool::run(
+            "127.0.0.1:1".parse()?,
+            &["playbook", "validate", &file.to_string_lossy()],
+            b"",
+        )?;
+        let said = String::from_utf8(ran.out)? + &ran.err;
+        assert_eq!(ran.status == 0, line.is_none(), "{said}");
+        assert!(line.is_none_or(|line| said.contains(&format!("p.yaml:{line}:"))), "{said}");
+    }
     Ok(())
 }

@@ -125,6 +125,21 @@ fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
+    let (place, mut book) = (Place::new()?, playbook(&local(1), 120_000, &json!([])));
+    book["topics"][0]["config"] = json!({ "max.message.bytes": "10" });
+    ensure!(!place.run(&book, "one", &[])?.status.success());
+    let report = fs::read_to_string(place.0.path().join("one/report.txt"))?;
+    let report = report.split_whitespace().collect::<Vec<_>>().join(" ");
+    ensure!(
+        report.contains("no record was acknowledged in 20 s") && report.contains("arge"),
+        "{report}"
+    );
+    Ok(())
+}
+
+#[test]
 fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Result<()> {
     let place = Place::new()?;
     let existing = json!({ "existing": { "commands": {} } });

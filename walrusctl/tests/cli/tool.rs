@@ -58,6 +58,30 @@ pub(crate) fn run(admin: SocketAddr, args: &[&str], input: &[u8]) -> Result<Ran>
     Ran::of(output)
 }
 
+/// Runs a command whose words have no blanks.
+pub(crate) fn say(node: &Node, line: &str, input: &str) -> Result<Ran> {
+    run(node.admin_address(), &line.split(' ').collect::<Vec<_>>(), input.as_bytes())
+}
+
+/// The output of such a command, which has to succeed.
+pub(crate) fn done(node: &Node, line: &str) -> Result<String> {
+    say(node, line, "")?.text().context(line.to_owned())
+}
+
+/// Checks the exit status of such a command, and a part of what it prints.
+pub(crate) fn expect(node: &Node, line: &str, status: i32, part: &str) -> Result<()> {
+    let ran = say(node, line, "")?;
+    let said = String::from_utf8(ran.out)? + &ran.err;
+    ensure!(ran.status == status && said.contains(part), "{line}: status {}: {said}", ran.status);
+    Ok(())
+}
+
+/// Waits until such a command prints this.
+pub(crate) fn until_said(node: &Node, line: &str, part: &str) -> Result<()> {
+    let waited = walrus_tests::load::until(line, || expect(node, line, 0, part).is_ok());
+    waited.map(drop).or_else(|_| expect(node, line, 0, part))
+}
+
 /// A node, and its folder.
 pub(crate) struct World {
     pub(crate) node: Node,
@@ -68,6 +92,16 @@ impl World {
     pub(crate) fn new() -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+        Ok(Self { node, _folder: folder })
+    }
+
+    /// With these lines in its settings file.
+    pub(crate) fn with(yaml: &str) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let node = Node::start(
+            &folder.path().join("data"),
+            walrus_tests::configured(folder.path(), yaml)?,
+        )?;
         Ok(Self { node, _folder: folder })
     }
 

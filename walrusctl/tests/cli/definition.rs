@@ -1,0 +1,129 @@
+//! The cluster as a file, and the journal's way back from each change.
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::tool::{World, done, expect, say};
+
+const FILE: &str = "\
+settings: {topics.retention-ms: 3d}
+topics:
+  orders: {partitions: 2, config: {retention.ms: 30d, segment.bytes: 1MiB}}
+  '007':
+groups: {billing: {consumer.session.timeout.ms: 1m}}
+users: {alice: {has-password: true}, ops: {role: viewer}}
+acls:
+  - {permission: allow, principal: alice, operation: READ, resource: topic, name: 1.10}
+quotas:
+  - {user: alice, client-id: <default>, limits: {producer_byte_rate: 1MiB}}
+  - {ip: 10.0.0.1, limits: {connection_creation_rate: 5}}
+";
+
+#[test]
+fn an_export_makes_an_empty_cluster_equal_and_outlives_a_crash() -> Result<()> {
+    let (first, mut second) = (World::with("")?, World::with("")?);
+    assert_eq!(say(&first.node, "diff -f -", FILE)?.status, 10);
+    say(&first.node, "apply -f - --yes", FILE)?.text()?;
+    let exported = done(&first.node, "export")?;
+    for part in [
+        "259200000",
+        "'007'",
+        "'1.10'",
+        "timeout.ms: 60000",
+        "has-password",
+        "viewer",
+        "<default>",
+        "10.0.0.1",
+    ] {
+        ensure!(exported.contains(part), "{part}: {exported}");
+    }
+    // As after an apply that was interrupted.
+    say(&second.node, "apply -f - --yes", "topics: {orders: {partitions: 1}}")?.text()?;
+    say(&second.node, "apply -f - --yes", &exported)?.text()?;
+    second.node.kill()?;
+    second.node.restart()?;
+    assert_eq!(done(&second.node, "export")?, exported);
+    for file in [FILE, &exported, &done(&first.node, "export -o json")?] {
+        assert_eq!(say(&second.node, "diff -f -", file)?.text()?, "nothing to change\n");
+    }
+    Ok(())
+}
+
+#[test]
+fn nothing_is_deleted_without_prune_and_a_typed_confirmation() -> Result<()> {
+    let world = World::with("")?;
+    let node = &world.node;
+    say(node, "apply -f - --yes", FILE)?.text()?;
+    say(node, "produce 007/0", "a\n")?.text()?;
+    let before = done(node, "export")?;
+    for (line, file, status) in [
+        ("diff -f -", "topics: {'007': }", 10),
+        ("apply -f - --yes", "topics: {'007': }", 0),
+        ("apply -f - --prune --yes", "topics: {'007': }", 2),
+        ("apply -f - --prune --confirm=delete-1", "topics:", 2),
+        ("apply -f - --prune --confirm=delete-2 --dry-run", "topics:", 0),
+        ("apply -f - --yes", "topics: {'007': {config: {retention.bytes: 0}}}", 2),
+        ("apply -f - --yes", "topics: {'007': {config: {cleanup.policy: compact}}}", 2),
+        // One refusal stops all of it.
+        ("apply -f - --yes", "topics: {new: , orders: {partitions: 1}}", 6),
+    ] {
+        let ran = say(node, line, file)?;
+        assert_eq!(
+            (ran.status, done(node, "export")?),
+            (status, before.clone()),
+            "{line}: {}",
+            ran.err
+        );
+    }
+    say(node, "apply -f - --prune --confirm=delete-1", "topics: {'007': }")?.text()?;
+    expect(node, "topic describe orders", 3, "")?;
+    expect(node, "acl list", 0, "alice")
+}
+
+#[test]
+fn a_plan_does_not_delete_a_later_topic_of_the_same_name() -> Result<()> {
+    let world = World::with("")?;
+    done(&world.node, "topic create a")?;
+    let plan = say(&world.node, "topic delete a --yes -o json", "")?.json()?;
+    done(&world.node, "topic create a")?;
+    let request = serde_json::json!({ "edits": plan["plan"]["edits"] });
+    assert_eq!(world.node.admin_post("/v1/edits", &request.to_string())?.0, 409);
+    Ok(())
+}
+
+#[test]
+fn the_command_in_the_journal_takes_a_change_back() -> Result<()> {
+    let world = World::with("")?;
+    let node = &world.node;
+    say(node, "apply -f - --yes", FILE)?.text()?;
+    let before = done(node, "export")?;
+    for change in [
+        "config set log.retention.ms=9d --yes",
+        "config set topics.partitions=4 --yes",
+        "config unset consumer.session.timeout.ms --group billing --yes",
+        "topic alter orders --set retention.ms=40d --yes",
+        "quota set producer_byte_rate=5 --user alice --client-id <default> --yes",
+        "quota set request_percentage=0.5 --client-id $(x)'; --yes",
+        "acl deny CN=a,O=b write topic:a* --host 10.0.0.1",
+        "acl allow * alter cluster",
+        "acl remove alice read topic:1.10",
+        "user role ops admin",
+    ] {
+        done(node, change)?;
+        assert_ne!(done(node, "export")?, before, "{change}");
+        let events = say(node, "event list -o json", "")?.json()?;
+        let undo = events["items"]
+            .as_array()
+            .and_then(|all| all.last()?["undo"].as_str())
+            .context(change)?;
+        let yes = if change.ends_with("--yes") { "--yes" } else { "" };
+        let script = format!(
+            "walrusctl() {{ \"$0\" --endpoint {} \"$@\" {yes}; }}; {undo}",
+            node.admin_address()
+        );
+        let ran = std::process::Command::new("sh")
+            .args(["-c", &script, env!("CARGO_BIN_EXE_walrusctl")])
+            .output()?;
+        assert_eq!(done(node, "export")?, before, "{undo}: {ran:?}");
+    }
+    Ok(())
+}
