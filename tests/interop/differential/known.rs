@@ -122,10 +122,6 @@ fn reads() -> Vec<Known> {
             ["find*coordinator*", "*error_message", "some", "\"\""],
             "Kafka writes NONE, or its code's text, where versions before 4 have words",
         ),
-        known(
-            ["describe a group with what one may do v*", "*authorized_operations", "3400", "328"],
-            "groups have no configs that one could read or change",
-        ),
         known(["delete a group twice v2", "results*", "absent", "*"], REPEATED),
     ]
 }

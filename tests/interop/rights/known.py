@@ -10,7 +10,6 @@ Known = collections.namedtuple("Known", "request kafka walrus reason")
 ONE_REFUSAL = "clients read the refusal of the whole request first; its parts are not repeated"
 NEVER_A_REPLICA = "a client is never a replica: it is answered as any other client"
 NOT_OF_BROKERS = "ClusterAction is a right of brokers, which do not use this request"
-NO_GROUP_CONFIGS = "groups have no configs"
 
 DIFFERENCES = [
     Known("Fetch, as a replica", "0 thing .*", "0 thing 0", NEVER_A_REPLICA),
@@ -27,9 +26,6 @@ DIFFERENCES = [
           "what does not exist has no operations"),
     Known("CreateTopics", r"gone id (.*)", r"gone no-id \1",
           "a topic that is only validated has no id"),
-    Known("DescribeGroups", r"(0 thing may\(.*Describe)( DescribeConfigs)?( AlterConfigs)?\)",
-          r"\1)", NO_GROUP_CONFIGS),
-    Known(".*Configs, group", r"\d+ thing", "42 thing", NO_GROUP_CONFIGS),
     Known("DescribeUserScramCredentials", "31 31", "31", ONE_REFUSAL),
     Known("ElectLeaders|AlterPartitionReassignments", "31 thing 31", "31", ONE_REFUSAL),
 ]
