@@ -163,6 +163,7 @@ fn served() -> Vec<Known> {
 fn topics() -> Vec<Known> {
     let promised = "another value would change a promise, so there is only one";
     let broker = "the settings of these two nodes are not the same";
+    let dynamic = "the defaults of topics can change while the nodes run";
     vec![
         known(["create a topic twice in one request v*", "topics[*", "absent", "*"], REPEATED),
         known(["delete a topic twice in one request v*", "*", "absent", "*"], REPEATED),
@@ -188,6 +189,11 @@ fn topics() -> Vec<Known> {
         ),
         known(["describe some configs of a broker v*", "*config_source", "4", "5"], broker),
         known(["describe some configs of a broker v*", "*value", "*", "*"], broker),
+        known(["*of a broker v*", "*[num.partitions].read_only", "true", "false"], dynamic),
+        known(
+            ["*of a broker v*", "*[default.replication.factor].read_only", "true", "false"],
+            dynamic,
+        ),
     ]
 }
 
