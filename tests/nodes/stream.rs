@@ -432,7 +432,7 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
     let mut all = Value::Null;
     until("all events", || {
         all = get(&node, "/v1/events").unwrap_or_default();
-        all["items"].as_array().is_some_and(|items| items.len() >= 30)
+        all["items"].as_array().into_iter().flatten().any(|event| event["topic"] == "topic-29")
     })?;
     let (mut after, mut paged) = (0, Vec::new());
     loop {
@@ -444,6 +444,8 @@ fn what_is_wrong_is_refused_by_its_name() -> Result<()> {
         }
         after = next;
     }
+    // The node may have had further events since.
+    paged.truncate(all["items"].as_array().map_or(0, Vec::len));
     assert_eq!(json!(paged), all["items"]);
     Ok(())
 }
