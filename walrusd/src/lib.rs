@@ -18,7 +18,6 @@ pub mod admin;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;
-pub mod data_dir;
 mod exposure;
 pub mod features;
 pub mod founding;
@@ -39,3 +38,4 @@ pub mod startup;
 pub mod tools;
 
 pub use server::run;
+use walrus_broker::data_dir;

@@ -23,6 +23,7 @@ pub mod compaction;
 mod compaction_stats;
 pub mod controller;
 pub mod counters;
+pub mod data_dir;
 pub mod disk;
 pub mod frames;
 pub mod gc;
