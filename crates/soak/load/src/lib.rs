@@ -19,6 +19,7 @@
 
 pub mod client;
 pub mod consume;
+pub mod floor;
 pub mod follow;
 pub mod groups;
 pub mod latency;

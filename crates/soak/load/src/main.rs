@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use walrus_load::client::Cluster;
 use walrus_load::consume::{self, ConsumeSettings};
+use walrus_load::floor::{self, FloorSettings};
 use walrus_load::follow::{self, FollowSettings};
 use walrus_load::groups::commits::{self, CommitsSettings};
 use walrus_load::groups::committing::{self, CommittingSettings};
@@ -99,6 +100,8 @@ enum Command {
     Work(WorkSettings),
     /// Read topics into the history of a playbook after its run
     ReadBack(ReadBackSettings),
+    /// Serve producers with nothing but a write and a flush, as the floor of a benchmark
+    Floor(FloorSettings),
     /// Check that librdkafka accepts the properties of -X, without connecting
     CheckProperties,
     /// Check that acknowledged records are stored
@@ -199,6 +202,7 @@ fn main() -> Result<ExitCode> {
         Command::Rebalance(settings) => output.write(&rebalance::run(&cli.cluster, &settings)?)?,
         Command::Work(settings) => work::run(&cli.cluster, &settings)?,
         Command::ReadBack(settings) => output.write(&work::read_back(&cli.cluster, &settings)?)?,
+        Command::Floor(settings) => floor::run(&settings)?,
         Command::CheckProperties => drop(cli.cluster.admin()?.create_native_config()?),
         Command::Verify(Verify::Produce(verify)) => {
             output.write(&verify_produce(&cli.cluster, verify)?)?;
