@@ -112,14 +112,14 @@ impl GroupWriter for DirectWriter {
 
 /// Ends one wait for any number of wake-ups.
 #[derive(Debug, Default)]
-pub(super) struct WakeFlag {
+pub(crate) struct WakeFlag {
     pending: Mutex<bool>,
     changed: Condvar,
 }
 
 impl WakeFlag {
     /// Returns when [`Waker::wake`] was called since the last wait, or after `at_most`.
-    pub(super) fn wait(&self, at_most: Option<Duration>) {
+    pub(crate) fn wait(&self, at_most: Option<Duration>) {
         let mut pending = self.pending.lock();
         match at_most {
             Some(at_most) => {

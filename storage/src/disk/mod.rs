@@ -28,6 +28,7 @@ use std::{
 };
 
 pub use buffer::AlignedBuffer;
+pub(crate) use direct::WakeFlag;
 pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
 pub use flush::sync_dir;
 pub use real::{Backend, RealDisk};
@@ -241,7 +242,8 @@ pub struct GroupWritten {
 
 /// Writes groups of the WAL durably, several at a time. They complete in any order.
 ///
-/// One thread owns it. The real ones bypass the page cache, through io_uring or with pwrite, and
+/// One thread owns it; while it is idle, another may write one group of 128 KiB at most.
+/// The real ones bypass the page cache, through io_uring or with pwrite, and
 /// flush with fdatasync. The simulated one completes in a seeded order.
 pub trait GroupWriter: fmt::Debug + Send {
     /// Opens one more file that [`Disk::fill`] created; it gets the next number.
@@ -290,3 +292,6 @@ pub trait Waker: fmt::Debug + Send + Sync {
 
 /// Direct writes must be aligned to this in memory address, length and offset.
 pub const ALIGN_BYTES: usize = 4096;
+
+/// Up to this size, a plain write of a group is quicker than one through io_uring.
+pub(crate) const SMALL_GROUP_BYTES: usize = 128 << 10;

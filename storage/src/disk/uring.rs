@@ -5,6 +5,7 @@
 //! as much as RWF_DSYNC, whose flush waits until a kernel worker is scheduled; on an idle machine
 //! both were equal. Drain flags can hang on such rings and are never used.
 //!
+//! A small group that finds the ring idle is written with pwrite, which any thread may do.
 //! Another thread ends a wait through an eventfd that the ring polls.
 //!
 //! The unsafe code passes pointers into buffers to the kernel. A [`Lent`] owns each such buffer
@@ -16,7 +17,10 @@ use std::{
     fs::File,
     io,
     mem::ManuallyDrop,
-    os::fd::{AsRawFd as _, OwnedFd},
+    os::{
+        fd::{AsRawFd as _, OwnedFd},
+        unix::fs::FileExt as _,
+    },
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -32,13 +36,12 @@ use rustix::{
     io::Errno,
 };
 
-use super::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, direct};
+use super::{
+    ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, SMALL_GROUP_BYTES, Waker, direct,
+};
 
 /// The completion of a write carries its ticket; the poll of the eventfd carries this one.
 const WAKE: u64 = u64::MAX;
-
-/// A group of at least this size is submitted before the next one is packed.
-const SUBMIT_AT_ONCE_BYTES: usize = 128 << 10;
 
 /// A ring and the writes in flight on it.
 #[derive(Debug)]
@@ -217,6 +220,11 @@ impl GroupWriter for UringWriter {
         at: u64,
     ) -> io::Result<()> {
         assert!(ticket != WAKE && bytes <= buffer.len(), "ticket {ticket}, {bytes} bytes");
+        if self.lent.is_empty() && bytes <= SMALL_GROUP_BYTES {
+            self.files[file].write_all_at(&buffer[..bytes], at)?;
+            self.written.push(Written { ticket, file, buffer });
+            return Ok(());
+        }
         let buffer = ManuallyDrop::new(buffer);
         self.lent.push(Lent { buffer, ticket, file, at, bytes, written: 0 });
         if let Err(refused) = self.push(self.lent.len() - 1) {
@@ -226,7 +234,7 @@ impl GroupWriter for UringWriter {
         }
         // A small group is submitted by the next wait; a large one keeps the disk busy while the
         // next is packed.
-        if bytes >= SUBMIT_AT_ONCE_BYTES { self.ring.submit() } else { Ok(()) }
+        if bytes >= SMALL_GROUP_BYTES { self.ring.submit() } else { Ok(()) }
     }
 
     fn wait(
@@ -234,6 +242,10 @@ impl GroupWriter for UringWriter {
         finished: &mut Vec<GroupWritten>,
         at_most: Option<Duration>,
     ) -> io::Result<()> {
+        if !self.written.is_empty() {
+            self.flush(finished);
+            return Ok(());
+        }
         if !self.polling {
             let poll = opcode::PollAdd::new(
                 types::Fd(self.wake_flag.event.as_raw_fd()),

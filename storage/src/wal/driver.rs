@@ -1,18 +1,21 @@
 //! Carries out the decisions of `core.rs`: packs groups, writes them, and calls `done` for durable
 //! entries.
 //!
-//! One thread owns it, or the test that drives it step by step.
+//! The log's thread uses it, a caller while that rests (`caller.rs`), or a test step by step.
 
 use std::{
     collections::VecDeque,
     io,
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
+use parking_lot::Mutex;
+
 use super::{
     Done, Lsn, WalFailed, WalFault,
+    caller::{Log, WATCH, report_hang},
     core::{Blocked, Core, Plan},
     format,
     gather::{Gather, Wait},
@@ -20,12 +23,15 @@ use super::{
     shared::{Shared, Waiting},
 };
 use crate::{
-    disk::{AlignedBuffer, GroupWriter, GroupWritten},
+    disk::{AlignedBuffer, GroupWriter, GroupWritten, SMALL_GROUP_BYTES},
     planted,
 };
 
 /// Larger groups get a buffer of huge pages, which takes all its memory at once.
-const SMALL_BYTES: usize = 64 << 10;
+const SMALL_BYTES: usize = SMALL_GROUP_BYTES;
+
+/// After a longer flush, callers do not wait for the next.
+const QUICK_FLUSH: Duration = Duration::from_millis(1);
 
 /// A group in flight, with the `done` of each entry.
 struct Flight {
@@ -57,6 +63,65 @@ pub(crate) struct Driver {
     gather: Gather,
     /// The entries of the last durable group, the entries that waited then, and its flush time.
     last_group: (usize, usize, Duration),
+    idle_since: Instant,
+}
+
+/// A driver with a thread. While that rests, a caller may use the driver.
+pub(super) struct Threaded {
+    shared: Arc<Shared>,
+    driver: Mutex<Driver>,
+}
+
+impl Threaded {
+    /// Runs on the log's thread until the log is closed or fails.
+    pub(super) fn run(driver: Driver, idle_mark: Duration) {
+        let log = Arc::new(Self { shared: Arc::clone(&driver.shared), driver: Mutex::new(driver) });
+        let _ender = Ender(&log.shared);
+        log.shared.callers.log.get_or_init(|| Arc::<Self>::downgrade(&log));
+        loop {
+            let mut driver = log.driver.try_lock_for(WATCH).unwrap_or_else(|| {
+                report_hang();
+                log.driver.lock()
+            });
+            let Some(rest) = driver.work(idle_mark) else { return };
+            let watches = driver.last_group.0 > 0 && driver.idle_since.elapsed() < WATCH;
+            drop(driver);
+            log.shared.rest(Some(if watches { rest.min(WATCH) } else { rest }), watches);
+        }
+    }
+}
+
+impl Log for Threaded {
+    fn write(&self) -> bool {
+        let may = |it: &Driver| {
+            it.last_group.2 < QUICK_FLUSH && self.shared.callers.is_watched.load(Ordering::SeqCst)
+        };
+        let Some(mut driver) = self.driver.try_lock().filter(|it| may(it)) else { return false };
+        let _ender = Ender(&self.shared);
+        if let Some(plan) = driver.plan().ok().filter(|plan| plan.bytes <= SMALL_GROUP_BYTES as u64)
+        {
+            driver.write(plan);
+        }
+        while driver.in_flight() > 0 && !driver.has_failed() {
+            driver.complete(None);
+        }
+        !driver.has_failed() && driver.waiting.is_empty() && self.shared.request_wake()
+    }
+
+    fn wake(&self) {
+        self.shared.wake();
+    }
+}
+
+/// Stops the log if the thread that drives it panics.
+struct Ender<'a>(&'a Shared);
+
+impl Drop for Ender<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.0.refuse(WalFault::Panicked);
+        }
+    }
 }
 
 impl Driver {
@@ -80,39 +145,37 @@ impl Driver {
             failed: None,
             gather: Gather::default(),
             last_group: Default::default(),
+            idle_since: Instant::now(),
         }
     }
 
-    /// Runs on the log's thread until the log is closed or fails.
-    pub(crate) fn run(&mut self, idle_mark: Duration) {
-        let mut idle_since = Instant::now();
+    /// Works until nothing is in flight. Returns how long the log may rest then, unless it is closed or
+    /// has failed.
+    fn work(&mut self, idle_mark: Duration) -> Option<Duration> {
         loop {
             let held = self.begin_all();
             if self.failed.is_some() {
-                return;
+                return None;
             }
             if held == Blocked::Idle && !self.shared.request_wake() {
                 continue;
             }
-            let mut at_most = None;
-            if self.core.in_flight() == 0 {
-                let closing = self.shared.is_closing();
-                if self.core.plan_mark().is_some() {
-                    let idle = idle_since.elapsed();
-                    if closing || idle >= idle_mark {
-                        self.begin_mark();
-                        continue;
-                    }
-                    at_most = Some(idle_mark - idle);
+            if self.core.in_flight() > 0 {
+                if self.complete(None) {
+                    self.await_writers(self.idle_since);
                 }
-                if closing {
-                    self.end(self.shared.refuse(WalFault::Closed));
-                    return;
-                }
+                continue;
             }
-            if self.complete(at_most) {
-                idle_since = Instant::now();
-                self.await_writers(idle_since);
+            let closing = self.shared.is_closing();
+            let mark_in =
+                self.core.plan_mark().map(|_| idle_mark.saturating_sub(self.idle_since.elapsed()));
+            match mark_in {
+                Some(time) if closing || time.is_zero() => drop(self.begin_mark()),
+                None if closing => {
+                    self.end(self.shared.refuse(WalFault::Closed));
+                    return None;
+                }
+                time => return Some(time.unwrap_or(Duration::MAX)),
             }
         }
     }
@@ -141,6 +204,10 @@ impl Driver {
 
     /// Takes the queued entries and begins one group.
     pub(crate) fn begin(&mut self) -> Result<(), Blocked> {
+        self.plan().map(|plan| self.write(plan))
+    }
+
+    fn plan(&mut self) -> Result<Plan, Blocked> {
         self.shared.take(&mut self.waiting);
         self.core.release(self.shared.released());
         self.open_files();
@@ -148,8 +215,7 @@ impl Driver {
         let planned = self.core.plan(sizes);
         self.shared.filler.set_urgent(planned == Err(Blocked::Filling) || self.core.runs_short());
         self.shared.seen.lock().stats.ring_full = planned == Err(Blocked::RingFull);
-        self.write(planned?);
-        Ok(())
+        planned
     }
 
     /// Begins a mark if it would record anything new; returns whether it did.
@@ -222,6 +288,9 @@ impl Driver {
             }
         }
         self.finished = finished;
+        if any {
+            self.idle_since = Instant::now();
+        }
         any
     }
 

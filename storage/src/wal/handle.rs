@@ -11,9 +11,9 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    AppendRefused, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed, WalFault,
-    WalOpenError, WalOpened, WalStats,
-    driver::Driver,
+    AppendRefused, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed, WalOpenError,
+    WalOpened, WalStats,
+    driver::{Driver, Threaded},
     fill,
     open::{self, Opened},
     ring::{Shape, path_of},
@@ -57,14 +57,7 @@ impl Wal {
     ) -> Result<(Self, WalOpened), WalOpenError> {
         let Opened { shared, driver, shape, report } = open::open(&disk, dir, &config, replay)?;
         let idle_mark = Duration::from_millis(u64::from(config.idle_mark_ms));
-        let writer = spawn(dir, "wal", {
-            let ender = Ender(Arc::clone(&shared));
-            move || {
-                let Ender(_) = &ender;
-                let mut driver = driver;
-                driver.run(idle_mark);
-            }
-        })?;
+        let writer = spawn(dir, "wal", move || Threaded::run(driver, idle_mark))?;
         let mut filler = None;
         if !shared.is_whole() {
             let (shared, folder) = (Arc::clone(&shared), dir.to_path_buf());
@@ -220,17 +213,6 @@ impl Drop for Inner {
 impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Wal").field("stats", &self.shared.stats()).finish_non_exhaustive()
-    }
-}
-
-/// Stops the log if its thread panics.
-struct Ender(Arc<Shared>);
-
-impl Drop for Ender {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            self.0.refuse(WalFault::Panicked);
-        }
     }
 }
 

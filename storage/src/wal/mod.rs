@@ -12,6 +12,7 @@
 //! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
 //! restart. `erase.rs` overwrites released groups on request.
 
+mod caller;
 mod config;
 mod core;
 mod driver;
@@ -31,6 +32,7 @@ mod stale;
 mod stats;
 mod types;
 
+pub use self::caller::Caller;
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use handle::{Wal, WalDriver, WalStep};

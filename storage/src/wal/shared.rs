@@ -7,21 +7,22 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering},
     },
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
+    caller::Callers,
     erase::Eraser,
     fill::Filler,
     format::{HEADER_BYTES, entry_bytes},
     ring::Shape,
 };
-use crate::disk::Waker;
+use crate::disk::{SMALL_GROUP_BYTES, WakeFlag, Waker};
 
 /// A queued entry with its `done`.
 pub(crate) struct Waiting {
@@ -59,7 +60,12 @@ pub(crate) struct Shared {
     first_made: AtomicU64,
     pub(crate) filler: Filler,
     pub(crate) eraser: Eraser,
+    /// Ends a wait for the disk.
     waker: Arc<dyn Waker>,
+    /// Ends a wait with nothing in flight, which costs less.
+    rest: WakeFlag,
+    rests: AtomicBool,
+    pub(super) callers: Callers,
     pub(crate) seen: Mutex<Seen>,
 }
 
@@ -99,6 +105,9 @@ impl Shared {
             filler: Filler::default(),
             eraser,
             waker,
+            rest: WakeFlag::default(),
+            rests: false.into(),
+            callers: Callers::default(),
             seen: Mutex::new(Seen { stats, oldest_flush: None }),
         }
     }
@@ -159,16 +168,34 @@ impl Shared {
     }
 
     fn wake_if_requested(&self, mut queue: MutexGuard<'_, Queue>) {
-        let wake = std::mem::take(&mut queue.wake_requested);
+        let is_small = self.queued_bytes.load(Ordering::Relaxed) < SMALL_GROUP_BYTES;
+        let wake = !self.callers.take_over(queue.wake_requested && is_small)
+            && std::mem::take(&mut queue.wake_requested);
         drop(queue);
         if wake {
+            self.wake();
+        }
+    }
+
+    pub(super) fn wake(&self) {
+        self.rest.wake();
+        if !self.rests.load(Ordering::SeqCst) {
             self.waker.wake();
         }
     }
 
+    /// The wait of the log's thread while nothing is in flight.
+    pub(super) fn rest(&self, at_most: Option<Duration>, watches: bool) {
+        self.rests.store(true, Ordering::SeqCst);
+        self.callers.is_watched.store(watches, Ordering::SeqCst);
+        self.rest.wait(at_most);
+        self.callers.is_watched.store(false, Ordering::SeqCst);
+        self.rests.store(false, Ordering::SeqCst);
+    }
+
     pub(crate) fn release(&self, below: Lsn) {
         if self.released.fetch_max(below.0, Ordering::Relaxed) < below.0 {
-            self.waker.wake();
+            self.wake();
         }
     }
 
@@ -203,7 +230,7 @@ impl Shared {
     pub(crate) fn close(&self) {
         self.queue.lock().closing = true;
         self.refuse(WalFault::Closed);
-        self.waker.wake();
+        self.wake();
     }
 
     pub(crate) fn is_closing(&self) -> bool {
@@ -229,13 +256,13 @@ impl Shared {
     /// Reports to the thread that files `0..files` exist.
     pub(crate) fn files_were_made(&self, files: u32) {
         self.files_made.store(files, Ordering::Release);
-        self.waker.wake();
+        self.wake();
     }
 
     /// Reports to the thread that the first file is filled up to `bytes`.
     pub(crate) fn first_was_made(&self, bytes: u64) {
         self.first_made.store(bytes, Ordering::Release);
-        self.waker.wake();
+        self.wake();
     }
 
     pub(crate) fn first_made(&self) -> u64 {

@@ -1,0 +1,134 @@
+//! An idle log with a single writer is written by that writer. That saves waking the log's thread,
+//! and being woken by it.
+//!
+//! ```text
+//!  Caller::run:  appends ──> not woken yet ──> at the end: write, flush, `done`   or wake the thread
+//! ```
+//!
+//! The caller blocks for one flush. So it does this only after a quick flush, and only while the
+//! log's thread watches: that reports a flush which hangs. One caller of a process blocks at a time.
+
+use std::{
+    cell::RefCell,
+    fmt,
+    sync::{
+        Arc, OnceLock, Weak,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+
+/// The log's thread looks this often while entries keep coming.
+pub(super) const WATCH: Duration = Duration::from_millis(5);
+
+type OnHang = Arc<dyn Fn() + Send + Sync>;
+
+/// A log as its callers see it.
+pub(super) trait Log: Send + Sync {
+    /// Writes what is queued; returns whether nothing is left for the log's thread.
+    fn write(&self) -> bool;
+    fn wake(&self);
+}
+
+/// One writer, such as a connection.
+pub struct Caller {
+    id: u64,
+    on_hang: OnHang,
+}
+
+/// The [`Caller::run`] of this thread.
+struct Run {
+    id: u64,
+    /// The log that it has appended to, and not woken.
+    log: Option<Arc<dyn Log>>,
+    writes: bool,
+}
+
+thread_local!(static RUN: RefCell<Option<Run>> = const { RefCell::new(None) });
+
+/// The `on_hang` of the caller that is writing.
+static WRITING: Mutex<Option<OnHang>> = Mutex::new(None);
+
+impl Caller {
+    /// Another thread calls `on_hang` when this caller has waited for a flush for 5 to 10 ms.
+    pub fn new(on_hang: impl Fn() + Send + Sync + 'static) -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(1);
+        Self { id: NEXT.fetch_add(1, Ordering::Relaxed), on_hang: Arc::new(on_hang) }
+    }
+
+    /// Runs `work`, which must be short. What it appends to an idle log shares one flush after it,
+    /// and the `done` of that may be called before this returns.
+    pub fn run<T>(&self, work: impl FnOnce() -> T) -> T {
+        RUN.set(Some(Run { id: self.id, log: None, writes: true }));
+        let _end = End(self);
+        work()
+    }
+
+    /// The current [`Caller::run`] has started work that must not wait for its flush.
+    pub fn must_not_block() {
+        RUN.with_borrow_mut(|run| run.iter_mut().for_each(|run| run.writes = false));
+    }
+}
+
+/// Ends a run, also one that panics.
+struct End<'a>(&'a Caller);
+
+impl Drop for End<'_> {
+    fn drop(&mut self) {
+        let Some(Run { log: Some(log), writes, .. }) = RUN.take() else { return };
+        let own = &self.0.on_hang;
+        let has_turn = writes
+            && !std::thread::panicking()
+            && Arc::ptr_eq(WRITING.lock().get_or_insert_with(|| Arc::clone(own)), own);
+        if !(has_turn && log.write()) {
+            log.wake();
+        }
+        if has_turn {
+            *WRITING.lock() = None;
+        }
+    }
+}
+
+impl fmt::Debug for Caller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Caller").field("id", &self.id).finish_non_exhaustive()
+    }
+}
+
+/// What one log knows of its callers.
+#[derive(Default)]
+pub(super) struct Callers {
+    pub(super) log: OnceLock<Weak<dyn Log>>,
+    /// The log's thread rests, for [`WATCH`] at most.
+    pub(super) is_watched: AtomicBool,
+    /// Who has appended last; 0 outside of a run.
+    last: AtomicU64,
+}
+
+impl Callers {
+    /// Notes an append, and returns whether the current run sees to it. `may`: it is small, and the
+    /// log waits to be woken.
+    pub(super) fn take_over(&self, may: bool) -> bool {
+        RUN.with_borrow_mut(|run| {
+            let id = run.as_ref().map_or(0, |run| run.id);
+            let is_alone = self.last.swap(id, Ordering::Relaxed) == id;
+            let run = run.as_mut().filter(|_| may && self.is_watched.load(Ordering::SeqCst));
+            let Some((run, log)) = run.and_then(|run| Some((run, self.log.get()?.upgrade()?)))
+            else {
+                return false;
+            };
+            run.writes &= is_alone;
+            Arc::ptr_eq(run.log.get_or_insert_with(|| Arc::clone(&log)), &log)
+        })
+    }
+}
+
+/// The log's thread has found that a caller's flush hangs.
+pub(super) fn report_hang() {
+    let on_hang = WRITING.lock().clone();
+    if let Some(on_hang) = on_hang {
+        on_hang();
+    }
+}
