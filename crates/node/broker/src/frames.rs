@@ -17,6 +17,8 @@ use walrus_wire::frame::{LENGTH_BYTES, Measure, room};
 /// Memory per connection that is not charged to the budget.
 const FREE_BYTES: usize = 64 << 10;
 const BUFFER_BYTES: usize = 8 << 10;
+/// As many as a producer has in flight.
+const FRAMES_PER_READ: usize = 5;
 /// The buffer grows by this much at most in one step.
 const GROWTH_BYTES_MAX: usize = 1 << 20;
 /// A frame of this size gets a buffer of its own, so that its batch is never copied.
@@ -157,12 +159,17 @@ impl FrameReader {
         missing: usize,
         charge: &mut Option<OwnedSemaphorePermit>,
     ) -> Result<bool, FrameError> {
-        if self.buffer.capacity() == self.buffer.len() {
+        // Frames that share a buffer come several at a time, and one read should take them.
+        let shared = if self.last_bytes < OWNED_BYTES_MIN { self.last_bytes } else { 0 };
+        let is_short = self.buffer.is_empty() && self.buffer.capacity() < shared;
+        if is_short || self.buffer.capacity() == self.buffer.len() {
             // Grow by what has arrived: a claimed length alone never allocates.
             let have = self.buffer.len();
             let proven = self.last_bytes.saturating_sub(have);
             let growth = room(have + missing, have).min(GROWTH_BYTES_MAX).max(missing.min(proven));
-            let growth = growth.max(BUFFER_BYTES);
+            let growth = growth
+                .max(BUFFER_BYTES)
+                .max((FRAMES_PER_READ * shared).min(FREE_BYTES).saturating_sub(have));
             let after = self.buffer.len() + growth;
             let held = charge.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
             if after > FREE_BYTES + held {

@@ -30,6 +30,7 @@ pub mod gc;
 pub mod lease;
 pub mod node_events;
 pub mod nodes;
+pub mod own_flush;
 pub mod partition;
 pub mod peer;
 pub mod peer_node;

@@ -2,6 +2,7 @@
 
 use std::{
     net::SocketAddr,
+    pin::pin,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -16,6 +17,7 @@ use tokio::{
 use tracing::{debug, info, warn};
 use walrus_broker::{
     frames::{Frame, FrameError, FrameReader},
+    own_flush::with_own_flush,
     tasks::Tasks,
 };
 use walrus_types::limits;
@@ -104,7 +106,9 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
         tokio::spawn(replies::write_in_order(write_half, replies, Arc::clone(listed.connection())));
 
     let ended = tokio::select! {
-        ended = read_requests(&frontend, &mut client, &mut reader, &queue) => ended,
+        ended = async {
+            with_own_flush(pin!(read_requests(&frontend, &mut client, &mut reader, &queue))).await
+        } => ended,
         () = frontend.broker.draining() => Ok(Ended::Quietly),
         // The writer ends early only if the client does not read its responses.
         () = queue.closed() => Ok(Ended::Quietly),

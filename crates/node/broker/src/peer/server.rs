@@ -1,6 +1,6 @@
 //! The server side of the peer port.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
@@ -25,7 +25,7 @@ use super::{
     misdirected_clients::{FIRST_BYTES, MisdirectedClients},
     tls::PeerTls,
 };
-use crate::{process::close_first, tasks::Tasks};
+use crate::{own_flush::with_own_flush, process::close_first, tasks::Tasks};
 
 /// Connections from other brokers; a cluster of a hundred brokers needs a few hundred.
 const CONNECTIONS_MAX: usize = 4096;
@@ -239,8 +239,9 @@ async fn serve(
     if let Some(Hello { from, lane, .. }) = greet(&mut reader, &queue, address, &*handler).await {
         reader.greeted(lane);
         let _said = ReportEnded { handler: Arc::clone(&handler), from, lane };
+        let answering = pin!(answer_all(&mut reader, &queue, &back, from, &handler));
         tokio::select! {
-            () = answer_all(&mut reader, &queue, &back, from, &handler) => {}
+            () = with_own_flush(answering) => {}
             // Without a writer nothing can be answered, so nothing more is accepted.
             ended = writer.join_next() => written = ended,
         }

@@ -1,0 +1,23 @@
+//! Lets the task of a connection flush its own batches: see [`Caller`].
+
+use std::{future::poll_fn, pin::Pin};
+
+use tokio::runtime::Handle;
+use walrus_storage::wal::Caller;
+
+/// Runs `reading`. Whenever it has to wait, the batches that it has appended go to the disk together.
+pub async fn with_own_flush<F: Future>(mut reading: Pin<&mut F>) -> F::Output {
+    let runtime = Handle::current();
+    let has_others = runtime.metrics().num_workers() > 1;
+    // The other workers may sleep while nobody watches sockets and timers. A task wakes one for that.
+    let caller = Caller::new(move || drop(runtime.spawn(async {})));
+    poll_fn(|context| {
+        caller.run(|| {
+            if !has_others {
+                Caller::must_not_block();
+            }
+            reading.as_mut().poll(context)
+        })
+    })
+    .await
+}
