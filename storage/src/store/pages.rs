@@ -1,8 +1,8 @@
-//! Writes the whole pages of a piece, past the page cache where that is wanted.
+//! Writes a piece, its whole pages past the page cache where that is wanted.
 //!
 //! No page is written both ways: the page in which the file ends is filled through the cache.
 
-use std::io;
+use std::{io, ops::Range};
 
 use super::segment::{
     Piece,
@@ -20,7 +20,7 @@ const STEP_BYTES: usize = 64 << 10;
 pub(super) struct PageWriter(Option<AlignedBuffer>);
 
 impl PageWriter {
-    /// Writes the unwritten part of `piece`, which ends with a page. `past_cache` is the same file,
+    /// Writes the unwritten part of `piece`. `past_cache` is the same file,
     /// opened to bypass the page cache.
     pub(super) fn write(
         &mut self,
@@ -62,17 +62,23 @@ fn write_out(
     start: usize,
     at: u64,
 ) -> io::Result<()> {
-    let whole =
-        if past_cache.is_some() { start.next_multiple_of(ALIGN_BYTES) } else { pages.len() };
-    if start < whole {
-        file.write_at(&pages[start..whole], at + in_file(start))?;
-    }
-    let (pages, at) = (&pages[whole..], at + in_file(whole));
-    match past_cache.filter(|_| !pages.is_empty()).map(|past| past.write_at(pages, at)) {
-        // Some file systems accept the flag and refuse the write.
-        Some(Err(refused)) if refused.kind() == io::ErrorKind::InvalidInput => {
-            file.write_at(pages, at)
+    let ends_page = pages.len() - pages.len() % ALIGN_BYTES;
+    let whole = start.next_multiple_of(ALIGN_BYTES)..ends_page;
+    let write = |file: &dyn DiskFile, part: Range<usize>| {
+        if part.is_empty() {
+            Ok(())
+        } else {
+            file.write_at(&pages[part.clone()], at + in_file(part.start))
         }
-        written => written.unwrap_or(Ok(())),
+    };
+    let Some(past_cache) = past_cache.filter(|_| !whole.is_empty()) else {
+        return write(file, start..pages.len());
+    };
+    write(file, start..whole.start)?;
+    match write(past_cache, whole.clone()) {
+        // Some file systems accept the flag and refuse the write.
+        Err(refused) if refused.kind() == io::ErrorKind::InvalidInput => write(file, whole)?,
+        written => written?,
     }
+    write(file, ends_page..pages.len())
 }

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use walrus_types::SegmentId;
 
 use super::{
+    pages::PageWriter,
     progress::NewWork,
     segment::{
         IndexWhen, Piece, Segment, StoreFailed, Swept,
@@ -39,6 +40,9 @@ const PIECE_BYTES_MIN: u64 = 128 << 10;
 const COPIED_BYTES_MAX: usize = 64 << 10;
 /// From this size on, a piece starts its way to the disk at once.
 const FLUSHED_EARLY_MIN: u64 = 32 << 10;
+/// From this size on, a piece that should not stay in the page cache is not copied there either. The
+/// writer then waits for the disk, which would hold smaller pieces up.
+const WITHOUT_CACHE_MIN: u64 = 256 << 10;
 /// The size of the buffer, and of one write.
 const STEP_BYTES: usize = 256 << 10;
 
@@ -79,6 +83,7 @@ pub(super) struct Writer {
     write_rate: WriteRate,
     began: Instant,
     scratch: Vec<u8>,
+    pages: PageWriter,
 }
 
 impl Writer {
@@ -102,6 +107,7 @@ impl Writer {
             write_rate,
             began,
             scratch,
+            pages: PageWriter::default(),
         }
     }
 
@@ -194,7 +200,7 @@ impl Writer {
                 file.set_len_bytes(cut).map_err(cut_off)?;
             }
         }
-        self.write_batches(&*file, &mut piece)
+        self.write_batches(id, &*file, &mut piece)
             .map_err(|source| failed(&path(), "written", source))?;
         let (at, bytes) = (piece.unwritten.start, piece.unwritten_bytes());
         let written = segment.piece_written(piece);
@@ -217,11 +223,17 @@ impl Writer {
     /// the processor's cache.
     fn write_batches(
         &mut self,
+        id: SegmentId,
         file: &dyn crate::disk::DiskFile,
         piece: &mut Piece,
     ) -> std::io::Result<()> {
         let mut at = piece.at;
         let past_cache = self.write_rate.write(piece.unwritten_bytes(), self.began.elapsed());
+        let Shared { disk, dir, config, .. } = &*self.shared;
+        if past_cache && piece.unwritten_bytes() >= WITHOUT_CACHE_MIN.min(config.flush_bytes) {
+            let pages = disk.open_past_cache(&path::file(dir, id, FileKind::Log))?;
+            return self.pages.write(file, Some(&*pages), piece);
+        }
         let mut write = |piece: &mut Piece, bytes: &[u8]| {
             for step in bytes.chunks(STEP_BYTES) {
                 match piece.pass(at, step) {
@@ -327,6 +339,7 @@ impl Writer {
     /// Frees the memory of segments that were not used since the last sweep.
     pub(super) fn sweep(&mut self) -> Result<(), StoreFailed> {
         self.recovered.clear();
+        self.pages = PageWriter::default();
         self.loaded.sort_unstable();
         self.loaded.dedup();
         let mut still = Vec::new();

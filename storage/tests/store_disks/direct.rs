@@ -85,3 +85,18 @@ fn after_a_panic_of_the_direct_writer_its_batch_is_durable_and_close_returns_an_
     store.close().unwrap_err();
     assert!(read_all(&open(dir.path()).segment(id), Offset(0), 1000) == batch);
 }
+
+#[test]
+fn small_batches_are_written_directly_only_when_a_backlog_of_them_waits() {
+    for (batches, bytes, is_direct) in [(5, 16_000, false), (60, 16_000, true), (1, 80_000, true)] {
+        let disk = Arc::new(walrus_storage::disk::SimDisk::new(1));
+        let (store, mut driver, _) = Store::open_inline(disk, "/data".as_ref(), config()).unwrap();
+        store.set_direct_writes(DirectWrites::WhenCheaper);
+        let segment = store.segment(id(0, 0, 1));
+        for base in 0..batches {
+            segment.append(batch_of(segment.id(), base, 1, bytes, 0), Box::new(drop)).unwrap();
+        }
+        while driver.step_wal() {}
+        assert_eq!(store.stats().direct.bytes > 0, is_direct, "{batches} of {bytes} bytes");
+    }
+}

@@ -26,6 +26,10 @@ use crate::{
     wal::{AppendRefused, Done, Entry, Lsn, Wal},
 };
 
+/// Small batches are written directly only if this much of them waits. Less is no backlog, but the few
+/// requests that one producer has in flight, and it would wait for two flushes.
+const SMALL_TOGETHER_BYTES: u64 = 512 << 10;
+
 /// The place of a batch in its segment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QueuedBatch {
@@ -113,6 +117,10 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
             disk_since: None,
         };
         Self { wal, queued: Mutex::new(queued), changed: Condvar::new(), refused_full: 0.into() }
+    }
+
+    pub(crate) fn mode(&self) -> DirectWrites {
+        self.queued.lock().mode
     }
 
     pub(crate) fn set_mode(&self, mode: DirectWrites) {
@@ -205,7 +213,10 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
     ) -> Result<(), AppendRefused> {
         let least = queued.least_bytes().filter(|_| !queued.stop);
         let is_wanted = batch.zip(least).is_some_and(|((_, batch), least)| {
-            batch.waiting_bytes >= least && !queued.removals.cover(batch.segment)
+            let is_small =
+                queued.mode == DirectWrites::WhenCheaper && in_file(entry.body.len()) < least;
+            batch.waiting_bytes >= least.max(if is_small { SMALL_TOGETHER_BYTES } else { 0 })
+                && !queued.removals.cover(batch.segment)
         });
         let over_bytes = batch.map_or(0, |(_, batch)| batch.over_bytes);
         if queued.waiting.is_empty() && !is_wanted {
