@@ -7,6 +7,7 @@
 
 use std::{
     io,
+    num::NonZeroU64,
     os::fd::BorrowedFd,
     path::{Path, PathBuf},
     sync::Arc,
@@ -32,18 +33,43 @@ pub struct DiskFault {
 
 /// The current fault of a disk. [`FaultyDisk`] reads it at each flush.
 #[derive(Debug)]
-pub struct DiskFaults(Mutex<Option<(DiskFault, Instant)>>);
+pub struct DiskFaults {
+    fault: Mutex<Option<(DiskFault, Instant)>>,
+    /// The greatest rate of writes, and when the writes so far are done at it.
+    rate: Mutex<Option<(NonZeroU64, Instant)>>,
+}
 
 impl DiskFaults {
     /// A disk without a fault.
     #[must_use]
     pub const fn none() -> Self {
-        Self(Mutex::new(None))
+        Self { fault: Mutex::new(None), rate: Mutex::new(None) }
     }
 
     /// Replaces the fault; the new one ends at `until`.
     pub fn set(&self, fault: DiskFault, until: Instant) {
-        *self.0.lock() = Some((fault, until));
+        *self.fault.lock() = Some((fault, until));
+    }
+
+    /// Limits the rate of all writes together, until the fault ends. 0 means no limit.
+    pub fn set_write_rate(&self, bytes_per_s: u64) {
+        *self.rate.lock() = NonZeroU64::new(bytes_per_s).map(|rate| (rate, Instant::now()));
+    }
+
+    /// The limit of [`DiskFaults::set_write_rate`].
+    pub fn write_rate(&self) -> u64 {
+        self.now().and(*self.rate.lock()).map_or(0, |(rate, _)| rate.get())
+    }
+
+    /// Sleeps until a disk with that limit has written `bytes`.
+    fn write(&self, bytes: usize) {
+        let mut limit = self.rate.lock();
+        let Some((rate, done)) = limit.as_mut().filter(|_| self.now().is_some()) else { return };
+        let now = Instant::now();
+        *done = now.max(*done) + Duration::from_micros(bytes as u64 * 1_000_000 / *rate);
+        let wait = *done - now;
+        drop(limit);
+        thread::sleep(wait);
     }
 
     /// The current fault.
@@ -53,7 +79,7 @@ impl DiskFaults {
 
     /// The current fault and its remaining time; `None` when there is none.
     pub fn now(&self) -> Option<(DiskFault, Duration)> {
-        let (fault, until) = (*self.0.lock())?;
+        let (fault, until) = (*self.fault.lock())?;
         let left = until.saturating_duration_since(Instant::now());
         (!left.is_zero()).then_some((fault, left))
     }
@@ -73,7 +99,7 @@ impl DiskFaults {
 
     /// Returns true once after [`DiskFault::fail_next_flush`] was set.
     fn take_failure(&self) -> bool {
-        let mut held = self.0.lock();
+        let mut held = self.fault.lock();
         let now = Instant::now();
         let fault = held.as_mut().filter(|(_, until)| now < *until);
         fault.is_some_and(|(fault, _)| std::mem::take(&mut fault.fail_next_flush))
@@ -118,7 +144,7 @@ impl Disk for FaultyDisk {
     }
 
     fn open_past_cache(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.open_past_cache(path)
+        Ok(Arc::new(FaultyFile { file: self.disk.open_past_cache(path)?, faults: self.faults }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -182,10 +208,12 @@ impl DiskFile for FaultyFile {
     }
 
     fn write_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
+        self.faults.write(buf.len());
         self.file.write_at(buf, at)
     }
 
     fn write_past_cache_at(&self, buf: &[u8], at: u64) -> io::Result<()> {
+        self.faults.write(buf.len());
         self.file.write_past_cache_at(buf, at)
     }
 
@@ -242,6 +270,7 @@ impl GroupWriter for FaultyWriter {
         bytes: usize,
         at: u64,
     ) -> io::Result<()> {
+        self.faults.write(bytes);
         if self.faults.get().flush_delay.is_zero() && self.held.is_empty() {
             return self.writer.submit(ticket, file, buffer, bytes, at);
         }

@@ -10,8 +10,11 @@
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
 //!
+//! `several/` joins the stores of a node's disks. `background.rs` limits background work on one.
+//!
 //! The store does not know leaders or quorums: any caller with a segment's handle may append to it.
 
+mod background;
 mod being_read;
 mod budget;
 mod buffers;
@@ -23,6 +26,7 @@ pub(crate) mod entry;
 mod files;
 mod open;
 mod pages;
+mod present;
 mod progress;
 mod pruned;
 mod read_ahead;
@@ -32,6 +36,7 @@ mod remove;
 pub(crate) mod reserve;
 mod retained;
 pub mod segment;
+mod several;
 pub(crate) mod shared;
 mod stats;
 mod thread;
@@ -61,6 +66,7 @@ pub use self::{
     removal::Removal,
     remove::RemoveError,
     retained::{RETAINED_MAX, RetainedLimit, RetainedStats},
+    several::{Loss, Member, Move, MoveError, Moved, Stores},
     stats::StoreStats,
 };
 use self::{
@@ -73,6 +79,9 @@ use crate::{
     disk::Disk,
     wal::{Done, Lsn},
 };
+
+/// The usual folder of the write-ahead log, in that of its store.
+pub const WAL_FOLDER: &str = "wal";
 
 /// The record store. Clones share it.
 #[derive(Debug, Clone)]
@@ -100,7 +109,21 @@ impl Store {
         dir: &Path,
         config: StoreConfig,
     ) -> Result<(Self, StoreOpened), StoreOpenError> {
-        let (writer, opened) = open::open(disk, dir, config)?;
+        Self::open_apart(disk, dir, &dir.join(WAL_FOLDER), config)
+    }
+
+    /// As [`Store::open`], with the write-ahead log in `wal`, which may be on another device. Only
+    /// a store that was closed may get a new one.
+    ///
+    /// # Errors
+    /// As [`Store::open`].
+    pub fn open_apart(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        wal: &Path,
+        config: StoreConfig,
+    ) -> Result<(Self, StoreOpened), StoreOpenError> {
+        let (writer, opened) = open::open(disk, dir, wal, config)?;
         let shared = Arc::clone(writer.shared());
         let threads = Threads::start(writer).map_err(|source| StoreOpenError::Io {
             doing: "starting the threads of",
@@ -120,7 +143,20 @@ impl Store {
         dir: &Path,
         config: StoreConfig,
     ) -> Result<(Self, StoreDriver, StoreOpened), StoreOpenError> {
-        let (writer, wal, opened) = open::open_inline(disk, dir, config)?;
+        Self::open_inline_apart(disk, dir, &dir.join(WAL_FOLDER), config)
+    }
+
+    /// [`Store::open_apart`] without threads.
+    ///
+    /// # Errors
+    /// As [`Store::open`].
+    pub fn open_inline_apart(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        wal: &Path,
+        config: StoreConfig,
+    ) -> Result<(Self, StoreDriver, StoreOpened), StoreOpenError> {
+        let (writer, wal, opened) = open::open_inline(disk, dir, wal, config)?;
         let store = Self::new(Arc::clone(writer.shared()), None);
         Ok((store, StoreDriver::new(writer, wal), opened))
     }
@@ -203,6 +239,25 @@ impl Store {
         *self.shared().internal.write() = topics.into_iter().collect();
     }
 
+    /// The free space of the store's file system. May wait for the disk.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn free_bytes(&self) -> std::io::Result<u64> {
+        self.shared().disk.free_bytes(&self.shared().dir)
+    }
+
+    /// Sets the rate that [`Segment::pause_after`] leaves to all background work together.
+    pub fn set_background_rate_min(&self, bytes_per_s: u64) {
+        self.shared().background.set_rate_min(bytes_per_s);
+    }
+
+    /// The sum of the pauses that [`Segment::pause_after`] has returned.
+    #[must_use]
+    pub fn background_paused(&self) -> std::time::Duration {
+        self.shared().background.paused()
+    }
+
     /// The store's current figures.
     #[must_use]
     pub fn stats(&self) -> StoreStats {
@@ -241,12 +296,11 @@ impl Store {
         shared.budget.wake_all();
         let drained = wait_for_wal(&shared);
         let writer = threads.join();
-        drained?;
-        let mut writer = writer.ok_or(StoreFailed::Closed)?;
-        finish_writing(&mut writer)?;
-        drop(writer);
+        let finished =
+            drained.and_then(|_| finish_writing(&mut writer.ok_or(StoreFailed::Closed)?));
+        // Also after a failure: this process may open the folder again.
         shared.wal.clone().close();
-        Ok(())
+        finished
     }
 }
 

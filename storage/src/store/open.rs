@@ -67,10 +67,11 @@ type Replayer<'a> = dyn FnMut(Replayed<'_>) -> io::Result<()> + 'a;
 pub(super) fn open(
     disk: Arc<dyn Disk>,
     dir: &Path,
+    wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, StoreOpened), StoreOpenError> {
-    let (writer, (), opened) = open_with(disk, dir, config, false, |disk, dir, replay| {
-        let (wal, opened) = Wal::open(disk, dir, config.wal, replay)?;
+    let (writer, (), opened) = open_with(disk, dir, config, false, |disk, replay| {
+        let (wal, opened) = Wal::open(disk, wal, config.wal, replay)?;
         Ok((wal, (), opened))
     })?;
     Ok((writer, opened))
@@ -79,10 +80,11 @@ pub(super) fn open(
 pub(super) fn open_inline(
     disk: Arc<dyn Disk>,
     dir: &Path,
+    wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, WalDriver, StoreOpened), StoreOpenError> {
-    open_with(disk, dir, config, true, |disk, dir, replay| {
-        Wal::open_inline(disk, dir, config.wal, replay)
+    open_with(disk, dir, config, true, |disk, replay| {
+        Wal::open_inline(disk, wal, config.wal, replay)
     })
 }
 
@@ -91,11 +93,7 @@ fn open_with<D>(
     dir: &Path,
     config: StoreConfig,
     inline: bool,
-    open_wal: impl FnOnce(
-        Arc<dyn Disk>,
-        &Path,
-        &mut Replayer<'_>,
-    ) -> Result<(Wal, D, WalOpened), WalOpenError>,
+    open_wal: impl FnOnce(Arc<dyn Disk>, &mut Replayer<'_>) -> Result<(Wal, D, WalOpened), WalOpenError>,
 ) -> Result<(Writer, D, StoreOpened), StoreOpenError> {
     let started = Instant::now();
     config.check()?;
@@ -112,8 +110,7 @@ fn open_with<D>(
         source,
     })?;
     let mut replay = Replay::new(&disk, dir, &config, &files, controls);
-    let (wal, driver, wal_opened) =
-        open_wal(Arc::clone(&disk), &dir.join("wal"), &mut |entry| replay.take(&entry))?;
+    let (wal, driver, wal_opened) = open_wal(Arc::clone(&disk), &mut |entry| replay.take(&entry))?;
     let mut finished = replay.finish().map_err(io_error)?;
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);

@@ -94,6 +94,9 @@ impl Store {
         };
         let kept = kept.map_err(|source| RemoveError::Io { what: what.to_string(), source });
         let removed = kept.and_then(|()| shared.unlink_all_of(what)).and(recorded);
+        if removed.is_ok() {
+            shared.present.remove(what);
+        }
         shared.deletions.outcome(what, removed.as_ref().err().map(ToString::to_string));
         removed
     }

@@ -16,12 +16,14 @@ use walrus_types::{SegmentId, TopicId};
 
 use super::{
     StoreConfig,
+    background::Background,
     being_read::BeingRead,
     budget::Budget,
     buffers::ReadBuffers,
     control::Controls,
     direct::DirectQueue,
     files::OpenFiles,
+    present::Present,
     progress::Progress,
     pruned::Deletions,
     read_ahead::ReadAhead,
@@ -50,6 +52,8 @@ pub(crate) struct Shared {
     pub(crate) being_read: BeingRead<Arc<Segment>>,
     pub(crate) read_ahead: Arc<ReadAhead>,
     pub(crate) budget: Budget,
+    pub(crate) background: Background,
+    pub(crate) present: Present,
     pub(crate) reserve: Reserve,
     /// Topics that may use a part of the reserve.
     pub(crate) internal: RwLock<HashSet<TopicId>>,
@@ -99,6 +103,8 @@ impl Shared {
             being_read: BeingRead::new(config.tail_bytes_max),
             read_ahead: ReadAhead::new(config.tail_bytes_max),
             budget: Budget::new(config.tail_bytes_max, config.wal.queue_bytes_max as u64),
+            background: Background::new(),
+            present: Present::default(),
             reserve: Reserve::new(),
             internal: RwLock::default(),
             progress,

@@ -28,3 +28,41 @@ pub struct StoreStats {
     /// The status of deletions.
     pub deletions: DeletionStats,
 }
+
+impl StoreStats {
+    /// Adds the figures of another disk.
+    pub(super) fn add(&mut self, other: Self) {
+        self.add_counters(&other);
+        self.wal.queued_bytes += other.wal.queued_bytes;
+        self.wal.ring_used_bytes += other.wal.ring_used_bytes;
+        self.wal.ring_bytes += other.wal.ring_bytes;
+        self.wal.ring_full |= other.wal.ring_full;
+        self.wal.oldest_flush_age = self.wal.oldest_flush_age.max(other.wal.oldest_flush_age);
+        self.tail_bytes += other.tail_bytes;
+        self.unwritten_bytes += other.unwritten_bytes;
+        self.open_files += other.open_files;
+        self.handles += other.handles;
+        self.disk_full &= other.disk_full;
+        self.room_bytes = self.room_bytes.max(other.room_bytes);
+        self.deletions.held.extend(other.deletions.held);
+        self.deletions.leftovers.extend(other.deletions.leftovers);
+    }
+
+    /// Adds only those that never decrease.
+    pub(super) fn add_counters(&mut self, other: &Self) {
+        self.wal.groups += other.wal.groups;
+        self.wal.entries += other.wal.entries;
+        self.wal.bytes += other.wal.bytes;
+        self.wal.refused_full += other.wal.refused_full;
+        let (flush, more) = (&mut self.wal.flush, &other.wal.flush);
+        flush.buckets.iter_mut().zip(more.buckets).for_each(|(sum, count)| *sum += count);
+        flush.count += more.count;
+        flush.sum_us += more.sum_us;
+        flush.max_us = flush.max_us.max(more.max_us);
+        self.direct.bytes += other.direct.bytes;
+        self.direct.flushes += other.direct.flushes;
+        self.read_ahead_bytes += other.read_ahead_bytes;
+        self.deletions.freed_segments += other.deletions.freed_segments;
+        self.deletions.freed_bytes += other.deletions.freed_bytes;
+    }
+}

@@ -1,6 +1,10 @@
 //! Appends one batch to the end of a segment: to the WAL and to the hot tail.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    future::poll_fn,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use walrus_types::{
@@ -81,6 +85,24 @@ impl Segment {
     /// may use a part of the disk's reserve.
     pub fn mark_as_compaction(&self) {
         self.is_compaction.store(true, Relaxed);
+        self.mark_as_copy();
+    }
+
+    /// Declares appends through this handle background work, for which no producer waits.
+    pub fn mark_as_copy(&self) {
+        self.is_copy.store(true, Relaxed);
+    }
+
+    /// Counts `bytes` of background work on this segment's disk, and returns how long the work
+    /// should pause for producers.
+    #[must_use]
+    pub fn pause_after(&self, bytes: usize) -> Duration {
+        self.shared.background.spend(in_file(bytes))
+    }
+
+    /// [`Store::room`](crate::store::Store::room) of this segment's store.
+    pub async fn room(&self) {
+        poll_fn(|context| self.shared.poll_room(context)).await;
     }
 
     /// Takes `bytes` of the free disk space. What frees space or unblocks readers may use a part of
@@ -159,6 +181,9 @@ impl Segment {
                 }
             }
         })?;
+        if spot.position == 0 {
+            self.shared.present.add([segment]);
+        }
         let work = self.work(state);
         work.tail.push_back(TailBatch { spot, bytes: batch });
         work.index.note(spot);
@@ -173,8 +198,12 @@ impl Segment {
 
     fn on_durable(self: &Arc<Self>, position: u64, bytes: u64, done: Done) -> Done {
         let segment = Arc::clone(self);
+        let since = (!self.is_copy.load(Relaxed)).then(Instant::now);
         Box::new(move |result| {
             segment.shared.budget.dequeued(bytes);
+            if let Some(since) = since {
+                segment.shared.background.appended(bytes, since);
+            }
             if let Ok(lsn) = &result {
                 segment.shared.progress.durable_up_to(*lsn);
                 segment.made_durable(position);

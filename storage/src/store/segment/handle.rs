@@ -21,6 +21,7 @@ use super::{
     state_file,
 };
 use crate::{
+    disk::OpenMode,
     store::{entry, shared::Shared},
     wal::{AppendRefused, Done},
 };
@@ -37,6 +38,8 @@ pub struct Segment {
     pub(super) holders: Mutex<Holders>,
     /// See [`Segment::mark_as_compaction`].
     pub(super) is_compaction: AtomicBool,
+    /// See [`Segment::mark_as_copy`].
+    pub(super) is_copy: AtomicBool,
 }
 
 /// The extent of a segment.
@@ -99,6 +102,7 @@ impl Segment {
             file: Mutex::new(()),
             holders,
             is_compaction: false.into(),
+            is_copy: false.into(),
         }
     }
 
@@ -208,6 +212,39 @@ impl Segment {
             size_of::<Work>() + work.index.memory_bytes() + work.tail.capacity() * 56
         });
         size_of::<Self>() + work
+    }
+
+    /// Gives a segment without batches an empty file, by which a later start knows its disk. Blocks
+    /// on the disk; the name is durable with the next checkpoint.
+    ///
+    /// # Errors
+    /// The error of the disk.
+    pub fn create_file(&self) -> std::io::Result<()> {
+        let Shared { disk, dir, writing, present, progress, .. } = &*self.shared;
+        // A deletion waits for this lock, so that no file is created again after it.
+        let _not_deleted = writing.lock();
+        if !self.is_pruned() {
+            let folder = path::partition_dir(dir, self.id.partition);
+            disk.create_dir_all(&folder)?;
+            disk.open(&path::file(dir, self.id, FileKind::Log), OpenMode::Create)?;
+            present.add([self.id]);
+            folder.ancestors().take(3).for_each(|changed| progress.unlinked_in(changed.into()));
+        }
+        Ok(())
+    }
+
+    /// Whether it is known to have batches. Does not read the disk.
+    pub(crate) fn has_batches(&self) -> bool {
+        self.state.lock().known.is_some_and(|known| known.end.position > 0)
+    }
+
+    /// Whether no appended batch waits for its flush.
+    pub(crate) fn is_durable(&self) -> bool {
+        let state = self.state.lock();
+        state
+            .known
+            .zip(state.work.as_ref())
+            .is_none_or(|(known, work)| work.durable == known.end.position)
     }
 
     /// Whether the index or batches are in memory: until the segment is unused or pruned.

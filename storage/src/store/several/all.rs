@@ -1,0 +1,145 @@
+//! The operations of a [`Store`] that concern all disks of a node.
+
+use std::{collections::BTreeSet, io, sync::Arc};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
+
+use super::Stores;
+use crate::{
+    planted,
+    store::{ControlError, DirectWrites, RemoveError, RetainedStats, Store, StoreStats},
+    wal::{Done, Erasure},
+};
+
+#[expect(clippy::missing_errors_doc, reason = "each is as the method of `Store` with its name")]
+impl Stores {
+    /// The store of each disk.
+    pub fn each(&self) -> impl Iterator<Item = Store> + use<> {
+        let all: Vec<_> = self.0.read().members.iter().map(|one| one.store.clone()).collect();
+        all.into_iter()
+    }
+
+    /// `done` is called when the record, and all that was appended to any disk before it, is
+    /// durable. After an error the record may have changed.
+    pub fn put_control(&self, key: u32, value: &Bytes, done: Done) -> Result<(), ControlError> {
+        let count = if planted::is("fence-on-first-disk") { 1 } else { usize::MAX };
+        let stores: Vec<_> = self.each().take(count).collect();
+        let waiting = Arc::new(Mutex::new((stores.len(), Some(done))));
+        for store in stores {
+            let waiting = Arc::clone(&waiting);
+            let one: Done = Box::new(move |result| {
+                let mut waiting = waiting.lock();
+                waiting.0 -= 1;
+                let is_over = waiting.0 == 0 || result.is_err();
+                if let Some(done) = waiting.1.take_if(|_| is_over) {
+                    done(result);
+                }
+            });
+            store.put_control(key, value.clone(), one)?;
+        }
+        Ok(())
+    }
+
+    /// Also for disks that are added later.
+    pub fn set_direct_writes(&self, which: DirectWrites) {
+        self.0.read().members.iter().for_each(|one| one.store.set_direct_writes(which));
+    }
+
+    /// Also for disks that are added later.
+    pub fn set_internal_topics(&self, topics: impl IntoIterator<Item = TopicId> + Clone) {
+        self.0.read().members.iter().for_each(|one| one.store.set_internal_topics(topics.clone()));
+    }
+
+    /// Whether all disks are full.
+    #[must_use]
+    pub fn disk_full(&self) -> bool {
+        self.each().all(|store| store.disk_full())
+    }
+
+    /// The sums. Ages and room are the greatest of any disk, and positions those of the first.
+    #[must_use]
+    pub fn stats(&self) -> StoreStats {
+        let state = self.0.read();
+        let mut sum = state.members[0].store.stats();
+        state.members[1..].iter().for_each(|one| sum.add(one.store.stats()));
+        sum.add_counters(&state.removed);
+        sum
+    }
+
+    #[must_use]
+    pub fn wal_erasure(&self) -> Erasure {
+        let all: Vec<_> = self.each().map(|store| store.wal_erasure()).collect();
+        let left_bytes = all.iter().map(|one| one.left_bytes).sum();
+        Erasure { left_bytes, problem: all.into_iter().find_map(|one| one.problem) }
+    }
+
+    pub fn retained(&self) -> io::Result<RetainedStats> {
+        self.each().try_fold(RetainedStats::default(), |sum, store| {
+            let RetainedStats { segments, bytes, oldest } = store.retained()?;
+            let oldest = oldest.into_iter().chain(sum.oldest).min();
+            Ok(RetainedStats {
+                segments: sum.segments + segments,
+                bytes: sum.bytes + bytes,
+                oldest,
+            })
+        })
+    }
+
+    pub fn prune(&self, id: SegmentId) -> Result<(), RemoveError> {
+        on_each(self.that_may_have(id), |store| store.prune(id))
+    }
+
+    pub fn prune_and_retain(&self, id: SegmentId, at: TimestampMs) -> Result<(), RemoveError> {
+        on_each(self.that_may_have(id), |store| store.prune_and_retain(id, at))
+    }
+
+    pub fn remove_partition(&self, partition: TopicPartition) -> Result<(), RemoveError> {
+        on_each(self.each(), |store| store.remove_partition(partition))
+    }
+
+    pub fn remove_topic(&self, topic: TopicId) -> Result<(), RemoveError> {
+        on_each(self.each(), |store| store.remove_topic(topic))
+    }
+
+    pub fn topics_on_disk(&self) -> io::Result<Vec<TopicId>> {
+        self.union(Store::topics_on_disk)
+    }
+
+    pub fn partitions_on_disk(&self, topic: TopicId) -> io::Result<Vec<TopicPartition>> {
+        self.union(|store| store.partitions_on_disk(topic))
+    }
+
+    pub fn segments_on_disk(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
+        self.union(|store| store.segments_on_disk(partition))
+    }
+
+    pub fn segments_with_state(&self, partition: TopicPartition) -> io::Result<Vec<SegmentId>> {
+        self.union(|store| store.segments_with_state(partition))
+    }
+
+    /// The other disks are spared a deletion, which would erase their write-ahead logs.
+    fn that_may_have(&self, id: SegmentId) -> impl Iterator<Item = Store> {
+        let is_alone = self.0.read().members.len() == 1;
+        self.each()
+            .filter(move |it| is_alone || it.shared().segment_in_use(id).is_some() || it.has(id))
+    }
+
+    fn union<T: Ord>(&self, list: impl Fn(&Store) -> io::Result<Vec<T>>) -> io::Result<Vec<T>> {
+        let mut all = BTreeSet::new();
+        for store in self.each() {
+            all.extend(list(&store)?);
+        }
+        Ok(all.into_iter().collect())
+    }
+}
+
+/// A failure on one disk does not keep the files on the others.
+fn on_each(
+    stores: impl Iterator<Item = Store>,
+    remove: impl Fn(Store) -> Result<(), RemoveError>,
+) -> Result<(), RemoveError> {
+    let results: Vec<_> = stores.map(remove).collect();
+    results.into_iter().collect()
+}

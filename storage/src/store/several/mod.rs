@@ -1,0 +1,228 @@
+//! The stores of one node, one on each disk. A segment is on one of them.
+//!
+//! Nothing records where: each store lists its files when it is added (`listed.rs`). `place.rs`
+//! chooses the disk of a new segment, `moving.rs` takes a sealed one to another disk, and `all.rs`
+//! has what concerns all stores at once. A single store lists nothing.
+
+mod all;
+mod listed;
+mod moving;
+mod place;
+mod twice;
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use parking_lot::RwLock;
+use walrus_types::SegmentId;
+
+pub use self::moving::{Move, MoveError, Moved};
+use self::place::Candidate;
+use super::{
+    Store, StoreStats,
+    segment::{Held, HeldFor, Purpose, Segment},
+};
+
+/// The stores of one node. Clones share them.
+#[derive(Debug, Clone)]
+pub struct Stores(Arc<RwLock<State>>);
+
+/// One disk that works.
+#[derive(Debug, Clone)]
+pub struct Member {
+    /// The name by which operators know the disk.
+    pub path: PathBuf,
+    pub store: Store,
+    /// It gets new segments only if no other disk has room.
+    pub drains: bool,
+}
+
+/// Why a segment must not be taken for empty, although no disk has it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loss {
+    /// It may be on a failed disk, which may come back.
+    Failed,
+    /// An operator has removed that disk.
+    GivenUp,
+}
+
+#[derive(Debug)]
+struct State {
+    /// The first one is never removed, and has the control records.
+    members: Vec<Member>,
+    /// During a move: the one of the two copies that nobody else may use.
+    hidden: Option<(SegmentId, Store)>,
+    lost: BTreeMap<SegmentId, Loss>,
+    /// The counters of removed stores, so that no sum goes back.
+    removed: StoreStats,
+}
+
+impl Stores {
+    /// A node with one disk.
+    #[must_use]
+    pub fn new(path: PathBuf, store: Store) -> Self {
+        let members = vec![Member { path, store, drains: false }];
+        let (lost, removed) = Default::default();
+        Self(Arc::new(RwLock::new(State { members, hidden: None, lost, removed })))
+    }
+
+    /// Adds a disk. One with segments must be added before any segment is used: if another disk has
+    /// one of them too, the worse copy is deleted. Blocks on the disks.
+    ///
+    /// # Errors
+    /// A disk cannot be listed, or such a copy cannot be deleted.
+    pub fn add(&self, path: PathBuf, store: Store) -> io::Result<()> {
+        let first = self.first();
+        first.list_segments()?;
+        store.list_segments()?;
+        for other in self.members() {
+            twice::keep_one(&other.store, &store).map_err(io::Error::other)?;
+        }
+        let mut state = self.0.write();
+        store.set_direct_writes(first.shared().direct.mode());
+        store.set_internal_topics(first.shared().internal.read().iter().copied());
+        state.members.push(Member { path, store, drains: false });
+        Ok(())
+    }
+
+    /// Takes a disk out, unless it is the first, has segments, or one of its handles is in use.
+    #[must_use]
+    pub fn remove(&self, path: &Path) -> Option<Store> {
+        let mut state = self.0.write();
+        let at = state.members.iter().position(|one| one.path == path).filter(|at| *at > 0)?;
+        let store = &state.members[at].store;
+        // In this order: a segment is listed before its handle is dropped.
+        if store.shared().handles() > 0 || store.segment_count() != Some(0) {
+            return None;
+        }
+        let store = state.members.remove(at).store;
+        state.removed.add_counters(&store.stats());
+        Some(store)
+    }
+
+    /// Sets [`Member::drains`].
+    pub fn set_drains(&self, path: &Path, drains: bool) {
+        for member in self.0.write().members.iter_mut().filter(|one| one.path == path) {
+            member.drains = drains;
+        }
+    }
+
+    /// The disks, the first one first.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member> {
+        self.0.read().members.clone()
+    }
+
+    /// The store that has the control records.
+    #[must_use]
+    pub fn first(&self) -> Store {
+        self.0.read().members[0].store.clone()
+    }
+
+    /// Replaces the segments that may have been on disks which are gone.
+    pub fn set_lost(&self, lost: BTreeMap<SegmentId, Loss>) {
+        self.0.write().lost = lost;
+    }
+
+    /// Those of [`Stores::set_lost`] that no disk has.
+    #[must_use]
+    pub fn lost(&self) -> Vec<(SegmentId, Loss)> {
+        let state = self.0.read();
+        let lost = state.lost.iter().filter(|(id, _)| state.holder(**id).is_none());
+        lost.map(|(id, loss)| (*id, *loss)).collect()
+    }
+
+    /// Whether the segment is one of [`Stores::lost`].
+    #[must_use]
+    pub fn loss(&self, id: SegmentId) -> Option<Loss> {
+        let state = self.0.read();
+        state.lost.get(&id).copied().filter(|_| state.holder(id).is_none())
+    }
+
+    /// The disk that [has](Store::has) the segment.
+    #[must_use]
+    pub fn holder(&self, id: SegmentId) -> Option<Member> {
+        self.0.read().holder(id).cloned()
+    }
+
+    /// As [`Store::segment`], on the disk that has the segment or should get it.
+    #[must_use]
+    pub fn segment(&self, id: SegmentId) -> Arc<Segment> {
+        if let Some(found) = self.0.read().find(id) {
+            return found;
+        }
+        // Alone, so that two callers do not choose two disks.
+        let state = self.0.write();
+        state.find(id).unwrap_or_else(|| state.choose(id).store.segment(id))
+    }
+
+    /// As [`Store::segment_for`].
+    #[must_use]
+    pub fn segment_for(&self, id: SegmentId, purpose: Purpose, whose: Option<HeldFor>) -> Held {
+        self.segment(id).held_for(purpose, whose)
+    }
+
+    /// The disks whose open segments should end, because the next ones get a better place.
+    #[must_use]
+    pub fn to_leave(&self) -> Vec<Member> {
+        let state = self.0.read();
+        let all: Vec<_> = state.members.iter().map(Member::candidate).collect();
+        let members = state.members.iter().zip(&all);
+        members.filter(|(_, one)| place::is_left(one, &all)).map(|(it, _)| it.clone()).collect()
+    }
+}
+
+impl State {
+    fn visible(&self, id: SegmentId) -> impl Iterator<Item = &Member> {
+        let hidden = self.hidden.as_ref().filter(|(of, _)| *of == id);
+        self.members.iter().filter(move |one| hidden.is_none_or(|(_, on)| !on.is(&one.store)))
+    }
+
+    fn holder(&self, id: SegmentId) -> Option<&Member> {
+        self.visible(id).find(|one| one.store.has(id))
+    }
+
+    fn find(&self, id: SegmentId) -> Option<Arc<Segment>> {
+        if let [only] = &*self.members {
+            return Some(only.store.segment(id));
+        }
+        // In this order: a segment is listed before its handle is dropped.
+        let in_use = self.visible(id).find_map(|one| one.store.shared().segment_in_use(id));
+        in_use.or_else(|| Some(self.holder(id)?.store.segment(id)))
+    }
+
+    fn choose(&self, id: SegmentId) -> &Member {
+        let members: Vec<_> = self.visible(id).collect();
+        let all: Vec<_> = members.iter().map(|one| one.candidate()).collect();
+        let is_internal =
+            self.members[0].store.shared().internal.read().contains(&id.partition.topic);
+        members[place::choose(&all, is_internal)]
+    }
+}
+
+impl Member {
+    fn candidate(&self) -> Candidate {
+        let shared = self.store.shared();
+        Candidate {
+            drains: self.drains,
+            room_bytes: shared.reserve.room(),
+            waits: shared
+                .wal
+                .stats()
+                .oldest_flush_age
+                .unwrap_or_default()
+                .max(shared.background.wait()),
+            in_use: shared.handles() as u64,
+        }
+    }
+}
+
+impl Store {
+    fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.inner, &other.inner)
+    }
+}
