@@ -149,6 +149,8 @@ pub enum Feature {
     InheritedState,
     /// Nodes take settings from the configs of the cluster, and groups have configs.
     Settings,
+    /// A node has segments or write-ahead logs outside its data directory.
+    Disks,
 }
 
 impl Feature {
@@ -180,7 +182,8 @@ impl Feature {
             | Self::Revocations
             | Self::OtherBucket
             | Self::InheritedState
-            | Self::Settings => FeatureLevel(3),
+            | Self::Settings
+            | Self::Disks => FeatureLevel(3),
         }
     }
 }

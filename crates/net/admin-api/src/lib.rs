@@ -12,6 +12,7 @@ pub mod cluster;
 pub mod compaction;
 pub mod connection;
 pub mod definition;
+pub mod disk;
 mod document;
 pub mod edit;
 mod endpoint;

@@ -48,6 +48,7 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("segments.bytes-max", Reach::Cluster),
     ("segments.entries-max", Reach::Cluster),
     ("segments.pruned-keep-ms", Reach::Node),
+    ("storage.background-mib-per-second-min", Reach::Node),
     ("topics.auto-create", Reach::Cluster),
     ("topics.message-bytes-max", Reach::Cluster),
     ("topics.min-insync-replicas", Reach::Cluster),

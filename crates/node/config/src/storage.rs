@@ -1,8 +1,10 @@
 //! Sections `storage` and `memory`: the write-ahead log (WAL), the disk reserve and memory limits.
 
+use std::path::PathBuf;
+
 use super::{
     kafka_kind::KafkaKind,
-    setting::{Conflict, Section, Setting, Switch, bytes, whole},
+    setting::{Conflict, MaybePlace, Section, Setting, Switch, ValueList, bytes, whole},
 };
 
 const MIB: u64 = 1 << 20;
@@ -34,6 +36,12 @@ pub struct StorageConfig {
     pub disable_io_uring: bool,
     /// Whether large batches are written straight to their segment files.
     pub direct_writes: bool,
+    /// Folders on further disks.
+    pub more_data_dirs: Vec<String>,
+    /// The folder of the write-ahead logs, if they are not on their disks.
+    pub wal_dir: Option<PathBuf>,
+    /// What background work gets of each disk even if producers wait, in MiB per second.
+    pub background_mib_per_second_min: u32,
 }
 
 impl Default for StorageConfig {
@@ -46,6 +54,9 @@ impl Default for StorageConfig {
             open_files_max: 512,
             disable_io_uring: false,
             direct_writes: true,
+            more_data_dirs: Vec::new(),
+            wal_dir: None,
+            background_mib_per_second_min: 16,
         }
     }
 }
@@ -79,8 +90,11 @@ impl Section for StorageConfig {
             open_files_max,
             disable_io_uring,
             direct_writes,
+            more_data_dirs,
+            wal_dir,
+            background_mib_per_second_min,
         } = self;
-        vec![
+        let mut all = vec![
             Setting::new(
                 "storage.wal-ring-bytes",
                 "Size of the write-ahead log on disk, in bytes; reserved in the background after \
@@ -134,7 +148,9 @@ impl Section for StorageConfig {
                  small appends must not wait for the flushes of large ones.",
                 Switch(direct_writes),
             ),
-        ]
+        ];
+        all.extend(of_disks(more_data_dirs, wal_dir, background_mib_per_second_min));
+        all
     }
 
     fn conflicts(&self) -> Vec<Conflict> {
@@ -152,6 +168,37 @@ impl Section for StorageConfig {
             .into_iter()
             .collect()
     }
+}
+
+fn of_disks<'a>(
+    more: &'a mut Vec<String>,
+    wal: &'a mut Option<PathBuf>,
+    background: &'a mut u32,
+) -> [Setting<'a>; 3] {
+    [
+        Setting::new(
+            "storage.more-data-dirs",
+            "Folders on further disks, each with a write-ahead log and segments of its own",
+            "None. A node keeps a disk that it has used, until walrusctl disk remove. Its disks \
+             share storage.hot-tail-bytes and storage.open-files-max.",
+            ValueList { at: more, allowed: "paths, separated by commas" },
+        ),
+        Setting::new(
+            "storage.wal-dir",
+            "Folder for the write-ahead logs of all disks, on a device of its own",
+            "None: each disk has its own log. With one, the other disks write each batch once. The \
+             next start moves the logs.",
+            MaybePlace(wal),
+        ),
+        Setting::new(
+            "storage.background-mib-per-second-min",
+            "MiB per second of each disk that repair, compaction, uploads, the scrubber and drains \
+             get together even if producers wait for them",
+            "They get more while the latency of producers allows it. Raise it if a repair is more \
+             urgent than that latency.",
+            whole(background, 1..=1_000_000),
+        ),
+    ]
 }
 
 /// Memory for Fetch responses that are being sent, all connections together, unless the memory

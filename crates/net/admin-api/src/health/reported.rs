@@ -4,6 +4,7 @@ use walrus_types::NodeId;
 
 use crate::{
     bucket::UnreadableSegment,
+    disk::{DiskState, NodeDisk, some_of},
     finding::{Finding, critical, warning},
 };
 
@@ -39,4 +40,52 @@ pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
             first.topic, first.partition
         ))
     })
+}
+
+/// What is wrong with one of a node's disks. A node whose disks are all full has `disk_full`.
+pub fn disk(id: NodeId, disk: &NodeDisk) -> Option<Finding> {
+    let (path, why) = (&disk.path, disk.problem.as_deref());
+    Some(match (disk.state, why) {
+        (DiskState::Failed, why) => warning(
+            "disk_failed",
+            id,
+            format!("{id} runs without its disk {path}: {}", why.unwrap_or("it has failed")),
+        )
+        .next(format!(
+            "if it works again: walrusctl disk add {id} PATH; else: walrusctl disk remove {id} PATH"
+        )),
+        (DiskState::Draining, Some(why)) => {
+            warning("disk_drain_stuck", id, format!("{id} cannot empty its disk {path}: {why}"))
+                .next(format!(
+                    "add a disk or make room; to end the drain: walrusctl disk add {id} PATH"
+                ))
+        }
+        (DiskState::Full, _) => warning(
+            "one_disk_full",
+            id,
+            format!("the disk {path} of {id} is full; its other disks take the new segments"),
+        )
+        .next(format!("make room there, or move segments: walrusctl disk drain {id} PATH")),
+        _ => return None,
+    })
+}
+
+/// Partitions with records that only a failed or removed disk of `id` had.
+pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding> {
+    let what = format!(
+        "records of {} cannot be read: only a lost disk of {id} had them",
+        some_of(partitions)
+    );
+    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk remove \
+                --accept-data-loss, then delete the records up to the gap";
+    (!partitions.is_empty()).then(|| critical("records_on_lost_disk", id, what).next(next))
+}
+
+/// The settings of `id` name folders that it does not use.
+pub fn disks_unused(id: NodeId) -> Finding {
+    let what = format!(
+        "{id} does not use storage.more-data-dirs and storage.wal-dir: they need feature level 3 at its start"
+    );
+    warning("disks_unused", id, what)
+        .next("walrusctl cluster upgrade finish, then restart the node")
 }
