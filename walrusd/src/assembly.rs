@@ -52,7 +52,7 @@ pub(crate) fn assemble(
     peers: &Peers,
 ) -> (Arc<Operator>, Scheduled) {
     let Process { config, metrics, tasks, admin_port, certificates, provider } = process;
-    let Opened { identity, raft, store, backend, .. } = opened;
+    let Opened { identity, raft, disks, .. } = opened;
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
     let links = Arc::clone(&peers.links);
@@ -64,7 +64,7 @@ pub(crate) fn assemble(
     lease.contacted(clock.uptime());
     let controller = ControllerState::new(identity.node, clock, Times(config.failover));
     let replicas = Replicas::open(replica::Parts {
-        store: store.clone(),
+        store: disks.stores.clone(),
         metadata: raft.watch(),
         me,
         broker_epoch: identity.broker_epoch,
@@ -87,8 +87,7 @@ pub(crate) fn assemble(
         identity,
         clock,
         time,
-        store,
-        backend,
+        disks,
         raft,
         metrics,
         replicas,

@@ -7,12 +7,15 @@ use futures::future::BoxFuture;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
     compaction,
+    disks::keeper,
     peer::PeerIdentity,
     peer_node::RpcHandler,
     rpc::{self, Answer, NodeRequest},
 };
 use walrus_frontend::{ServesOperators, text::forwarded};
-use walrus_operator::{Operator, bucket, lag, operations, operations::removal, transactions};
+use walrus_operator::{
+    Operator, bucket, disks, lag, operations, operations::removal, transactions,
+};
 use walrus_types::NodeId;
 
 use crate::features;
@@ -64,6 +67,11 @@ async fn carry_out(
         NodeRequest::Operator => operations::requests::answer(&operator, &payload).await,
         NodeRequest::TransactionTools => transactions::answer_other_node(&operator, &payload).await,
         NodeRequest::Bucket => bucket::check::answer(&operator, &payload).await,
+        NodeRequest::Disk => disks::answer(&operator, &payload).await,
+        NodeRequest::Leave(leave) => {
+            keeper::roll(&operator.broker, leave).await;
+            Bytes::new()
+        }
         NodeRequest::Transaction => return operator.frontend.answer_transaction(payload).await,
         NodeRequest::Compacted(piece) => {
             return compaction::answer(&operator.broker, piece, payload).await;

@@ -42,6 +42,9 @@ use crate::{
 /// The interval of the checks whether the log or the metadata has failed.
 const FAILURE_LOOK: Duration = Duration::from_millis(100);
 
+/// Partitions on a failed disk wait this long at most for the others to get new leaders.
+const HAND_OVER_MAX: Duration = Duration::from_millis(500);
+
 /// A node that has joined its cluster.
 pub(crate) struct Running {
     pub(crate) operator: Arc<Operator>,
@@ -81,7 +84,7 @@ impl Running {
         health.ready();
         show(&operator, &data_dir, &clients, peers.address(), admin.address(), begun);
         // After the node is ready, because this takes a second on a slow disk.
-        operator.broker.store.make_all_files();
+        operator.broker.store.each().for_each(|store| store.make_all_files());
         let ending = tokio::select! {
             ending = until_it_ends(&clients, &operator, &tasks, peers, signals, &health) => ending,
             why = features::follow(&operator, &mut data_dir) => Ending::Failed(why),
@@ -94,6 +97,7 @@ impl Running {
                 health.drain();
                 hand_over(&operator.broker, patience / 2).await;
             }
+            Ending::Disks(why) => step_back(&operator.broker, &health, why).await,
             Ending::Fenced => health.starting("restarting with a new broker epoch"),
             Ending::Failed(why) => {
                 Signals::install().context("cannot install signal handlers")?.exit_on_next();
@@ -109,14 +113,8 @@ impl Running {
         }
         operator.broker.streams.stop().await;
         operator.broker.replicas.stop().await;
-        for (task, name) in [(ticks, "ticks of partitions"), (rolls, "rolls of segments")] {
-            task.abort();
-            if let Err(why) = task.await
-                && why.is_panic()
-            {
-                error!(%why, name, "a task panicked");
-            }
-        }
+        abort(ticks, "ticks of partitions").await;
+        abort(rolls, "rolls of segments").await;
         let me = &operator.broker.identity;
         let gone = format!(
             "{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}",
@@ -131,9 +129,30 @@ impl Running {
                 Err(anyhow::anyhow!("{gone}"))
             }
             Ending::Asked => close(operator, data_dir).await.map(|()| Ended::Asked),
-            Ending::Fenced => close(operator, data_dir).await.map(|()| Ended::Fenced),
+            Ending::Fenced | Ending::Disks(_) => {
+                close(operator, data_dir).await.map(|()| Ended::Fenced)
+            }
         }
     }
+}
+
+async fn abort(task: tokio::task::JoinHandle<()>, name: &str) {
+    task.abort();
+    if let Err(why) = task.await
+        && why.is_panic()
+    {
+        error!(%why, name, "a task panicked");
+    }
+}
+
+/// Prepares a restart within the process.
+async fn step_back(broker: &Arc<Broker>, health: &Health, why: &str) {
+    warn!(why, "handing leaders over, and restarting with a new broker epoch");
+    health.starting("restarting with other disks");
+    hand_over(broker, HAND_OVER_MAX).await;
+    broker.lease.set_fenced("a change of its disks");
+    let now = broker.clock.uptime();
+    broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
 }
 
 /// Why a node stops serving.
@@ -141,6 +160,8 @@ enum Ending {
     Asked,
     /// Its broker epoch was fenced.
     Fenced,
+    /// It has to open other disks than it has open.
+    Disks(String),
     Failed(String),
 }
 
@@ -202,7 +223,7 @@ async fn until_it_ends(
             operator.broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
             Ending::Fenced
         }
-        why = failure(&operator.broker) => Ending::Failed(why),
+        ending = failure(&operator.broker) => ending,
         why = removed::wait(&operator.broker.raft, &peers.links, is_cut_off) => Ending::Failed(why.to_string()),
         why = health.failed() => Ending::Failed(why),
         task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
@@ -232,16 +253,19 @@ async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks)
         .await;
 }
 
-/// Waits until the log or the metadata has failed, and returns the reason.
-async fn failure(broker: &Broker) -> String {
+/// Waits until a disk or the metadata has failed.
+async fn failure(broker: &Broker) -> Ending {
     let fatal = broker.raft.fatal();
     loop {
-        if let Some(why) = broker.store.failed() {
-            return format!("the log failed: {why}");
+        if let Some(why) = broker.store.first().failed() {
+            return Ending::Failed(format!("the log failed: {why}"));
+        }
+        if let Some(why) = broker.disks.restart_reason() {
+            return Ending::Disks(why);
         }
         let dead = fatal.borrow().clone();
         if let Some(why) = dead {
-            return format!("the metadata log failed: {why}");
+            return Ending::Failed(format!("the metadata log failed: {why}"));
         }
         tokio::time::sleep(FAILURE_LOOK).await;
     }
@@ -255,7 +279,7 @@ async fn close(operator: Arc<Operator>, mut data_dir: DataDir) -> Result<()> {
     }
     // Also if a request still uses the node: a fenced one opens both logs again in this process.
     operator.broker.raft.shutdown().await;
-    close_store(operator.broker.store.clone()).await?;
+    close_store(Arc::clone(&operator.broker.disks)).await?;
     data_dir.mark_clean()?;
     info!("stopped");
     Ok(())

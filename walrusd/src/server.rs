@@ -99,7 +99,7 @@ async fn lives(config: Arc<Config>, begun: Instant) -> Result<()> {
         .await?
         == Ended::Fenced
     {
-        info!("this node was fenced: restarting with a new broker epoch");
+        info!("restarting within the process, with a new broker epoch");
         begun = Instant::now();
     }
     Ok(())

@@ -9,27 +9,24 @@
 //! Waiting for other nodes may take for ever, so the first step and those from the third on can be
 //! cancelled. [`Opened::close`] then closes everything.
 
-use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result, bail};
 use tokio::{net::TcpListener, task::spawn_blocking};
-use tracing::{error, info};
+use tracing::info;
 use walrus_broker::{
     Identity,
     clock::Clock,
-    disk::DISK_FAULTS,
+    disks::{Disks, device},
     peer::{Links, PeerIdentity, PeerTls, server},
     peer_node::PeerNode,
     tasks::Tasks,
 };
-use walrus_config::{Config, StorageConfig};
-use walrus_metadata::{NodeState, Register, RegisterRefusal};
+use walrus_config::Config;
+use walrus_metadata::{Feature, NodeState, Register, RegisterRefusal};
 use walrus_raft::{MetadataNode, RaftConfig, RaftPeer, Transport};
-use walrus_storage::{
-    disk::{Backend, Disk, FaultyDisk, RealDisk},
-    store::{Store, StoreConfig, StoreOpened},
-    wal::WalConfig,
-};
+use walrus_storage::disk::Disk;
+use walrus_types::ReplicaId;
 
 use crate::{
     admin::{BootstrapChoice, BootstrapSignal, Health},
@@ -91,7 +88,7 @@ impl Peers {
 /// What the start of a node needs.
 #[derive(Debug)]
 pub struct Startup<'a> {
-    pub config: &'a Config,
+    pub config: &'a Arc<Config>,
     pub data_dir: &'a mut DataDir,
     pub peers: &'a Peers,
     /// The address of the peer port for other nodes.
@@ -111,10 +108,8 @@ pub struct Opened {
     pub identity: Identity,
     /// Its part of the metadata quorum.
     pub raft: MetadataNode,
-    /// Its log of records.
-    pub store: Store,
-    /// How the log accesses the disk: `io_uring` or `blocking`.
-    pub backend: &'static str,
+    /// Its logs of records.
+    pub disks: Arc<Disks>,
     joins: bool,
     /// Whether this start created the cluster.
     founded: bool,
@@ -122,21 +117,14 @@ pub struct Opened {
 
 impl<'a> Startup<'a> {
     pub fn new(
-        config: &'a Config,
+        config: &'a Arc<Config>,
         data_dir: &'a mut DataDir,
         peers: &'a Peers,
         (me, addresses): (RaftPeer, NodeAddresses),
         health: Health,
         bootstrap: BootstrapSignal,
     ) -> Self {
-        let backend =
-            if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk::new(backend));
-        let disk = if config.node.test_hooks {
-            Arc::new(FaultyDisk::new(disk, &DISK_FAULTS))
-        } else {
-            disk
-        };
+        let disk = device(config, 0);
         Self { config, data_dir, peers, me, addresses, health, bootstrap, disk }
     }
 
@@ -196,9 +184,9 @@ impl<'a> Startup<'a> {
         let raft_identity = walrus_raft::Identity { storage: identity.storage, cluster };
         let transport: Arc<dyn Transport> = Arc::<Links>::clone(&self.peers.links);
         let raft_meta = self.data_dir.raft_meta();
-        let disk = Arc::clone(&self.disk);
+
         let raft = MetadataNode::open(
-            Arc::clone(&disk),
+            Arc::clone(&self.disk),
             &raft_meta,
             raft_identity,
             formed.start,
@@ -208,11 +196,14 @@ impl<'a> Startup<'a> {
                 ..RaftConfig::default()
             },
         );
-        let user_data = self.data_dir.user_data();
-        let (store, raft) = tokio::join!(open_store(self.config, disk, &user_data), raft);
-        let ((store, backend), (raft, group)) = (store?, raft?);
+        let (config, dir, level) =
+            (Arc::clone(self.config), self.data_dir.path().to_owned(), self.data_dir.level());
+        let storage = identity.storage;
+        let (disks, raft) =
+            tokio::join!(spawn_blocking(move || Disks::open(config, dir, storage, level)), raft);
+        let (disks, (raft, group)) = (Arc::new(disks?.context("cannot open the log")?), raft?);
         self.peers.node.register_raft(raft.quorum());
-        Ok(Opened { identity, raft, store, backend, joins, founded: group.bootstrapped })
+        Ok(Opened { identity, raft, disks, joins, founded: group.bootstrapped })
     }
 
     /// Registers in the cluster. From then on the node receives requests.
@@ -267,6 +258,16 @@ impl<'a> Startup<'a> {
         publish(raft, identity, &self.addresses.listeners, self.config.published(), waiting)
             .await?;
         self.data_dir.mark_registered()?;
+        let level = raft.state().features().level();
+        if opened.disks.waits_for_level() && level.knows(Feature::Disks) {
+            // A node that joins learns the feature level after it has opened its disks.
+            self.data_dir.require(level)?;
+            return Ok(Registration::NeedsNewEpoch);
+        }
+        opened
+            .disks
+            .count_losses(raft, ReplicaId { node: identity.node, storage: identity.storage })
+            .await?;
         Ok(Registration::Done)
     }
 }
@@ -295,7 +296,7 @@ impl Opened {
     /// The last bytes of the log were not written.
     pub async fn close(self) -> Result<()> {
         self.raft.shutdown().await;
-        close_store(self.store).await
+        close_store(self.disks).await
     }
 }
 
@@ -303,72 +304,6 @@ impl Opened {
 ///
 /// # Errors
 /// They were not written.
-pub async fn close_store(store: Store) -> Result<()> {
-    spawn_blocking(move || store.close()).await?.context("cannot close the log")
-}
-
-async fn open_store(
-    config: &Config,
-    disk: Arc<dyn Disk>,
-    dir: &Path,
-) -> Result<(Store, &'static str)> {
-    let settings = store_settings(&config.storage);
-    let dir = dir.to_owned();
-    let opened = spawn_blocking(move || Store::open(disk, &dir, settings)).await?;
-    let (store, opened) = opened.context("cannot open the log")?;
-    log_opened(&opened);
-    store.erase_wal();
-    Ok((store, opened.wal.backend))
-}
-
-pub(crate) fn store_settings(config: &StorageConfig) -> StoreConfig {
-    let ring = config.wal_ring();
-    let wal = WalConfig { file_bytes: ring.file_bytes, files: ring.files, ..WalConfig::default() };
-    let others = StoreConfig::default();
-    StoreConfig {
-        wal,
-        tail_bytes_max: config.hot_tail_bytes,
-        open_files_max: usize::try_from(config.open_files_max).unwrap_or(usize::MAX),
-        past_cache_bytes_per_s: config.past_cache_bytes_per_s,
-        reserve_bytes: config.disk_reserve_bytes,
-        // A small write-ahead log must be freed sooner.
-        checkpoint_bytes: others.checkpoint_bytes.min(ring.file_bytes * u64::from(ring.files) / 4),
-        ..others
-    }
-}
-
-fn log_opened(opened: &StoreOpened) {
-    info!(
-        backend = opened.wal.backend,
-        entries = opened.wal.entries,
-        bytes = opened.wal.bytes,
-        segments = opened.segments,
-        took = ?opened.took,
-        "log opened"
-    );
-    for damage in &opened.damage {
-        error!(
-            segment = %damage.segment, from = %damage.from, to = %damage.to, why = damage.why,
-            "the log has damaged records, which clients cannot read"
-        );
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_ring_that_the_settings_allow_can_be_opened() {
-        for ring in [64_u64 << 20, 100 << 20, 256 << 20, 512 << 20, 64 << 30] {
-            let config = StorageConfig {
-                wal_ring_bytes: ring,
-                hot_tail_bytes: (ring / 2).min(64 << 20),
-                ..StorageConfig::default()
-            };
-            let settings = store_settings(&config);
-            settings.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
-            settings.wal.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
-        }
-    }
+pub async fn close_store(disks: Arc<Disks>) -> Result<()> {
+    spawn_blocking(move || disks.close()).await?.context("cannot close the log")
 }

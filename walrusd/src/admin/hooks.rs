@@ -74,20 +74,30 @@ fn begin(faults: NodeFaults, disk_reserve_bytes: u64) {
         fail_next_flush: disk.fail_next_flush,
         free_bytes_max: disk.full.then_some(disk_reserve_bytes / 2),
     };
-    DISK_FAULTS.set(fault, Instant::now() + lasts);
+    for (number, faults) in DISK_FAULTS.iter().enumerate() {
+        let is_meant = disk.number.is_none_or(|meant| meant == number);
+        faults.set(fault, Instant::now() + if is_meant { lasts } else { Duration::ZERO });
+        faults.set_write_rate(disk.write_bytes_per_s.unwrap_or(0));
+    }
     WRONG.set(clock.ahead_s.saturating_mul(1_000), lasts);
 }
 
 /// The active faults and their remaining time. `expires_ms` is 0 if there are none.
 fn faults_now() -> NodeFaults {
-    let (disk, left) = DISK_FAULTS.now().unwrap_or_default();
+    let mut faulty = (0..DISK_FAULTS.len()).filter(|number| DISK_FAULTS[*number].now().is_some());
+    let number = faulty.next().filter(|_| faulty.next().is_none());
+    let faults = &DISK_FAULTS[number.unwrap_or(0)];
+    let (disk, left) = faults.now().unwrap_or_default();
+    let write_bytes_per_s = Some(faults.write_rate()).filter(|rate| *rate > 0);
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let ahead_s = WRONG.ahead_ms() / 1_000;
-    let has_none = disk == DiskFault::default() && ahead_s == 0;
+    let has_none = disk == DiskFault::default() && ahead_s == 0 && write_bytes_per_s.is_none();
     NodeFaults {
         disk: DiskFaults {
             flush_delay_ms: ms(disk.flush_delay),
             full: disk.free_bytes_max.is_some(),
+            write_bytes_per_s,
+            number,
             fail_next_flush: disk.fail_next_flush,
         },
         clock: ClockFaults { ahead_s },

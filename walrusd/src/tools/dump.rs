@@ -81,17 +81,32 @@ pub(super) fn run(
     let metadata =
         folder.metadata().ok().flatten().map(|stored| stored.metadata).unwrap_or_default();
     if what.eq_ignore_ascii_case("wal") {
-        return wal(folder, &metadata, from, out);
+        let mut verdicts = Vec::new();
+        for disk in folder.disks()? {
+            verdicts.push(match disk {
+                Ok((_, dir)) => wal(folder, &dir, &metadata, from, out)?,
+                Err(what) => out.show(&Line::Damaged { what }).map(|()| Verdict::Damaged)?,
+            });
+        }
+        return Ok(if verdicts.contains(&Verdict::Damaged) {
+            Verdict::Damaged
+        } else {
+            Verdict::Intact
+        });
     }
     let partition = named(&metadata, what)?;
-    let (store, _driver, _) = folder.store()?;
+    let opened = folder.store()?;
+    let store = &opened.store;
+    for what in opened.missing.iter().cloned() {
+        out.show(&Line::Damaged { what })?;
+    }
     let ids = store.segments_on_disk(partition)?;
     if ids.is_empty() {
         bail!(
             "this node has no records of {what}\n  next: see its partitions: walrusd storage inspect"
         );
     }
-    let mut verdict = Verdict::Intact;
+    let mut verdict = if opened.missing.is_empty() { Verdict::Intact } else { Verdict::Damaged };
     for id in ids {
         let from = Offset(i64::try_from(from).unwrap_or(i64::MAX)).max(id.base);
         if batches(&store.segment(id), from, records, out)? == Verdict::Damaged {
@@ -191,9 +206,15 @@ fn of_records(header: &BatchHeader, batch: &[u8], out: &mut Out<'_>) -> io::Resu
     Ok(true)
 }
 
-fn wal(folder: &Folder, metadata: &Metadata, from: u64, out: &mut Out<'_>) -> Result<Verdict> {
-    let (disk, dir) = (Arc::new(folder.disk.clone()), folder.user_data().join("wal"));
-    let opened = Wal::open_inline(disk, &dir, folder.settings.wal, &mut |entry| {
+fn wal(
+    folder: &Folder,
+    dir: &std::path::Path,
+    metadata: &Metadata,
+    from: u64,
+    out: &mut Out<'_>,
+) -> Result<Verdict> {
+    let disk = Arc::new(folder.disk.clone());
+    let opened = Wal::open_inline(disk, dir, folder.settings.wal, &mut |entry| {
         let about = logged(entry.kind, entry.head);
         let partition = about.segment.map(|id| {
             let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());

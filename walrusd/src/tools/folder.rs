@@ -9,18 +9,19 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 use rustix::fs::FlockOperation;
+use walrus_broker::disks::{
+    list::{Entry, List},
+    store_settings,
+};
 use walrus_config::Config;
 use walrus_raft::{OpenError, Stored};
 use walrus_storage::{
     disk::{Backend, RealDisk, UntouchedDisk},
-    store::{Store, StoreConfig, StoreDriver, StoreOpenError, StoreOpened},
+    store::{Store, StoreConfig, StoreDriver, StoreOpened, Stores},
 };
 use walrus_types::SegmentId;
 
-use crate::{
-    data_dir::{self, Identity},
-    startup::store_settings,
-};
+use crate::data_dir::{self, Identity};
 
 pub(super) struct Folder {
     pub(super) dir: PathBuf,
@@ -69,21 +70,48 @@ impl Folder {
         self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this folder")
     }
 
-    pub(super) fn user_data(&self) -> PathBuf {
-        self.dir.join("user_data")
+    /// The folders of segments and log of each disk, the first one first, or why a disk is missing.
+    pub(super) fn disks(&self) -> Result<Vec<Result<(PathBuf, PathBuf), String>>> {
+        let node = self.identity.node_id;
+        let folders =
+            |one: &Entry| one.check(&self.dir, node).map(|()| one.folders(&self.dir, node));
+        Ok(List::read(&self.dir, self.identity.storage_id)?.disks.iter().map(folders).collect())
     }
 
     pub(super) fn metadata(&self) -> Result<Option<Stored>, OpenError> {
         Stored::read(&self.disk, &self.dir.join("raft_meta"))
     }
 
-    /// Opens the store, with the recovery of its write-ahead log in memory.
-    pub(super) fn store(&self) -> Result<(Store, StoreDriver, StoreOpened), StoreOpenError> {
-        Store::open_inline(Arc::new(self.disk.clone()), &self.user_data(), self.settings)
+    /// Opens the stores, with the recovery of their write-ahead logs in memory.
+    pub(super) fn store(&self) -> Result<Opened> {
+        let (mut drivers, mut logs) = (Vec::new(), Vec::new());
+        let mut open = |folders: Result<(PathBuf, PathBuf), String>| -> Result<(PathBuf, Store)> {
+            let (own, wal) = folders.map_err(anyhow::Error::msg)?;
+            let (store, driver, opened) =
+                Store::open_inline_apart(Arc::new(self.disk.clone()), &own, &wal, self.settings)?;
+            drivers.push(driver);
+            logs.push(opened);
+            Ok((own, store))
+        };
+        let mut disks = self.disks()?.into_iter();
+        let (own, first) = open(disks.next().context("the node has no disk")?)?;
+        let store = Stores::new(own, first);
+        let failed =
+            disks.filter_map(|one| open(one).and_then(|(own, it)| Ok(store.add(own, it)?)).err());
+        let missing = failed.map(|why| why.to_string()).collect();
+        Ok(Opened { store, logs, missing, _drivers: drivers })
     }
 }
 
-pub(super) fn segments_on_disk(store: &Store) -> Result<BTreeSet<SegmentId>> {
+pub(super) struct Opened {
+    pub(super) store: Stores,
+    pub(super) logs: Vec<StoreOpened>,
+    /// Why further disks cannot be read.
+    pub(super) missing: Vec<String>,
+    _drivers: Vec<StoreDriver>,
+}
+
+pub(super) fn segments_on_disk(store: &Stores) -> Result<BTreeSet<SegmentId>> {
     let mut ids = BTreeSet::new();
     for topic in store.topics_on_disk()? {
         for partition in store.partitions_on_disk(topic)? {

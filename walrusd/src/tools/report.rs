@@ -8,7 +8,7 @@ use walrus_admin_api::printable;
 use walrus_metadata::{Digest, Metadata, Sealed, SegmentKey};
 use walrus_storage::{
     segment::{ReadError, SideFile},
-    store::{Store, StoreOpened},
+    store::{StoreOpened, Stores},
 };
 use walrus_types::{NodeId, Offset, SegmentId, StorageId};
 
@@ -108,9 +108,12 @@ pub(super) fn of(folder: &Folder, verified: bool) -> Result<Report> {
     }
     let metadata = stored.map(|stored| stored.metadata).unwrap_or_default();
     match folder.store() {
-        Ok((store, _driver, opened)) => {
-            report.add_log(&opened);
-            report.add_segments(&store, &metadata, &opened)?;
+        Ok(opened) => {
+            for why in &opened.missing {
+                report.damage(first_line(why), "mount the disk, or start the node without it");
+            }
+            opened.logs.iter().for_each(|log| report.add_log(log));
+            report.add_segments(&opened.store, &metadata, &opened.logs)?;
         }
         Err(why) => report.damage(first_line(&why), REPLACE),
     }
@@ -127,8 +130,10 @@ impl Report {
     }
 
     fn add_log(&mut self, StoreOpened { wal, .. }: &StoreOpened) {
-        self.wal =
-            Some(Log { entries: wal.entries, bytes: wal.bytes, torn_end: wal.cut.is_some() });
+        let sum = self.wal.get_or_insert(Log { entries: 0, bytes: 0, torn_end: false });
+        sum.entries += wal.entries;
+        sum.bytes += wal.bytes;
+        sum.torn_end |= wal.cut.is_some();
         for damage in &wal.damage {
             let next = if damage.entries_lost == Some(0) { SCRUB } else { REPLACE };
             self.damage(format!("write-ahead log: {damage}"), next);
@@ -137,9 +142,9 @@ impl Report {
 
     fn add_segments(
         &mut self,
-        store: &Store,
+        store: &Stores,
         metadata: &Metadata,
-        opened: &StoreOpened,
+        logs: &[StoreOpened],
     ) -> Result<()> {
         let mut ids = segments_on_disk(store)?;
         // Those that should be here count too.
@@ -170,7 +175,8 @@ impl Report {
             };
             let (segment, mut problems) = self.examine(store, *id, &name, sealed, &mut step);
             if !self.verified {
-                let recovered = opened.damage.iter().filter(|damage| damage.segment == *id);
+                let recovered =
+                    logs.iter().flat_map(|log| &log.damage).filter(|damage| damage.segment == *id);
                 problems.extend(recovered.map(|damage| damaged(damage.from..damage.to)));
             }
             for what in problems {
@@ -194,7 +200,7 @@ impl Report {
     /// The extent of a segment, and its damage in words.
     fn examine(
         &mut self,
-        store: &Store,
+        store: &Stores,
         id: SegmentId,
         name: &str,
         sealed: Option<&Sealed>,

@@ -26,8 +26,14 @@ pub struct DiskFaults {
     pub flush_delay_ms: u64,
     /// The disk is full up to its reserve: half of `storage.disk-reserve-bytes` is left.
     pub full: bool,
-    /// The next flush fails, which stops the node.
+    /// The next flush fails. On the first disk that stops the node.
     pub fail_next_flush: bool,
+    /// Limits the writes of each disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub write_bytes_per_s: Option<u64>,
+    /// Only the disk with this number has the faults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub number: Option<usize>,
 }
 
 /// Faults of a wall clock.

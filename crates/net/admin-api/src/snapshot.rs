@@ -340,6 +340,9 @@ pub struct NodeStats {
     /// Of the last 10 seconds; missing if the node is too old to report them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latencies: Option<Latencies>,
+    /// Each data folder. Empty if the node is too old to report them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disks: Vec<crate::disk::NodeDisk>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

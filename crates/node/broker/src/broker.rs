@@ -19,7 +19,7 @@ use walrus_controller::placement::{self, LeaderPolicy, Occasion, Previous};
 use walrus_metadata::{Leader, Metadata, Placement, Topic};
 use walrus_raft::MetadataNode;
 use walrus_replication::{Limits, RollLimits, RollReason};
-use walrus_storage::store::Store;
+use walrus_storage::store::Stores;
 use walrus_types::{
     BrokerEpoch, ClusterId, Epoch, NodeId, Offset, StorageId, TopicId, TopicPartition,
 };
@@ -30,6 +30,7 @@ use crate::{
     compaction_stats::Compactions,
     controller::ControllerState,
     counters::Metrics,
+    disks::Disks,
     lease::Lease,
     nodes::{self, TopicTerms},
     partition::{
@@ -102,7 +103,9 @@ pub struct Broker {
     pub clock: Clock,
     /// Detects a wrong wall clock.
     pub time: Timekeeper,
-    pub store: Store,
+    /// The segments on all disks.
+    pub store: Stores,
+    pub disks: Arc<Disks>,
     /// The metadata quorum: reads and changes the metadata.
     pub raft: MetadataNode,
     pub metrics: Metrics,
@@ -128,7 +131,6 @@ pub struct Broker {
     /// Connections on which leaders send batches to followers.
     pub streams: Arc<ReplicationStreams>,
     leader_context: Arc<LeaderContext>,
-    backend: &'static str,
     partitions: Registry,
     pub(crate) sealed_transactions: SealedTransactions,
     pub(crate) failures: Failures,
@@ -149,9 +151,7 @@ pub struct Parts {
     /// See [`Broker::time`].
     pub time: Timekeeper,
     /// See [`Broker::store`].
-    pub store: Store,
-    /// The disk backend of the log, for example `io_uring`.
-    pub backend: &'static str,
+    pub disks: Arc<Disks>,
     /// See [`Broker::raft`].
     pub raft: MetadataNode,
     /// See [`Broker::metrics`].
@@ -171,7 +171,7 @@ pub struct Parts {
 
 impl Broker {
     pub fn new(parts: Parts) -> Arc<Self> {
-        let Parts { config, identity, clock, store, backend, raft, metrics, .. } = parts;
+        let Parts { config, identity, clock, disks, raft, metrics, .. } = parts;
         let Parts { time, replicas, lease, controller, links, streams, leader_context, .. } = parts;
         let bucket = ClusterBucket::new(&config, raft.watch());
         replicas.set_bucket(Arc::clone(&bucket));
@@ -182,8 +182,8 @@ impl Broker {
             identity,
             clock,
             time,
-            store,
-            backend,
+            store: disks.stores.clone(),
+            disks,
             raft,
             metrics,
             gc: RetentionStats::default(),
@@ -279,6 +279,11 @@ impl Broker {
     /// Commits and blocks the GET cursors before their partition moves to another broker.
     pub async fn hold_cursors(&self) -> Option<HeldCursors> {
         Some(self.clients()?.hold_cursors().await)
+    }
+
+    /// This broker as the metadata names a replica.
+    pub const fn replica_id(&self) -> walrus_types::ReplicaId {
+        walrus_types::ReplicaId { node: self.identity.node, storage: self.identity.storage }
     }
 
     /// This broker as the metadata names a leader.
@@ -409,7 +414,7 @@ impl Broker {
     }
 
     pub fn store_backend(&self) -> &'static str {
-        self.backend
+        self.disks.backend
     }
 
     /// The age of the oldest flush in progress, of the log and of the metadata log.

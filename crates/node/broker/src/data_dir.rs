@@ -7,6 +7,7 @@
 //!     identity.json              format, node, storage id, cluster; written when they become known
 //!     admin                      the address of the admin port, for health checks on this machine
 //!     run.json                   broker epoch, boot id, whether the last stop was clean
+//!     disks.json                 further disks and logs, if there are any: `disks/list.rs`
 //!     clock                      the last known time: `clock.rs` of the broker
 //!     history/                   the samples of the last day; may be deleted
 //!     user_data/                 write-ahead log and segments, managed by the storage crate
@@ -18,7 +19,7 @@
 //! them.
 
 mod error;
-mod file;
+pub(crate) mod file;
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -362,7 +363,7 @@ fn boot_id() -> String {
 }
 
 /// Takes the lock, or returns the process that has it.
-fn hold(dir: &Path) -> Result<File, DataDirError> {
+pub(crate) fn hold(dir: &Path) -> Result<File, DataDirError> {
     let path = dir.join(LOCK);
     let mut lock = OpenOptions::new()
         .read(true)

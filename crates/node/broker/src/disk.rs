@@ -1,7 +1,10 @@
-//! Free space of the file system with the data folder.
+//! Free space of the file systems with the data folders.
 
+use std::collections::BTreeMap;
+
+use walrus_admin_api::disk::DISKS_MAX;
 use walrus_controller::placement::Fullness;
-use walrus_storage::disk::DiskFaults;
+use walrus_storage::{disk::DiskFaults, store::Member};
 
 use crate::broker::Broker;
 
@@ -22,15 +25,30 @@ impl Space {
     }
 }
 
-/// Disk faults that a test injects. Only test hooks set them.
-pub static DISK_FAULTS: DiskFaults = DiskFaults::none();
+/// The faults that a test injects, by the number of the disk. Only test hooks set them.
+pub static DISK_FAULTS: [DiskFaults; DISKS_MAX] = [const { DiskFaults::none() }; DISKS_MAX];
 
-/// Total and free space; `None` when the system does not report it.
-pub fn space(broker: &Broker) -> Option<Space> {
-    let stat = rustix::fs::statvfs(&broker.config.node.data_dir).ok()?;
+/// Total and free space of one disk; `None` when the system does not report it.
+pub fn space_of(disk: &Member) -> Option<Space> {
+    let stat = rustix::fs::statvfs(&disk.path).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
     let real = Space::of(bytes(stat.f_blocks), bytes(stat.f_bfree), bytes(stat.f_bavail));
-    Some(Space { free_bytes: DISK_FAULTS.free(real.free_bytes), ..real })
+    Some(Space { free_bytes: disk.store.free_bytes().ok()?, ..real })
+}
+
+/// The sum for the disks that take segments. Folders on one file system count once.
+pub fn space(broker: &Broker) -> Option<Space> {
+    let mut disks = broker.store.members();
+    if disks.iter().any(|disk| !disk.drains) {
+        disks.retain(|disk| !disk.drains);
+    }
+    let of = |disk: &Member| Some((rustix::fs::stat(&disk.path).ok()?.st_dev, space_of(disk)?));
+    let by_device: BTreeMap<_, _> = disks.iter().rev().filter_map(of).collect();
+    by_device.into_values().reduce(|sum, one| Space {
+        total_bytes: sum.total_bytes.saturating_add(one.total_bytes),
+        free_bytes: sum.free_bytes.saturating_add(one.free_bytes),
+        reserved_bytes: sum.reserved_bytes.saturating_add(one.reserved_bytes),
+    })
 }
 
 pub fn fullness(broker: &Broker) -> Fullness {

@@ -29,10 +29,12 @@ pub fn keeps_pruned(broker: &Broker) -> bool {
 /// Deletes kept files of expired segments that are old enough, or whose space is needed. Blocks on
 /// the disk.
 pub fn spare(broker: &Broker) {
-    match broker.store.delete_retained(keep_limit(broker, disk::space(broker))) {
-        Ok(0) => {}
-        Ok(segments) => debug!(segments, "deleted files of expired segments"),
-        Err(why) => warn!(%why, "cannot delete files of expired segments now; will retry"),
+    for disk in broker.store.members() {
+        match disk.store.delete_retained(keep_limit(broker, disk::space_of(&disk))) {
+            Ok(0) => {}
+            Ok(segments) => debug!(segments, "deleted files of expired segments"),
+            Err(why) => warn!(%why, "cannot delete files of expired segments now; will retry"),
+        }
     }
 }
 

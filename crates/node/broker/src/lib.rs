@@ -25,6 +25,7 @@ pub mod controller;
 pub mod counters;
 pub mod data_dir;
 pub mod disk;
+pub mod disks;
 pub mod frames;
 pub mod gc;
 pub mod lease;

@@ -20,7 +20,7 @@ use walrus_metadata::Feature;
 use walrus_raft::{CallError, Lane};
 use walrus_types::{NodeId, Offset, TopicId};
 
-use crate::{broker::Broker, peer::Subject, replica::Piece};
+use crate::{broker::Broker, disks::keeper::Leave, peer::Subject, replica::Piece};
 
 /// A request to another broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +49,10 @@ pub enum NodeRequest {
     TransactionTools,
     /// A bucket that the broker should try follows.
     Bucket,
+    /// Roll segments that are on the wrong disk of a replica. Sent to their leader.
+    Leave(Leave),
+    /// An operator's change of a disk follows. Sent to its node.
+    Disk,
 }
 
 impl NodeRequest {

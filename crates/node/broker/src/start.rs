@@ -8,6 +8,7 @@ use tracing::warn;
 use crate::{
     Broker, backup, compaction,
     controller::{apply_metadata, broker_cluster, monitor},
+    disks::keeper,
     partition::follower_events::probe,
     scrub,
     tasks::Tasks,
@@ -21,6 +22,7 @@ pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("monitor", monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", compaction::run(Arc::clone(broker)));
     tasks.spawn("scrubber", scrub::run(Arc::clone(broker)));
+    tasks.spawn("disks", keeper::run(Arc::clone(broker)));
     tasks.spawn("backup", backup::run(Arc::clone(broker)));
     let broker = Arc::clone(broker);
     tasks.spawn("delete leftover files", async move {

@@ -113,7 +113,7 @@ async fn lists(operator: &Arc<Operator>) -> Vec<Update> {
 impl Writer {
     /// After an error the next sample begins a new part.
     fn write(&mut self, operator: &Operator, look: &Look, lists: Vec<Update>) -> io::Result<()> {
-        if operator.broker.store.stats().disk_full {
+        if operator.broker.store.first().disk_full() {
             return Err(io::Error::other("the disk is full"));
         }
         let snapshot = self.snapshot(operator, look);

@@ -25,6 +25,7 @@ pub mod background;
 pub mod bucket;
 pub mod certificates;
 pub mod definition;
+pub mod disks;
 pub mod edits;
 pub mod events;
 pub mod health;

@@ -54,7 +54,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         },
         leases: leases(operator, now),
         traffic: operator.broker.metrics.traffic(),
-        wal: wal(&stats, &latencies, operator.broker.config.storage.hot_tail_bytes),
+        wal: wal(&stats, &latencies, operator.broker.disks.hot_tail_bytes_max()),
         store: StoreView {
             open_files: count(stats.open_files),
             disk_full: stats.disk_full,
@@ -73,6 +73,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         bucket: operator.broker.bucket.view(),
         status: Some(Box::new(status::of(operator, &operator.state()))),
         latencies: Some(latencies),
+        disks: operator.broker.disks.view(),
     }
 }
 
@@ -136,7 +137,7 @@ fn writes(operator: &Operator, stats: &StoreStats) -> WritesView {
         led.with_leader(|leader| leader.cursors().uncommitted_at(operator.broker.identity.node))
     });
     // A full hot tail waits for the disk too.
-    let is_full = stats.unwritten_bytes >= operator.broker.config.storage.hot_tail_bytes;
+    let is_full = stats.unwritten_bytes >= operator.broker.disks.hot_tail_bytes_max();
     WritesView {
         direct_bytes: stats.direct.bytes,
         queued_bytes: if is_full { stats.unwritten_bytes } else { stats.wal.queued_bytes },

@@ -10,6 +10,7 @@
 //! | `nodes.rs`, `partitions.rs`, `raft.rs`, `gc.rs` | `/v1/nodes`, `/v1/partitions`, segments, `/v1/raft`, `/v1/gc` |
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
+//! | `disks.rs` | `/v1/disks` |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
@@ -25,6 +26,7 @@ mod answer;
 mod bucket;
 mod clients;
 mod cluster;
+mod disks;
 mod edits;
 mod events;
 mod gc;
@@ -99,6 +101,8 @@ routes! {
     POST "/v1/transactions/{id}/abort" Operator transactions::abort,
     POST "/v1/topics/{topic}/partitions/{partition}/abort-hanging" Admin transactions::abort_hanging,
     GET "/v1/clients" Viewer clients::list,
+    GET "/v1/disks" Viewer disks::list,
+    POST "/v1/disks" Admin disks::change,
     GET "/v1/gc" Viewer gc::status,
     // With a wrong clock it deletes records.
     POST "/v1/gc/resume" Admin gc::resume,

@@ -27,10 +27,13 @@ pub(super) struct Survivor {
 impl Survivor {
     pub(super) fn of(folder: &Folder, stored: &Stored, now: TimestampMs) -> Result<Self> {
         // What a killed node has left in the page cache counts, so it must be durable.
-        rustix::fs::syncfs(fs::File::open(folder.user_data())?).context("cannot flush the disk")?;
-        let (store, _driver, _opened) = folder.store()?;
-        let (ids, mut progress) = (segments_on_disk(&store)?, Progress::new());
-        let (mut segments, mut damaged) = (Vec::new(), Vec::new());
+        for dir in folder.disks()?.into_iter().flatten().flat_map(<[_; 2]>::from) {
+            rustix::fs::syncfs(fs::File::open(dir)?).context("cannot flush the disk")?;
+        }
+        let opened = folder.store()?;
+        let store = &opened.store;
+        let (ids, mut progress) = (segments_on_disk(store)?, Progress::new());
+        let (mut segments, mut damaged) = (Vec::new(), opened.missing.clone());
         for (done, id) in ids.iter().enumerate() {
             progress.sometimes(format_args!("segment {} of {}", done + 1, ids.len()));
             let segment = store.segment(*id);

@@ -64,7 +64,7 @@ fn look(
     sent: &BTreeMap<TopicPartition, Sent>,
     is_first: bool,
 ) -> Look {
-    broker.bucket.reader.set_disk_full(broker.store.disk_full());
+    broker.bucket.reader.set_disk_full(broker.store.first().disk_full());
     let (metadata, now) = (broker.metadata(), broker.clock.now());
     let roll_ms = match broker.config.bucket.roll_ms_max {
         0 => HOUR_MS.max(metadata.partitions_total() as u64 * ROLL_MS_PER_PARTITION),

@@ -169,7 +169,7 @@ async fn upload_one(
         for batches in chunk.bytes {
             writer.write(batches).await?;
         }
-        pace.lock().await.passed(chunk.total).await;
+        pace.lock().await.passed(&held, chunk.total).await;
     }
     let key = id.into();
     let archived = Archived { key, end, bytes, max_timestamp, leader, reason, digest, folder: 0 };

@@ -26,7 +26,7 @@ const READ_BYTES: usize = 1 << 20;
 
 /// One sealed segment, from its start to its end.
 pub(super) struct Input {
-    source: ReadSource,
+    pub(super) source: ReadSource,
     from: Offset,
 }
 

@@ -251,14 +251,14 @@ impl<'a> Run<'a> {
         let bytes = pieces.iter().flatten().map(Bytes::len).sum();
         self.broker.compactions.read(bytes);
         self.pace.set_rate(rate(self.broker));
-        self.pace.passed(bytes).await;
+        self.pace.passed(&input.source.segment, bytes).await;
         Ok(pieces)
     }
 
     async fn write(&mut self, output: &mut Output, batches: Vec<u8>) -> Result<(), RunError> {
         let bytes = batches.len();
         output.write(self.broker, batches.into()).await?;
-        self.pace.passed(bytes).await;
+        self.pace.sent(bytes).await;
         Ok(())
     }
 

@@ -145,10 +145,6 @@ fn restarted<'a>(
     })
 }
 
-fn me(broker: &Broker) -> ReplicaId {
-    ReplicaId { node: broker.identity.node, storage: broker.identity.storage }
-}
-
 /// What happens to the files of a removed segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Gone {
@@ -167,7 +163,7 @@ fn is_expired(chain: &Chain, segment: SegmentId) -> bool {
 }
 
 /// Whether a running compaction may still put this segment into the chain.
-fn is_upcoming(chain: &Chain, segment: SegmentId) -> bool {
+pub(crate) fn is_upcoming(chain: &Chain, segment: SegmentId) -> bool {
     segment.revision > 0 && segment.revision >= chain.compaction_run()
 }
 
@@ -187,7 +183,7 @@ fn remove_unused_revisions(broker: &Arc<Broker>, id: TopicPartition) {
 
 /// Segments whose replica moved from this broker to others since `old`.
 fn held_by_others(broker: &Broker, old: &Chain, new: &Chain) -> Vec<SegmentKey> {
-    let me = me(broker);
+    let me = broker.replica_id();
     let regrouped = new.regrouped_since(old).into_iter().filter(|key| {
         // After a narrow seal the segment has few replicas: what this broker stores of it may
         // still be needed.
@@ -286,7 +282,7 @@ fn is_wanted(broker: &Broker, metadata: &Metadata, id: SegmentId) -> bool {
     let topic = metadata.topic(id.partition.topic);
     let chain = metadata.partition(id.partition);
     topic.zip(chain).is_some_and(|(topic, chain)| {
-        let kept = kept(metadata, topic, chain, me(broker));
+        let kept = kept(metadata, topic, chain, broker.replica_id());
         kept.into_iter().any(|key| key.of(id.partition) == id)
     })
 }
@@ -341,7 +337,7 @@ fn kept(metadata: &Metadata, topic: &Topic, chain: &Chain, me: ReplicaId) -> Vec
 fn sweep_topic(broker: &Broker, metadata: &Metadata, topic: &Topic) -> Result<(), RemoveError> {
     for (index, chain) in topic.partitions() {
         let id = TopicPartition { topic: topic.id, partition: *index };
-        let kept = kept(metadata, topic, chain, me(broker)).into_iter();
+        let kept = kept(metadata, topic, chain, broker.replica_id()).into_iter();
         let kept: BTreeSet<SegmentId> = kept.map(|key| key.of(id)).collect();
         let newest = chain.open().key.epoch;
         let on_disk = broker.store.segments_on_disk(id);

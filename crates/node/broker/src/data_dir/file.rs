@@ -13,8 +13,8 @@ use walrus_types::batch::crc32c;
 
 use super::{DataDirError, FORMAT};
 
-/// Both files are much smaller. A larger one was not written by walrusd.
-const FILE_BYTES_MAX: u64 = 64 << 10;
+/// Only the list of disks is more than a few lines: it names the segments of a failed one.
+const FILE_BYTES_MAX: u64 = 4 << 30;
 
 pub(super) fn failed<'p>(
     what: &'static str,
@@ -24,7 +24,7 @@ pub(super) fn failed<'p>(
 }
 
 /// Creates a folder and its missing parents, for the owner only and durably.
-pub(super) fn make_dir(path: &Path) -> Result<(), DataDirError> {
+pub(crate) fn make_dir(path: &Path) -> Result<(), DataDirError> {
     if path.is_dir() {
         return Ok(());
     }
@@ -55,7 +55,7 @@ pub(super) fn checksum(facts: &serde_json::Value) -> String {
 }
 
 /// Replaces a file. After a crash it has the old or the new contents, never a mixture.
-pub(super) fn replace<T: Serialize>(dir: &Path, name: &str, facts: &T) -> Result<(), DataDirError> {
+pub(crate) fn replace<T: Serialize>(dir: &Path, name: &str, facts: &T) -> Result<(), DataDirError> {
     let (path, aside) = (dir.join(name), dir.join(format!("{name}.tmp")));
     let facts = serde_json::to_value(facts).expect("plain structs are JSON");
     let sealed = Sealed { crc32c: checksum(&facts), facts };
@@ -77,7 +77,7 @@ fn is_absent(error: &io::Error) -> bool {
 }
 
 /// Reads a file that [`replace`] wrote, up to format `known`. `None` if there is none.
-pub(super) fn read<T: DeserializeOwned>(
+pub(crate) fn read<T: DeserializeOwned>(
     path: &Path,
     known: u32,
 ) -> Result<Option<T>, DataDirError> {

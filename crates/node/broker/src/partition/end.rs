@@ -87,6 +87,26 @@ impl Partition {
         begun
     }
 
+    /// Like [`Partition::begin_roll`], for the segment of `epoch`. The roll does not wait for `without`,
+    /// a follower that cannot store batches.
+    pub fn begin_roll_without(
+        self: &Arc<Self>,
+        epoch: Epoch,
+        reason: RollReason,
+        without: Option<walrus_types::ReplicaId>,
+        now: UptimeMs,
+    ) {
+        let mut core = self.core.lock();
+        if core.closed.is_some() || core.leader.epoch() != epoch {
+            return;
+        }
+        if let Some(follower) = without {
+            core.leader.set_live(follower, false);
+        }
+        let reason = if core.leader.has_quorum() { reason } else { RollReason::QuorumLost };
+        self.begin_roll_locked(&mut core, reason, now);
+    }
+
     /// Takes the replicas that the controller chose for the next segment.
     pub(super) fn take_wanted(&self) -> Option<Placement> {
         self.core.lock().wanted.take()

@@ -14,7 +14,7 @@ use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
 use walrus_replication::{PartitionLeader, ProducerTable, ReplicaId};
 use walrus_storage::{
     segment::{Extent, ReadError, Segment},
-    store::Store,
+    store::{Loss, Stores},
 };
 use walrus_types::{TimestampMs, TopicPartition};
 
@@ -100,6 +100,13 @@ async fn restarted(
     id: TopicPartition,
     chain: &Arc<walrus_metadata::Partition>,
 ) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
+    match broker.store.loss(chain.open().key.of(id)) {
+        Some(Loss::Failed) => {
+            return Err(Unavailable::Loading("its open segment is on a failed disk".into()));
+        }
+        Some(Loss::GivenUp) => return given_up(broker, id, chain).await,
+        None => {}
+    }
     let (store, sealed) = (broker.store.clone(), Arc::clone(chain));
     // In the background: readers take the end of a sealed segment from the metadata.
     spawn_blocking(move || seal_on_disk(&store, &sealed, id));
@@ -119,11 +126,27 @@ async fn restarted(
             Unavailable::Loading(why.to_string().into())
         })?;
     let Recovered { sealed, producers, segment } = recovered;
-    let open = restart(broker, id, chain, sealed).await?;
+    let open = restart(broker, id, chain, sealed, (Coverage::Quorum, Reason::Restart)).await?;
     if sealed.end > chain.open().key.base {
         let (state, end) = (producers.encode(), sealed.end);
         spawn_blocking(move || roll::seal_files(&segment, state, end));
     }
+    let segment = broker.store.segment(open.key.of(id));
+    Ok((open, producers, segment))
+}
+
+/// Continues without the records of the open segment, as after an unsafe seal.
+async fn given_up(
+    broker: &Arc<Broker>,
+    id: TopicPartition,
+    chain: &walrus_metadata::Partition,
+) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
+    let end = chain.open().key.base.max(chain.log_start());
+    let sealed = SealedAt { end, bytes: 0, max_timestamp: TimestampMs::NONE };
+    let lossy = Coverage::Lossy { holders: Vec::new(), seen: end };
+    let open = restart(broker, id, chain, sealed, (lossy, Reason::Unsafe)).await?;
+    let producers = broker.replicas.fetch_producers(id, end).await;
+    let producers = producers.map_err(|why| Unavailable::Loading(why.to_string().into()))?;
     let segment = broker.store.segment(open.key.of(id));
     Ok((open, producers, segment))
 }
@@ -134,17 +157,18 @@ async fn restart(
     id: TopicPartition,
     chain: &walrus_metadata::Partition,
     sealed: SealedAt,
+    (coverage, reason): (Coverage, Reason),
 ) -> Result<walrus_metadata::Open, Unavailable> {
     let expected = chain.open().key.epoch;
     let roll = Roll {
         partition: id,
         expected,
         sealed,
-        coverage: Coverage::Quorum,
+        coverage,
         next: broker
             .place_next(id, Occasion::Forced)
             .map_err(|why| Unavailable::Loading(why.to_string().into()))?,
-        reason: Reason::Restart,
+        reason,
         at: broker.clock.now(),
     };
     let Some(decided) = broker.leader_context().rolls.restart(roll).await else {
@@ -181,7 +205,7 @@ fn recover(
 
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
 /// to the first that is sealed.
-fn seal_on_disk(store: &Store, chain: &walrus_metadata::Partition, id: TopicPartition) {
+fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Partition, id: TopicPartition) {
     let links: Vec<_> = chain.chain().collect();
     for link in links.iter().rev() {
         let is_here = link.replicas().iter().any(|one| one.node == chain.open().leader.node);

@@ -6,7 +6,7 @@ use tokio::task::spawn_blocking;
 use walrus_metadata::{Partition as Chain, ReplicaId, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},
-    store::Store,
+    store::Stores,
 };
 use walrus_types::{Epoch, Offset, SegmentId, TopicPartition};
 
@@ -65,7 +65,7 @@ pub struct ReadSource {
 /// # Errors
 /// [`FetchFailure::OutOfRange`].
 pub fn locate(
-    store: &Store,
+    store: &Stores,
     chain: &Chain,
     partition: TopicPartition,
     marks: Marks,

@@ -12,8 +12,8 @@ use tokio::{
 use walrus_metadata::Metadata;
 use walrus_raft::Lane;
 use walrus_replication::{FenceAnswer, Refusal, ReplicaId};
-use walrus_storage::segment::CHUNK_BYTES_MAX;
-use walrus_types::{NodeId, Offset, SegmentId, batch, batch::BatchHeader};
+use walrus_storage::segment::{CHUNK_BYTES_MAX, Segment};
+use walrus_types::{NodeId, Offset, batch, batch::BatchHeader};
 
 use super::{
     Replicas,
@@ -87,7 +87,7 @@ impl CopyError {
 
 /// A segment on this disk that gets copied batches.
 pub(super) trait CopyTarget: Send + Sync {
-    fn id(&self) -> SegmentId;
+    fn segment(&self) -> &Segment;
 
     /// The log end offset.
     fn end(&self) -> Result<Offset, PeerError>;
@@ -117,8 +117,8 @@ struct OpenReplica<'a> {
 }
 
 impl CopyTarget for OpenReplica<'_> {
-    fn id(&self) -> SegmentId {
-        self.replica.id()
+    fn segment(&self) -> &Segment {
+        self.replica.segment()
     }
 
     fn end(&self) -> Result<Offset, PeerError> {
@@ -225,7 +225,7 @@ impl Replicas {
                 return Ok(());
             }
             let wanted = Wanted::Batches(ReadRequest {
-                segment: target.id(),
+                segment: target.segment().id(),
                 storage: source.storage,
                 from,
                 to,
@@ -238,7 +238,7 @@ impl Replicas {
                 return Err(CopyError::Source(format!("no records from offset {from} on")));
             }
             if let Some(pace) = &mut pace {
-                pace.passed(bytes.len()).await;
+                pace.passed(target.segment(), bytes.len()).await;
             }
         }
     }
@@ -255,7 +255,8 @@ impl Replicas {
         for item in batch::batches(bytes) {
             let (header, batch) = item.map_err(CopyError::of_source)?;
             // Compaction leaves fewer records in a batch than it has offsets.
-            let check = if target.id().revision == 0 { batch::check } else { batch::check_crc };
+            let check =
+                if target.segment().id().revision == 0 { batch::check } else { batch::check_crc };
             check(batch).map_err(CopyError::of_source)?;
             if header.end() > to {
                 let end = header.end();
@@ -286,7 +287,7 @@ impl Replicas {
             match target.store(header, batch.clone(), flushed) {
                 Ok(()) => return Ok(is_durable),
                 Err(NotStored::Busy) => {
-                    self.store.room().await;
+                    target.segment().room().await;
                     sleep(BUSY_PAUSE).await;
                 }
                 Err(NotStored::Failed(why)) => return Err(why),
@@ -302,7 +303,7 @@ pub(super) fn peer_address(metadata: &Metadata, member: ReplicaId) -> Option<Pee
     Some((peer.host.clone(), peer.port))
 }
 
-/// Limits the rate of a copy.
+/// Limits the rate of background work.
 pub struct Pace {
     bytes_per_second: u64,
     /// When the bytes so far are paid for at this rate.
@@ -318,13 +319,22 @@ impl Pace {
         self.bytes_per_second = bytes_per_second.max(1);
     }
 
-    /// Waits after `bytes` until the rate allows more.
-    pub async fn passed(&mut self, bytes: usize) {
+    /// Waits after `bytes` of a segment until the rate and the budget of its disk allow more.
+    pub async fn passed(&mut self, segment: &Segment, bytes: usize) {
+        self.wait(bytes, segment.pause_after(bytes)).await;
+    }
+
+    /// The same for bytes that others count for their disks.
+    pub async fn sent(&mut self, bytes: usize) {
+        self.wait(bytes, Duration::ZERO).await;
+    }
+
+    async fn wait(&mut self, bytes: usize, pause: Duration) {
         let bytes = u64::try_from(bytes).expect("a length fits");
         let takes = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.bytes_per_second);
         // Time without reads is not saved up for a burst.
         let now = Instant::now();
-        self.due = (self.due + takes).max(now);
+        self.due = (self.due + takes).max(now + pause);
         // Even a sleep until now lasts until the timer's next millisecond.
         if self.due > now {
             sleep_until(self.due).await;

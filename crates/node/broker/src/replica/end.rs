@@ -13,7 +13,7 @@ use walrus_metadata::{Difference, Metadata, Partition as Chain, SegmentKey};
 use walrus_replication::ReplicaSegment;
 use walrus_storage::{
     segment::{CutError, ReadError, Segment, StateError},
-    store::Store,
+    store::Stores,
     wal::Done,
 };
 use walrus_types::{NodeId, Offset, SegmentId, TopicId, TopicPartition};
@@ -327,6 +327,11 @@ impl Replicas {
         false
     }
 
+    /// Starts [`Replicas::finish_later`] without a delay.
+    pub(crate) fn finish_soon(self: &Arc<Self>, id: SegmentId) {
+        self.jobs.spawn(Arc::clone(self).finish_later(id, false));
+    }
+
     /// Completes a sealed segment that is not open, if necessary.
     pub(super) async fn finish_later(self: Arc<Self>, id: SegmentId, own: bool) {
         if own {
@@ -372,7 +377,7 @@ impl Replicas {
 /// Those of a partition's segments whose files are not sealed, newest first. Only a complete segment
 /// gets its producer state, so older ones that have it are not opened: damage there is found by reads
 /// and by the scrubber. Blocks on the disk.
-pub(super) fn unfinished(store: &Store, held: &[SegmentId]) -> Vec<SegmentId> {
+pub(super) fn unfinished(store: &Stores, held: &[SegmentId]) -> Vec<SegmentId> {
     let Some(newest) = held.last() else { return Vec::new() };
     // Without the list each one is opened, which reports the error.
     let complete =
@@ -411,7 +416,7 @@ fn was_empty(chain: &Chain, base: Offset) -> bool {
 }
 
 /// Whether the file is sealed. May block on the disk.
-fn is_sealed(store: &Store, id: SegmentId) -> bool {
+fn is_sealed(store: &Stores, id: SegmentId) -> bool {
     // An unreadable segment is opened next, which reports the error.
     store.segment(id).is_sealed().unwrap_or(false)
 }

@@ -2,7 +2,7 @@
 //! seals segments.
 //!
 //! A fence takes effect at once, because appends are checked under the same lock. It is reported
-//! only when its record is durable. That record follows all accepted appends in the WAL, so one
+//! only when its record is durable. That record follows all accepted appends in each WAL, so one
 //! flush covers both (M7).
 
 use std::{sync::Arc, time::Duration};
@@ -15,7 +15,7 @@ use walrus_metadata::{Leader, Metadata};
 use walrus_replication::{FenceAnswer, Fences, NoAnswer, Writer};
 use walrus_storage::{
     segment::Segment,
-    store::{ControlError, Store},
+    store::{ControlError, Stores},
 };
 use walrus_types::{SegmentId, TopicId};
 
@@ -44,8 +44,8 @@ const DURABILITY: &str = "walrus.durability";
 /// # Panics
 /// When the record cannot be decoded. Checksums exclude damage, so a later version wrote it;
 /// without it a fence would be forgotten.
-pub(super) fn restore(store: &Store) -> Fences {
-    let Some(record) = store.control(FENCES) else { return Fences::default() };
+pub(super) fn restore(store: &Stores) -> Fences {
+    let Some(record) = store.first().control(FENCES) else { return Fences::default() };
     let found: Vec<Writer> = postcard::from_bytes(&record)
         .unwrap_or_else(|why| panic!("cannot read the fence records on this disk: {why}"));
     Fences::restore(found)
@@ -111,7 +111,7 @@ impl Replicas {
                     // The caller may have been cancelled.
                     drop(tell.send(outcome.map(drop).map_err(PeerError::failed)));
                 });
-                self.store.put_control(FENCES, Bytes::from(record), done).map(|()| writers)
+                self.store.put_control(FENCES, &Bytes::from(record), done).map(|()| writers)
             };
             match written {
                 Ok(writers) => {

@@ -52,7 +52,7 @@ pub use scrub::Scrubbed;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use walrus_metadata::{Metadata, Partition as Chain};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};
-use walrus_storage::{segment::Segment, store::Store};
+use walrus_storage::{segment::Segment, store::Stores};
 use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
 use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
@@ -70,7 +70,7 @@ pub trait OwnLeadership: Send + Sync {
 
 /// The parts of [`Replicas`].
 pub struct Parts {
-    pub store: Store,
+    pub store: Stores,
     pub metadata: watch::Receiver<Arc<Metadata>>,
     /// This broker.
     pub me: ReplicaId,
@@ -86,7 +86,7 @@ pub struct Parts {
 
 /// The segments that this broker stores for other leaders.
 pub struct Replicas {
-    store: Store,
+    store: Stores,
     metadata: watch::Receiver<Arc<Metadata>>,
     me: ReplicaId,
     broker_epoch: BrokerEpoch,

@@ -183,6 +183,9 @@ impl Replicas {
                 if !record.replicas.iter().any(|member| member.node == self.me.node) {
                     return Err(OpenError::NotReplica);
                 }
+                if self.store.loss(id).is_some() {
+                    return Err(OpenError::Unreadable("it may be on a failed disk".into()));
+                }
                 let leader = open.leader;
                 let writer = Writer { node: leader.node, broker_epoch: leader.broker_epoch };
                 if writer == self.own_writer() && !self.fences.read().covers(writer) {

@@ -184,6 +184,7 @@ impl Replicas {
         // invalid and nothing more is written.
         let segment = self.ready(id).await?;
         let _held = segment.held_for(Purpose::Repair, None);
+        segment.mark_as_copy();
         let sealed = self.sealed_record(id)?;
         let there = Arc::clone(&segment);
         let is_closed = blocking(move || there.is_sealed().unwrap_or(false)).await?;
@@ -333,8 +334,8 @@ impl Replicas {
 pub(super) struct NewCopy<'a>(pub(super) &'a Arc<Segment>);
 
 impl CopyTarget for NewCopy<'_> {
-    fn id(&self) -> SegmentId {
-        self.0.id()
+    fn segment(&self) -> &Segment {
+        self.0
     }
 
     fn end(&self) -> Result<Offset, PeerError> {

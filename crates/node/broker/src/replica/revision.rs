@@ -12,7 +12,7 @@ use walrus_replication::ProducerTable;
 use walrus_types::{Offset, SegmentId, StorageId};
 
 use super::{
-    Replicas,
+    Pace, Replicas,
     jobs::blocking,
     repair::{NewCopy, Whole, read_back},
 };
@@ -51,6 +51,7 @@ impl Replicas {
         blocking(move || loaded.load()).await?.map_err(PeerError::failed)?;
         let Some((length, digest)) = whole else {
             let stored = self.store_batches(&NewCopy(&segment), &bytes, end).await;
+            Pace::new(u64::MAX).passed(&segment, bytes.len()).await;
             return stored.map_err(|why| why.with_source(self.me.node));
         };
         let table = ProducerTable::decode(&bytes).map_err(PeerError::failed)?;

@@ -229,7 +229,7 @@ async fn check(
         (bytes, check) = blocking(move || (check.step(), check)).await?;
         let Some(bytes) = bytes else { break };
         read(bytes);
-        pace.passed(usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
+        pace.passed(segment, usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
     }
     let checked = check.finish();
     if checked.digest.zip(digest).is_some_and(|(found, known)| Digest::from(found) != known) {

@@ -12,6 +12,7 @@ use walrus_backup::names::Object;
 use walrus_metadata::{Metadata, Partition as Chain, Sealed, SegmentKey};
 use walrus_replication::{ProducerTable, ReplicaId};
 use walrus_storage::segment::{ReadError, Segment};
+use walrus_storage::store::Loss;
 use walrus_types::{Offset, SegmentId, TopicPartition};
 
 use super::{
@@ -153,6 +154,12 @@ impl Replicas {
             }
             let (key, sealed) = before(chain, next)?;
             let segment = key.of(id);
+            if sealed.folder == 0
+                && sealed.replicas.len() == 1
+                && self.store.loss(segment) == Some(Loss::GivenUp)
+            {
+                break ProducerTable::starting_at(next);
+            }
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.
             if !self.holds(sealed) || segment.end().ok()? < sealed.end {

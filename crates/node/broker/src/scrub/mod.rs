@@ -101,8 +101,12 @@ impl Scrubber<'_> {
 
     async fn heal_suspects(&mut self) {
         let known = self.broker.scrubs.damaged_ids();
-        let found =
-            self.broker.store.take_damaged().into_iter().chain(self.broker.scrubs.take_suspects());
+        let found = self
+            .broker
+            .store
+            .each()
+            .flat_map(|store| store.take_damaged())
+            .chain(self.broker.scrubs.take_suspects());
         let found = found.filter(|id| !known.contains(id));
         self.suspects.extend(found.take(SUSPECTS_MAX.saturating_sub(self.suspects.len())));
         if known.is_empty() {

@@ -46,11 +46,11 @@ async fn carry_out(
         | NodeRequest::Transaction
         | NodeRequest::TransactionTools
         | NodeRequest::Bucket
+        | NodeRequest::Leave(_)
+        | NodeRequest::Disk
         | NodeRequest::Compacted(_) => {
-            return (
-                Answer::Failed("internal error: not a request of the text protocol".into()),
-                Bytes::new(),
-            );
+            let why = "internal error: not a request of the text protocol";
+            return (Answer::Failed(why.into()), Bytes::new());
         }
         NodeRequest::Put { topic, .. }
         | NodeRequest::Get { topic }
@@ -92,6 +92,8 @@ async fn carry_out(
         | NodeRequest::Transaction
         | NodeRequest::TransactionTools
         | NodeRequest::Bucket
+        | NodeRequest::Leave(_)
+        | NodeRequest::Disk
         | NodeRequest::Compacted(_) => {
             unreachable!("rejected above")
         }

@@ -172,7 +172,6 @@ async fn register(frontend: &Arc<Frontend>, topic: &str) -> Reply {
 
 async fn put(frontend: &Arc<Frontend>, name: &str, payload: Bytes) -> Reply {
     let Some(topic) = topic_named(frontend, name).await else { return unknown(name) };
-    frontend.broker.store.room().await;
     let put = Put::new(topic, payload);
     // If this node is the leader, the next command can start before this one is committed.
     let begun = put::begin_here(frontend, &put.topic, put.partition, &put.payload).await;

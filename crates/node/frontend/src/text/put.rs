@@ -96,7 +96,6 @@ pub(super) async fn here(
     payload: &[u8],
     deadline: Instant,
 ) -> Result<(), RequestError> {
-    frontend.broker.store.room().await;
     let receipt = begin_here(frontend, topic, partition, payload).await?;
     judge(receipt.wait(deadline).await)
 }
@@ -126,6 +125,7 @@ pub(super) async fn begin_here(
             topic.topic.name
         )));
     }
+    led.open_segment().room().await;
     let timestamp = frontend.broker.clock.now();
     let record = NewRecord { timestamp, key: None, value: Some(payload), headers: &[] };
     let bytes = build_batch(&[record]);

@@ -35,6 +35,7 @@ pub struct NodeFacts {
     pub raft_wal: Option<WalStats>,
     /// What the write-ahead log of records has left to erase.
     pub unerased_bytes: Option<u64>,
+    pub disks: Vec<walrus_admin_api::disk::NodeDisk>,
     /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,
     /// The limit of `hot_tail_bytes`.

@@ -5,6 +5,7 @@ use walrus_admin_api::{
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, SelfStatus},
     connection::ClientList,
     definition::{Definition, SettingList},
+    disk::{DiskChanged, DiskList, DiskRequest},
     edit::{EditPlan, EditRequest, Edited},
     event::EventList,
     features::{ClusterFeatures, FinishRequest},
@@ -48,6 +49,7 @@ pub(super) fn routes() -> Vec<Route> {
         .into_iter()
         .chain(of_diagnosis())
         .chain(of_edits())
+        .chain(of_disks())
         .chain(of_the_bucket())
         .chain(of_security())
         .collect()
@@ -123,6 +125,14 @@ fn of_the_cluster() -> Vec<Route> {
         Route::get("/v1/playbooks", "Playbook runs that were reported to this node, newest first").returns::<PlaybookList>(),
         Route::put("/v1/playbooks/{run}", "Reports the state of a playbook run, once a second; the response says whether to stop").takes::<PlaybookRun>().returns::<PlaybookRun>(),
         Route::post("/v1/playbooks/{run}/stop", "Stops a playbook run: its runner ends the faults and writes the report").takes::<StopRequest>().returns::<PlaybookRun>(),
+    ]
+}
+
+#[rustfmt::skip]
+fn of_disks() -> Vec<Route> {
+    vec![
+        Route::get("/v1/disks", "The disks of each node").returns::<DiskList>(),
+        Route::post("/v1/disks", "Adds, drains or removes a disk of a node").takes::<DiskRequest>().returns::<DiskChanged>(),
     ]
 }
 

@@ -3,7 +3,7 @@ use walrus_controller::seal::Report;
 use walrus_replication::{Append, Refusal};
 use walrus_storage::{
     disk::SimDisk,
-    store::{StoreConfig, StoreDriver},
+    store::{Store, StoreConfig, StoreDriver},
 };
 use walrus_types::ProducerId;
 
@@ -163,7 +163,7 @@ impl Slow {
         let (store, mut driver, _) = Store::open_inline(disk, path, config).unwrap();
         while driver.step_wal() {}
         let replicas = Replicas::open(Parts {
-            store,
+            store: Stores::new("data".into(), store.clone()),
             metadata: world.views.subscribe(),
             me: member(2),
             broker_epoch: BrokerEpoch(1),

@@ -89,8 +89,13 @@ async fn a_start_opens_only_the_newest_segment_and_those_that_lack_a_file() {
         std::fs::write(file(id, "index"), "").unwrap();
     }
     std::fs::remove_file(file(all[1], "state")).unwrap();
-    let (store, _) =
-        Store::open(Arc::new(RealDisk::new(Backend::Auto)), &world.path(2), config()).unwrap();
+    let (store, _) = walrus_storage::store::Store::open(
+        Arc::new(RealDisk::new(Backend::Auto)),
+        &world.path(2),
+        config(),
+    )
+    .unwrap();
+    let store = Stores::new("data".into(), store);
     assert_eq!(crate::replica::end::unfinished(&store, &all), [all[3], all[1]]);
 }
 

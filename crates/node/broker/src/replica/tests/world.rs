@@ -14,7 +14,7 @@ use walrus_metadata::{
 use walrus_replication::{Append, Position, Refusal, UptimeMs};
 use walrus_storage::{
     disk::{Backend, RealDisk},
-    store::StoreConfig,
+    store::{Store, StoreConfig},
     wal::WalConfig,
 };
 use walrus_types::{
@@ -200,7 +200,7 @@ impl World {
         let disk = Arc::new(RealDisk::new(Backend::Auto));
         let (store, _) = Store::open(disk, &self.path(number), config()).unwrap();
         let replicas = Replicas::open(Parts {
-            store: store.clone(),
+            store: Stores::new("data".into(), store.clone()),
             metadata: self.views.subscribe(),
             me,
             broker_epoch: self.metadata.node(me.node).unwrap().broker_epoch,

@@ -1,19 +1,21 @@
-//! DescribeLogDirs, versions 1 to 4: the data folder of this node and the size of each partition in
-//! it.
+//! DescribeLogDirs, versions 1 to 4: the disks of this node and the size of each partition on
+//! them. A partition may have segments on several.
 //!
 //! Sealed segments count with their size in the metadata if this node is one of their replicas,
 //! open ones with the bytes that are written on this node.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     sync::Arc,
 };
 
 use tokio::task::spawn_blocking;
 use tracing::warn;
-use walrus_broker::disk;
+use walrus_admin_api::disk::{DiskState, NodeDisk};
+use walrus_broker::{Broker, disk};
 use walrus_metadata::{Metadata, Partition as Chain, Topic};
-use walrus_types::{PartitionIndex, SegmentId, TopicPartition};
+use walrus_types::{PartitionIndex, ReplicaId, SegmentId, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -40,26 +42,45 @@ pub(crate) async fn begin(
     let looking = Arc::clone(frontend);
     // The size of an open segment may have to be read from disk.
     let looked = spawn_blocking(move || {
-        let open_bytes = |id| open_bytes(&looking, id);
-        topics(&looking.broker.metadata(), &wanted, looking.broker.identity.storage, open_bytes)
+        looking.broker.disks.states().iter().map(|disk| describe(&looking, &wanted, disk)).collect()
     });
-    let (code, topics) = match looked.await {
-        Ok(topics) => (0, topics),
-        Err(why) => {
-            warn!(%why, "DescribeLogDirs failed: the sizes of segments could not be read");
-            (ResponseError::KafkaStorageError.code(), Vec::new())
-        }
+    let results = looked.await.unwrap_or_else(|why| {
+        warn!(%why, "DescribeLogDirs failed: the sizes of segments could not be read");
+        frontend.broker.disks.states().iter().map(offline).collect()
+    });
+    head.ready(&DescribeLogDirsResponse::default().with_results(results))
+}
+
+fn offline(disk: &NodeDisk) -> DescribeLogDirsResult {
+    DescribeLogDirsResult::default()
+        .with_error_code(ResponseError::KafkaStorageError.code())
+        .with_log_dir(StrBytes::from_string(disk.path.clone()))
+}
+
+fn describe(
+    frontend: &Frontend,
+    wanted: &RequestedPartitions,
+    disk: &NodeDisk,
+) -> DescribeLogDirsResult {
+    let Broker { store, identity, .. } = &*frontend.broker;
+    let member = store.members().into_iter().find(|one| one.path == Path::new(&disk.path));
+    let Some(member) = member.filter(|_| disk.state != DiskState::Failed) else {
+        return offline(disk);
     };
-    let space = disk::space(&frontend.broker);
+    // A single disk does not list its segments.
+    let has = |id, replicas: &[ReplicaId]| {
+        replicas.iter().any(|one| one.storage == identity.storage)
+            && (disk.segments.is_none() || member.store.has(id))
+    };
+    let space = disk::space_of(&member);
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(-1));
-    let folder = frontend.broker.config.node.data_dir.display().to_string();
-    let result = DescribeLogDirsResult::default()
-        .with_error_code(code)
-        .with_log_dir(StrBytes::from_string(folder))
-        .with_topics(topics)
+    offline(disk)
+        .with_error_code(0)
+        .with_topics(topics(&frontend.broker.metadata(), wanted, has, |id| {
+            open_bytes(frontend, id)
+        }))
         .with_total_bytes(bytes(space.map(|space| space.total_bytes + space.reserved_bytes)))
-        .with_usable_bytes(bytes(space.map(|space| space.free_bytes)));
-    head.ready(&DescribeLogDirsResponse::default().with_results(vec![result]))
+        .with_usable_bytes(bytes(space.map(|space| space.free_bytes)))
 }
 
 fn wanted(request: DescribeLogDirsRequest) -> RequestedPartitions {
@@ -84,7 +105,7 @@ fn open_bytes(frontend: &Frontend, id: SegmentId) -> u64 {
 fn topics(
     metadata: &Metadata,
     wanted: &RequestedPartitions,
-    own: walrus_types::StorageId,
+    has: impl Fn(SegmentId, &[ReplicaId]) -> bool,
     open_bytes: impl Fn(SegmentId) -> u64,
 ) -> Vec<DescribeLogDirsTopic> {
     let all = || metadata.topics().map(|topic| (topic, None)).collect();
@@ -102,7 +123,7 @@ fn topics(
         let partitions: Vec<DescribeLogDirsPartition> = asked
             .filter_map(|(index, chain)| {
                 let id = TopicPartition { topic: topic.id, partition: *index };
-                let bytes = bytes_of(chain, id, own, &open_bytes)?;
+                let bytes = bytes_of(chain, id, &has, &open_bytes)?;
                 Some(partition(*index, bytes))
             })
             .collect();
@@ -115,21 +136,21 @@ fn topics(
     described
 }
 
-/// The size of a partition on the disk `own`; `None` if it has no segment there.
+/// The size of a partition on one disk; `None` if it has no segment there.
 fn bytes_of(
     chain: &Chain,
     id: TopicPartition,
-    own: walrus_types::StorageId,
+    has: impl Fn(SegmentId, &[ReplicaId]) -> bool,
     open_bytes: impl Fn(SegmentId) -> u64,
 ) -> Option<u64> {
     let mut held = None;
-    for (_, sealed) in chain.sealed() {
-        if sealed.replicas.iter().any(|member| member.storage == own) {
+    for (key, sealed) in chain.sealed() {
+        if has(key.of(id), &sealed.replicas) {
             held = Some(held.unwrap_or(0) + sealed.bytes);
         }
     }
     let open = chain.open();
-    if open.replicas.iter().any(|member| member.storage == own) {
+    if has(open.key.of(id), &open.replicas) {
         held = Some(held.unwrap_or(0) + open_bytes(open.key.of(id)));
     }
     held
@@ -170,7 +191,12 @@ mod tests {
             topics.collect()
         }));
         let own = StorageId(Uuid::from_u128(own));
-        let topics = topics(&world.metadata, &wanted(request), own, |_| 100);
+        let topics = topics(
+            &world.metadata,
+            &wanted(request),
+            |_, all| all.iter().any(|one| one.storage == own),
+            |_| 100,
+        );
         let result = DescribeLogDirsResult::default().with_topics(topics.clone());
         let response = DescribeLogDirsResponse::default().with_results(vec![result]);
         for version in 1..=4 {

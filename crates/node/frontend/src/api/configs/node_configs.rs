@@ -93,7 +93,7 @@ const KEPT: &[NodeEntry] = &[
         KafkaKind::Long,
         BYTES_PER_SECOND,
         None,
-        "No effect: a node has one data folder",
+        "No effect: storage.background-mib-per-second-min applies to drains of disks",
     ),
 ];
 

@@ -13,7 +13,7 @@ use walrus_broker::partition::read::{FetchFailure, ReadSource, segment_id};
 use walrus_metadata::{Partition as Chain, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Purpose},
-    store::Store,
+    store::Stores,
 };
 use walrus_types::{Offset, TimestampMs, TopicPartition, batch, batch::BatchHeader};
 use walrus_wire::records::{Record, Records, RecordsError};
@@ -50,7 +50,7 @@ pub(super) type SearchStart =
 
 /// The part of a partition that clients can read.
 pub(super) struct Log {
-    pub(super) store: Store,
+    pub(super) store: Stores,
     pub(super) id: TopicPartition,
     pub(super) chain: Arc<Chain>,
     /// The log start offset.

@@ -267,7 +267,7 @@ async fn append(
     frontend.broker.metrics.produced(header.record_count, bytes.len());
     // While replicas or the disk are too slow, producers wait here, before the batch gets an offset.
     partition.room(patient_until).await;
-    frontend.broker.store.room().await;
+    partition.open_segment().room().await;
     let (bytes, batch) = (bytes.len(), Prepared { header, bytes, stamped });
     let receipt = partition.append_from(origin, batch, acks, frontend.broker.clock.uptime());
     Ok(Sent { receipt, records: header.record_count, bytes })

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use walrus_admin_api::disk::DiskState;
 use walrus_storage::wal::WalStats;
 
 use super::{Family, Samples, Scrape};
@@ -56,6 +57,43 @@ pub(super) const WAL: &[Family] = &[
         "Bytes of the write-ahead log that may hold deleted records and wait to be overwritten",
         |node, out| out.known(node.facts.unerased_bytes),
     ),
+    Family::gauge("walrus_log_dir_offline", "1 if the node runs without this disk", |node, out| {
+        for disk in &node.facts.disks {
+            out.of(&[&disk.path], u64::from(disk.state == DiskState::Failed));
+        }
+    })
+    .by(&["path"]),
+    Family::gauge("walrus_log_dir_free_bytes", "Free space of one disk", |node, out| {
+        for disk in &node.facts.disks {
+            if let Some(free) = disk.free_bytes {
+                out.of(&[&disk.path], free);
+            }
+        }
+    })
+    .by(&["path"]),
+    Family::counter(
+        "walrus_log_dir_written_bytes_total",
+        "Bytes that were appended to one disk",
+        |node, out| {
+            for disk in &node.facts.disks {
+                out.of(&[&disk.path], disk.written_bytes);
+            }
+        },
+    )
+    .by(&["path"]),
+    Family::counter(
+        "walrus_log_dir_background_paused_seconds_total",
+        "Time for which background work on one disk has paused for producers",
+        |node, out| {
+            for disk in &node.facts.disks {
+                out.of(
+                    &[&disk.path],
+                    Duration::from_millis(disk.background_paused_ms).as_secs_f64(),
+                );
+            }
+        },
+    )
+    .by(&["path"]),
     Family::gauge("walrus_wal_ring_bytes", "Size of the write-ahead log", |node, out| {
         each(node, out, |wal| wal.ring_bytes);
     })

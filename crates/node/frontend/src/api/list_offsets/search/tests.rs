@@ -18,6 +18,7 @@ use walrus_types::{
 use walrus_wire::records::{NewRecord, build_batch};
 
 use super::*;
+use walrus_storage::store::Store;
 
 /// A batch with the base offset 10 and one record per timestamp.
 fn batch_of(timestamps: &[i64]) -> Vec<u8> {
@@ -162,7 +163,15 @@ impl Written {
         });
         let id = self.holders().pop().unwrap();
         let search_start: SearchStart = Box::new(|place, _| Ok(place.segment.id().base));
-        Log { store: self.store.clone(), id, chain, start, end: Offset(end), read, search_start }
+        Log {
+            store: Stores::new("data".into(), self.store.clone()),
+            id,
+            chain,
+            start,
+            end: Offset(end),
+            read,
+            search_start,
+        }
     }
 
     #[track_caller]

@@ -1,0 +1,212 @@
+//! Keeps segments on the right disks of this node: gives each open one a disk, has those rolled that
+//! are on a disk which drains, fills or is lost, and moves sealed ones from a disk that drains.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use tokio::{task::spawn_blocking, time::sleep};
+use tracing::warn;
+use walrus_metadata::Segment as Link;
+use walrus_replication::RollReason;
+use walrus_storage::{
+    segment::Segment,
+    store::{Member, MoveError, Moved},
+};
+use walrus_types::{NodeId, ReplicaId, SegmentId};
+
+use super::lost::link;
+use crate::{
+    Broker,
+    controller::apply_metadata::is_upcoming,
+    rpc::{self, NodeRequest},
+};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Rolls that one look asks of one leader.
+const ROLLS_MAX: usize = 500;
+const ASK_MAX: Duration = Duration::from_secs(5);
+/// The pause of a move that waits for a flush or for readers.
+const MOVE_PAUSE: Duration = Duration::from_millis(1);
+
+/// A replica asks a leader to roll segments.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Leave {
+    replica: ReplicaId,
+    /// Each with whether the replica can still store its batches.
+    segments: Vec<(SegmentId, bool)>,
+}
+
+/// The open segments. Their handles make them count when the next one is placed.
+type Open = BTreeMap<SegmentId, (NodeId, Option<Arc<Segment>>)>;
+
+/// Runs until the broker stops.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    tokio::select! {
+        () = keep_open(&broker) => {}
+        () = keep_draining(&broker) => {}
+        () = broker.draining() => {}
+    }
+}
+
+async fn keep_open(broker: &Arc<Broker>) {
+    let (mut open, mut seen, mut has_failed) = (Open::new(), None, false);
+    loop {
+        let mib = broker.settings().config.storage.background_mib_per_second_min;
+        broker.store.each().for_each(|store| store.set_background_rate_min(u64::from(mib) << 20));
+        if broker.store.first().segment_count().is_some() {
+            let (applied, of) = (Some(broker.metadata().applied()), Arc::clone(broker));
+            if std::mem::replace(&mut seen, applied) != applied {
+                let Ok(placed) = spawn_blocking(move || place(&of)).await else { return };
+                open = placed;
+            }
+            let asked = join_all(
+                to_roll(broker, &open).into_iter().map(|(to, leave)| ask(broker, to, leave)),
+            )
+            .await;
+            let failure = asked.into_iter().find_map(Result::err);
+            if let Some(why) = failure.as_ref().filter(|_| !has_failed) {
+                warn!(%why, "cannot have open segments rolled away from a disk now; will retry");
+            }
+            has_failed = failure.is_some();
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Gives open segments a file. One without would count as lost with any disk.
+fn place(broker: &Broker) -> Open {
+    let (metadata, me, mut failure) = (broker.metadata(), broker.replica_id(), None);
+    let own = metadata.partitions().filter(|(_, chain)| chain.open().replicas.contains(&me));
+    let placed = own.map(|(partition, chain)| {
+        let id = chain.open().key.of(partition);
+        let segment = broker.store.loss(id).is_none().then(|| broker.store.segment(id));
+        // The handle is older than this look at the metadata, so a deletion finds it.
+        let is_new = broker.store.holder(id).is_none()
+            && matches!(link(&broker.metadata(), id), Some(Link::Open(_)));
+        if let Some(Err(why)) =
+            segment.as_ref().filter(|_| is_new && !broker.is_draining()).map(|it| it.create_file())
+        {
+            failure = Some((id, why));
+        }
+        (id, (chain.open().leader.node, segment))
+    });
+    let placed = placed.collect();
+    if let Some((segment, why)) = failure {
+        warn!(%segment, %why, "cannot create the file of a segment");
+    }
+    placed
+}
+
+fn to_roll(broker: &Broker, open: &Open) -> BTreeMap<NodeId, Leave> {
+    let (left, mut all) = (broker.store.to_leave(), BTreeMap::new());
+    for (id, (leader, segment)) in open {
+        let stores = match left.iter().find(|disk| disk.store.has(*id)) {
+            Some(disk) => !disk.store.disk_full(),
+            None if segment.is_none() => false,
+            None => continue,
+        };
+        let leave = all
+            .entry(*leader)
+            .or_insert_with(|| Leave { replica: broker.replica_id(), segments: Vec::new() });
+        leave.segments.extend((leave.segments.len() < ROLLS_MAX).then_some((*id, stores)));
+    }
+    all
+}
+
+async fn ask(broker: &Arc<Broker>, leader: NodeId, leave: Leave) -> Result<(), rpc::RequestError> {
+    if leader == broker.identity.node {
+        roll(broker, leave).await;
+        return Ok(());
+    }
+    rpc::ask(broker, leader, &NodeRequest::Leave(leave), &[], ASK_MAX).await.map(drop)
+}
+
+/// Rolls those segments that this broker still leads. The replica asks until they are sealed.
+pub async fn roll(broker: &Arc<Broker>, Leave { replica, segments }: Leave) {
+    let one = |(id, stores): (SegmentId, bool)| async move {
+        let topic = broker.topic_by_id(id.partition.topic)?;
+        let partition = broker.partition(&topic, id.partition.partition.0).await.ok()?;
+        let without = (!stores && replica != broker.replica_id()).then_some(replica);
+        partition.begin_roll_without(id.epoch, RollReason::Drain, without, broker.clock.uptime());
+        Some(())
+    };
+    join_all(segments.into_iter().take(ROLLS_MAX).map(one)).await;
+}
+
+async fn keep_draining(broker: &Arc<Broker>) {
+    loop {
+        sleep(LOOK_EVERY).await;
+        for disk in broker.store.members() {
+            let (of, path) = (Arc::clone(broker), disk.path.clone());
+            let drained = if disk.drains {
+                spawn_blocking(move || drain(&of, &disk)).await
+            } else {
+                Ok(None)
+            };
+            let Ok(problem) = drained else { return };
+            broker.disks.set_problem(&path, problem);
+        }
+    }
+}
+
+/// One pass over the segments of a disk. Returns why one of them stays.
+fn drain(broker: &Broker, disk: &Member) -> Option<String> {
+    let goes_on = || {
+        !broker.is_draining()
+            && broker.store.members().iter().any(|one| one.drains && one.path == disk.path)
+    };
+    let has_room = broker.store.to_leave().iter().any(|one| one.path == disk.path);
+    let mut problem = None;
+    for id in disk.store.segments().into_iter().take_while(|_| goes_on()) {
+        let moved = if has_room { take_away(broker, id, &goes_on) } else { Err(MoveError::NoRoom) };
+        // A segment that was deleted meanwhile is no problem.
+        if let Some(why) =
+            moved.err().filter(|_| problem.is_none() && link(&broker.metadata(), id).is_some())
+        {
+            problem = Some(format!("segment {id} cannot be moved: {why}"));
+            broker.disks.set_problem(&disk.path, problem.clone());
+        }
+    }
+    problem
+}
+
+fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Result<(), MoveError> {
+    let metadata = broker.metadata();
+    let chain = metadata.partition(id.partition);
+    if chain.is_some_and(|chain| id.epoch >= chain.open().key.epoch) {
+        return Ok(());
+    }
+    let moving = match (broker.store.begin_move(id), link(&metadata, id)) {
+        (Err(MoveError::NotSealed), Some(link))
+            if link.replicas().contains(&broker.replica_id()) =>
+        {
+            broker.replicas.finish_soon(id);
+            return Ok(());
+        }
+        // The start of a copy that nobody goes on with.
+        (Err(MoveError::NotSealed), _) => {
+            let is_needed = chain.is_some_and(|chain| is_upcoming(chain, id))
+                || broker
+                    .partitions()
+                    .loaded(id.partition)
+                    .is_some_and(|it| it.marks().epoch == id.epoch);
+            let going = broker.replicas.begin_removal(id).filter(|_| !is_needed);
+            return going.map_or(Ok(()), |_going| Ok(broker.store.prune(id)?));
+        }
+        (begun, _) => begun?,
+    };
+    while goes_on() {
+        std::thread::sleep(match moving.step()? {
+            Moved::Bytes(bytes) => moving
+                .segments()
+                .map(|it| it.pause_after(bytes))
+                .into_iter()
+                .max()
+                .unwrap_or_default(),
+            Moved::Waits => MOVE_PAUSE,
+            Moved::Done => break,
+        });
+    }
+    Ok(())
+}

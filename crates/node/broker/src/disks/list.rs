@@ -1,0 +1,134 @@
+//! `disks.json`: the disks of a node. One with a single disk and the usual log has no such file.
+//!
+//! ```text
+//! <data-dir>/node_<id>/disks.json
+//! <further disk>/node_<id>/            lock, disk.json with the disk's id, and the store
+//! <wal-dir>/node_<id>/<disk's id>/     the write-ahead log of one disk
+//! ```
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+use walrus_storage::store::WAL_FOLDER;
+use walrus_types::{NodeId, SegmentId, StorageId};
+
+use crate::data_dir::{DataDirError, file, folder_of};
+
+const LIST: &str = "disks.json";
+pub(super) const MARK: &str = "disk.json";
+const FORMAT: u32 = 1;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct List {
+    format: u32,
+    /// The first is that of `--data-dir`.
+    pub disks: Vec<Entry>,
+    /// Folders that the settings still name, and that an operator has removed.
+    pub(super) removed: Vec<PathBuf>,
+    /// What was lost with removed disks, while the metadata has it.
+    pub(super) given_up: Vec<SegmentId>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// The lowest that was free; 0 for the first disk.
+    pub number: usize,
+    pub(super) id: Uuid,
+    pub path: PathBuf,
+    /// The folder of the write-ahead log, if that is not on the disk.
+    pub(super) wal: Option<PathBuf>,
+    pub(super) drains: bool,
+    /// Why a write has failed. Only an operator brings such a disk back.
+    pub failed: Option<String>,
+    /// While the disk is missing: the open segments and the only replicas that it may have.
+    pub(super) lost: Option<Vec<SegmentId>>,
+}
+
+/// `disk.json`. Without it, the empty folder under a missing mount would pass for the disk.
+#[derive(Debug, Serialize, Deserialize)]
+struct Mark {
+    format: u32,
+    id: Uuid,
+}
+
+impl List {
+    /// The list in `dir`, the folder of a node.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn read(dir: &Path, storage: StorageId) -> Result<Self, DataDirError> {
+        let (disks, removed, given_up) = Default::default();
+        let none = Self { format: FORMAT, disks, removed, given_up };
+        let mut list = file::read(&dir.join(LIST), FORMAT)?.unwrap_or(none);
+        // The data directory may have been moved.
+        let path = absolute(dir.parent().unwrap_or(dir));
+        match list.disks.first_mut() {
+            Some(first) => first.path = path,
+            None => list.disks.push(Entry::new(0, storage.0, path)),
+        }
+        Ok(list)
+    }
+
+    pub(super) fn write(&self, dir: &Path) -> Result<(), DataDirError> {
+        file::replace(dir, LIST, self)
+    }
+
+    pub(super) fn find(&self, path: &Path) -> Option<usize> {
+        self.disks.iter().position(|one| one.path == path)
+    }
+}
+
+impl Entry {
+    pub(super) const fn new(number: usize, id: Uuid, path: PathBuf) -> Self {
+        Self { number, id, path, wal: None, drains: false, failed: None, lost: None }
+    }
+
+    /// The folders of its segments and of its write-ahead log. `dir` is that of the node.
+    pub fn folders(&self, dir: &Path, node: NodeId) -> (PathBuf, PathBuf) {
+        let own =
+            if self.number == 0 { dir.join("user_data") } else { folder_of(&self.path, node) };
+        let wal = self.wal.clone().unwrap_or_else(|| own.join(WAL_FOLDER));
+        (own, wal)
+    }
+
+    /// Checks that both are what they were.
+    ///
+    /// # Errors
+    /// What is missing.
+    pub fn check(&self, dir: &Path, node: NodeId) -> Result<(), String> {
+        let own = (self.number > 0).then(|| self.folders(dir, node).0);
+        for folder in own.iter().chain(&self.wal) {
+            match id_in(folder).map_err(|why| first_line(&why))? {
+                Some(id) if id == self.id => {}
+                Some(_) => return Err(format!("{} belongs to another disk", folder.display())),
+                None => {
+                    let mark = folder.join(MARK);
+                    return Err(format!(
+                        "{} is missing: the device is not mounted, or is a new one",
+                        mark.display()
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn mark(&self, folder: &Path) -> Result<(), DataDirError> {
+        file::replace(folder, MARK, &Mark { format: FORMAT, id: self.id })
+    }
+}
+
+/// The id of the disk to which a folder belongs.
+pub(super) fn id_in(folder: &Path) -> Result<Option<Uuid>, DataDirError> {
+    Ok(file::read::<Mark>(&folder.join(MARK), FORMAT)?.map(|mark| mark.id))
+}
+
+pub(super) fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.into()).components().collect()
+}
+
+/// An error without its next step, which is about `--data-dir`.
+pub(super) fn first_line(why: &dyn std::fmt::Display) -> String {
+    why.to_string().lines().next().unwrap_or_default().to_owned()
+}

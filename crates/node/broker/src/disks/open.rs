@@ -1,0 +1,357 @@
+//! Opens and closes the disks of a node. All of this blocks on the disks.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    sync::{Arc, mpsc},
+    thread,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use tracing::{error, info, warn};
+use uuid::Uuid;
+use walrus_admin_api::disk::DISKS_MAX;
+use walrus_config::{Config, StorageConfig};
+use walrus_metadata::{Feature, FeatureLevel};
+use walrus_storage::{
+    disk::{Backend, Disk, FaultyDisk, RealDisk},
+    store::{Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
+    wal::WalConfig,
+};
+use walrus_types::StorageId;
+
+use super::{
+    DiskError, Disks, Known, Locks, Site,
+    list::{Entry, List, absolute, id_in},
+};
+use crate::{
+    data_dir::{self, file::make_dir, folder_of},
+    disk::DISK_FAULTS,
+};
+
+/// A further disk that is not closed this long after the first one has failed.
+const CLOSE_MAX: Duration = Duration::from_secs(30);
+/// The least shares of a disk in `storage.hot-tail-bytes` and `storage.open-files-max`.
+const TAIL_BYTES_MIN: u64 = 16 << 20;
+const OPEN_FILES_MIN: usize = 64;
+
+/// A store, and the list's entry for it.
+struct Opened {
+    entry: Entry,
+    store: Store,
+    backend: &'static str,
+    lock: Option<File>,
+    /// The log that it had before, to be deleted when the list has the new one.
+    old_wal: Option<PathBuf>,
+}
+
+impl Disks {
+    /// Opens all disks at once. A further one that fails is left out.
+    ///
+    /// # Errors
+    /// The first disk has failed.
+    pub fn open(
+        config: Arc<Config>,
+        dir: PathBuf,
+        storage: StorageId,
+        level: FeatureLevel,
+    ) -> Result<Self, DiskError> {
+        let (saved, is_allowed) = (List::read(&dir, storage)?, level.knows(Feature::Disks));
+        let named = config.storage.more_data_dirs.iter().filter(|_| is_allowed);
+        let named: Vec<_> = named.map(|path| absolute(path.as_ref())).collect();
+        let mut list = saved.clone();
+        list.removed.retain(|path| named.contains(path));
+        for path in &named {
+            // A disk that is mounted elsewhere now.
+            let id = id_in(&folder_of(path, config.node.id)).ok().flatten();
+            let moved = list
+                .disks
+                .iter_mut()
+                .find(|one| Some(one.id) == id && one.check(&dir, config.node.id).is_err());
+            if let Some(moved) = moved {
+                moved.path.clone_from(path);
+            }
+        }
+        let is_new = |path: &PathBuf| list.find(path).is_none() && !list.removed.contains(path);
+        let new: std::collections::BTreeSet<_> = named.into_iter().filter(is_new).collect();
+        let settings = share(store_settings(&config.storage), list.disks.len() + new.len());
+        let site = Site { config, dir, settings, is_allowed };
+        let (first, further) = thread::scope(|threads| {
+            let further = list.disks[1..].iter().map(|one| threads.spawn(|| site.reopen(one)));
+            let further: Vec<_> = further.collect();
+            let first = site.reopen(&list.disks[0]);
+            let joined = further
+                .into_iter()
+                .map(|it| it.join().unwrap_or_else(|it| std::panic::resume_unwind(it)));
+            (first, joined.collect::<Vec<_>>())
+        });
+        let first = first?;
+        let disks = Self {
+            stores: Stores::new(first.entry.path.clone(), first.store.clone()),
+            backend: first.backend,
+            site,
+            changing: Mutex::default(),
+            known: Mutex::new(Known { list: saved, problems: Default::default() }),
+            wants_restart: false.into(),
+        };
+        disks.update(|saved| saved.clone_from(&list))?;
+        if list.disks.len() > 1 || !list.given_up.is_empty() {
+            first.store.list_segments().map_err(failed("list", &first.entry.path))?;
+        }
+        let mut locks = Locks::new();
+        disks.take(first, &mut locks)?;
+        for (entry, opened) in list.disks[1..].iter().zip(further) {
+            disks.note(&entry.path, opened.and_then(|opened| disks.take(opened, &mut locks)));
+        }
+        for path in new {
+            disks.note(&path, disks.create(&path, &mut locks));
+        }
+        *disks.changing.lock() = Some(locks);
+        Ok(disks)
+    }
+
+    fn note(&self, path: &Path, opened: Result<(), DiskError>) {
+        if let Err(why) = opened {
+            error!(disk = %path.display(), %why, "the node goes on without a disk; see walrusctl disk list");
+            self.set_problem(path, Some(why.0));
+        }
+    }
+
+    /// Makes an empty folder a disk.
+    pub(super) fn create(&self, path: &Path, locks: &mut Locks) -> Result<(), DiskError> {
+        let list = self.list();
+        let number = (1..DISKS_MAX).find(|free| list.disks.iter().all(|one| one.number != *free));
+        let number =
+            number.ok_or_else(|| DiskError(format!("a node has {DISKS_MAX} disks at most")))?;
+        let mut entry = Entry::new(number, Uuid::new_v4(), path.into());
+        let (own, wal) = self.site.folders(&entry);
+        make_dir(&own)?;
+        let lock = data_dir::hold(&own)?;
+        // A disk that was never in the list has no log yet.
+        let mut inside = fs::read_dir(&own).map_err(failed("list", &own))?;
+        if inside.any(|it| it.map_or(true, |it| it.path().is_dir())) {
+            return Err(DiskError(format!(
+                "{} has data of another disk or cluster; delete it if nobody needs it",
+                own.display()
+            )));
+        }
+        entry.mark(&own)?;
+        entry.wal = self.site.wanted_wal(&entry);
+        self.site.make_wal(&entry, entry.wal.as_ref().unwrap_or(&wal))?;
+        self.update(|list| list.disks.push(entry.clone()))?;
+        let opened =
+            self.site.open(&entry).inspect_err(|why| self.set_problem(path, Some(why.0.clone())));
+        let (store, backend) = opened?;
+        self.take(Opened { entry, store, backend, lock: Some(lock), old_wal: None }, locks)
+    }
+
+    /// Records where the log of a store is, and then uses the store.
+    fn take(&self, opened: Opened, locks: &mut Locks) -> Result<(), DiskError> {
+        let Opened { entry, store, lock, old_wal, .. } = opened;
+        self.update(|list| {
+            list.removed.retain(|path| *path != entry.path);
+            let own = list.disks.iter_mut().filter(|one| one.id == entry.id);
+            own.for_each(|one| *one = Entry { lost: None, ..entry.clone() });
+        })?;
+        if let Some(old) = old_wal {
+            delete(&old);
+        }
+        if let Some(lock) = lock {
+            self.stores.add(entry.path.clone(), store).map_err(failed("list", &entry.path))?;
+            locks.insert(entry.path.clone(), lock);
+        }
+        self.stores.set_drains(&entry.path, entry.drains);
+        self.set_problem(&entry.path, None);
+        Ok(())
+    }
+
+    /// Writes the last bytes of each log. A further disk that cannot is marked as failed.
+    ///
+    /// # Errors
+    /// The first disk has failed.
+    pub fn close(&self) -> Result<(), DiskError> {
+        let mut locks = self.changing.lock().take().unwrap_or_default();
+        let begin = |Member { path, store, .. }: Member| {
+            let ((tell, told), lock, failed) =
+                (mpsc::channel(), locks.remove(&path), store.failed());
+            // It keeps the lock for as long as the disk hangs.
+            thread::spawn(move || {
+                let closed = store.close();
+                drop(lock);
+                tell.send(closed)
+            });
+            (path, failed, told)
+        };
+        let closing: Vec<_> = self.stores.members().into_iter().skip(1).map(begin).collect();
+        self.stores.first().close().map_err(|why| DiskError(why.to_string()))?;
+        let until = Instant::now() + CLOSE_MAX;
+        for (path, failed, told) in closing {
+            let wait = || told.recv_timeout(until.saturating_duration_since(Instant::now()));
+            let why = match failed.map_or_else(wait, |why| Ok(Err(why))) {
+                Ok(Ok(())) => continue,
+                Ok(Err(why)) => why.to_string(),
+                Err(_late) => format!("it has not finished its writes within {CLOSE_MAX:?}"),
+            };
+            // What follows says to restart the process, which does not help here.
+            let why = why.split("; ").next().map(str::to_owned);
+            self.update(|list| {
+                if let Some(at) = list.find(&path) {
+                    list.disks[at].failed = why;
+                }
+            })?;
+        }
+        Ok(())
+    }
+}
+
+impl Site {
+    pub(super) fn folders(&self, entry: &Entry) -> (PathBuf, PathBuf) {
+        entry.folders(&self.dir, self.config.node.id)
+    }
+
+    fn wanted_wal(&self, entry: &Entry) -> Option<PathBuf> {
+        let root = self.config.storage.wal_dir.as_ref().filter(|_| self.is_allowed)?;
+        Some(folder_of(&absolute(root), self.config.node.id).join(entry.id.to_string()))
+    }
+
+    /// Prepares the place of a new log. What is there is from a move that a crash has ended.
+    fn make_wal(&self, entry: &Entry, wal: &Path) -> Result<(), DiskError> {
+        remove_dir(wal).map_err(failed("delete", wal))?;
+        if wal != self.folders(entry).0.join(WAL_FOLDER) {
+            make_dir(wal)?;
+            entry.mark(wal)?;
+        }
+        Ok(())
+    }
+
+    /// Opens a disk of the list. If its log belongs elsewhere now, the old one is emptied first.
+    fn reopen(&self, entry: &Entry) -> Result<Opened, DiskError> {
+        entry
+            .failed
+            .clone()
+            .map_or_else(|| entry.check(&self.dir, self.config.node.id), Err)
+            .map_err(DiskError)?;
+        let (own, old) = self.folders(entry);
+        let lock = (entry.number > 0).then(|| data_dir::hold(&own)).transpose()?;
+        let (store, backend) = self.open(entry)?;
+        let entry = Entry { wal: self.wanted_wal(entry), ..entry.clone() };
+        let new = self.folders(&entry).1;
+        if is_same(&old, &new) {
+            return Ok(Opened { entry, store, backend, lock, old_wal: None });
+        }
+        info!(from = %old.display(), to = %new.display(), "moving a write-ahead log");
+        store.close().map_err(|why| DiskError(why.to_string()))?;
+        self.make_wal(&entry, &new)?;
+        let (store, backend) = self.open(&entry)?;
+        Ok(Opened { entry, store, backend, lock, old_wal: Some(old) })
+    }
+
+    fn open(&self, entry: &Entry) -> Result<(Store, &'static str), DiskError> {
+        let (own, wal) = self.folders(entry);
+        let opened =
+            Store::open_apart(device(&self.config, entry.number), &own, &wal, self.settings);
+        let (store, opened) = opened.map_err(|why| DiskError(why.to_string()))?;
+        log_opened(&entry.path, &opened);
+        store.erase_wal();
+        Ok((store, opened.wal.backend))
+    }
+}
+
+/// Whether two paths name one folder, perhaps through a link or a second mount.
+fn is_same(one: &Path, other: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt as _;
+    let place = |path: &Path| path.metadata().ok().map(|it| (it.dev(), it.ino()));
+    one == other || place(one).is_some_and(|it| Some(it) == place(other))
+}
+
+fn remove_dir(folder: &Path) -> io::Result<()> {
+    fs::remove_dir_all(folder)
+        .or_else(|why| if why.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(why) })
+}
+
+/// Deletes a folder that the list does not name any more.
+pub(super) fn delete(folder: &Path) {
+    if let Err(why) = remove_dir(folder) {
+        warn!(folder = %folder.display(), %why, "cannot delete a folder that is no longer used; it may hold records, so delete it by hand");
+    }
+}
+
+fn failed<'a>(what: &'a str, path: &'a Path) -> impl Fn(io::Error) -> DiskError + 'a {
+    move |why| DiskError(format!("cannot {what} {}: {why}", path.display()))
+}
+
+/// The file system of the disk with this number, with the faults that tests inject.
+pub fn device(config: &Config, number: usize) -> Arc<dyn Disk> {
+    let backend = if config.storage.disable_io_uring { Backend::Blocking } else { Backend::Auto };
+    let real = Arc::new(RealDisk::new(backend));
+    match DISK_FAULTS.get(number).filter(|_| config.node.test_hooks) {
+        Some(faults) => Arc::new(FaultyDisk::new(real, faults)),
+        None => real,
+    }
+}
+
+/// The settings of one of `disks` stores.
+fn share(all: StoreConfig, disks: usize) -> StoreConfig {
+    let StoreConfig { tail_bytes_max: tail, open_files_max: files, .. } = all;
+    StoreConfig {
+        tail_bytes_max: (tail / disks as u64).max(TAIL_BYTES_MIN).min(tail),
+        open_files_max: (files / disks).max(OPEN_FILES_MIN).min(files),
+        ..all
+    }
+}
+
+/// The settings of a node's only store.
+pub fn store_settings(config: &StorageConfig) -> StoreConfig {
+    let ring = config.wal_ring();
+    let wal = WalConfig { file_bytes: ring.file_bytes, files: ring.files, ..WalConfig::default() };
+    let others = StoreConfig::default();
+    StoreConfig {
+        wal,
+        tail_bytes_max: config.hot_tail_bytes,
+        open_files_max: usize::try_from(config.open_files_max).unwrap_or(usize::MAX),
+        past_cache_bytes_per_s: config.past_cache_bytes_per_s,
+        reserve_bytes: config.disk_reserve_bytes,
+        // A small write-ahead log must be freed sooner.
+        checkpoint_bytes: others.checkpoint_bytes.min(ring.file_bytes * u64::from(ring.files) / 4),
+        ..others
+    }
+}
+
+fn log_opened(disk: &Path, opened: &StoreOpened) {
+    info!(
+        disk = %disk.display(),
+        backend = opened.wal.backend,
+        entries = opened.wal.entries,
+        bytes = opened.wal.bytes,
+        segments = opened.segments,
+        took = ?opened.took,
+        "log opened"
+    );
+    for damage in &opened.damage {
+        error!(
+            segment = %damage.segment, from = %damage.from, to = %damage.to, why = damage.why,
+            "the log has damaged records, which clients cannot read"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_ring_that_the_settings_allow_can_be_opened() {
+        for ring in [64_u64 << 20, 100 << 20, 256 << 20, 512 << 20, 64 << 30] {
+            let config = StorageConfig {
+                wal_ring_bytes: ring,
+                hot_tail_bytes: (ring / 2).min(64 << 20),
+                ..StorageConfig::default()
+            };
+            let settings = store_settings(&config);
+            settings.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
+            settings.wal.check().unwrap_or_else(|why| panic!("{ring}: {why}"));
+        }
+    }
+}

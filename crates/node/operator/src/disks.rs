@@ -1,0 +1,106 @@
+//! The disks of all nodes: lists them, and passes a change to the node that has the disk.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use tokio::task::spawn_blocking;
+use tracing::info;
+use walrus_admin_api::{
+    ApiError, Code,
+    disk::{DiskChanged, DiskList, DiskRequest, DiskState, NodeDisks},
+    event::Severity,
+    health::{Finding, reported},
+    snapshot::NodeStats,
+};
+use walrus_broker::{Broker, disks::only_replicas, node_events, rpc::NodeRequest};
+use walrus_metadata::{Feature, NodeState};
+
+use crate::{
+    Operator,
+    ask::{self, Question},
+    node_stats::others::PATIENCE,
+    operations::refusal::broken_off,
+};
+
+const CHANGE_MAX: Duration = Duration::from_secs(20);
+
+/// Asks every node now.
+pub async fn list(operator: &Arc<Operator>) -> DiskList {
+    let of = |node| async move {
+        let broker = Arc::clone(&operator.broker);
+        let disks = if node == broker.identity.node {
+            spawn_blocking(move || broker.disks.view()).await.map_err(|why| why.to_string())
+        } else {
+            let stats = ask::node::<NodeStats>(
+                operator,
+                node,
+                NodeRequest::Vitals,
+                Question::NodeStats,
+                PATIENCE,
+            );
+            stats.await.map(|stats| stats.disks).map_err(|why| why.to_string())
+        };
+        let too_old = disks
+            .as_ref()
+            .is_ok_and(Vec::is_empty)
+            .then(|| "its walrusd is too old to report them".to_owned());
+        NodeDisks {
+            node,
+            silent: disks.clone().err().or(too_old),
+            disks: disks.unwrap_or_default(),
+        }
+    };
+    let metadata = operator.broker.metadata();
+    let nodes = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    let nodes: Vec<_> = nodes.map(|(id, _)| *id).collect();
+    DiskList { items: join_all(nodes.into_iter().map(of)).await }
+}
+
+/// # Errors
+/// The node refuses, or does not respond.
+pub async fn change(operator: &Operator, request: DiskRequest) -> Result<DiskChanged, ApiError> {
+    let (node, metadata) = (request.node, operator.broker.metadata());
+    if metadata.node(node).is_none_or(|it| it.state == NodeState::Removed) {
+        return Err(ApiError::new(Code::NotFound, format!("{node} is not in the cluster"))
+            .hint("walrusctl node list"));
+    }
+    // Below the feature level this node refuses, and the other may not know the request.
+    if node == operator.broker.identity.node || !metadata.features().allows(Feature::Disks) {
+        return change_here(&operator.broker, request).await;
+    }
+    let asked = ask::node(operator, node, NodeRequest::Disk, request, CHANGE_MAX).await;
+    asked.map_err(|why| {
+        ApiError::new(Code::Unknown, format!("{node} has not responded: {why}"))
+            .hint("see walrusctl disk list; repeating the change does no harm")
+    })?
+}
+
+/// Serves [`change`] of another node.
+pub async fn answer(operator: &Operator, request: &[u8]) -> Bytes {
+    let Ok(request) = serde_json::from_slice(request) else { return Bytes::new() };
+    serde_json::to_vec(&change_here(&operator.broker, request).await).expect("plain data").into()
+}
+
+async fn change_here(broker: &Arc<Broker>, request: DiskRequest) -> Result<DiskChanged, ApiError> {
+    let (of, dry_run) = (Arc::clone(broker), request.dry_run);
+    let changed =
+        spawn_blocking(move || of.disks.change(&request, &of.metadata(), of.replica_id()));
+    let effect = changed.await.map_err(|why| broken_off(&why))??;
+    if !dry_run {
+        info!(effect, "an operator has changed a disk");
+        node_events::add_own(broker, Severity::Info, effect.clone());
+    }
+    Ok(DiskChanged { effect, dry_run })
+}
+
+/// What health says of this node's disks.
+pub(crate) fn findings(broker: &Broker) -> Vec<Finding> {
+    let (node, mut disks) = (broker.identity.node, broker.disks.states());
+    disks.retain(|disk| disk.state != DiskState::Full || !broker.store.disk_full());
+    let lost = broker.store.lost().into_iter().map(|(id, _)| id);
+    let only = only_replicas(&broker.metadata(), broker.replica_id(), lost);
+    let each = disks.iter().filter_map(|disk| reported::disk(node, disk));
+    let unused = broker.disks.waits_for_level().then(|| reported::disks_unused(node));
+    each.chain(reported::records_on_lost_disk(node, &only)).chain(unused).collect()
+}
