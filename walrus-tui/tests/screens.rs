@@ -382,3 +382,27 @@ fn a_cluster_that_is_lost_stays_on_the_screen_with_its_age() {
     app.update(Message::Update(Update::Lost { why, next_at: UptimeMs(now.0 + 4_000) }), now);
     compare("lost-ascii", &mut app);
 }
+
+#[test]
+fn storage_lists_the_disks_of_a_node_with_several_and_a_failed_one_first() {
+    use walrus_admin_api::disk::{DiskState, NodeDisk};
+    let (mut app, simulated, now) = console(60, Theme::default());
+    let mut snapshot = Arc::unwrap_or_clone(simulated.shared());
+    let online = NodeDisk {
+        path: "/mnt/1".into(),
+        state: DiskState::Online,
+        total_bytes: Some(4 << 40),
+        free_bytes: Some(1 << 40),
+        segments: Some(3000),
+        ..NodeDisk::default()
+    };
+    let failed = NodeDisk {
+        path: "/mnt/2".into(),
+        problem: Some("Input/output error".into()),
+        ..NodeDisk::default()
+    };
+    snapshot.nodes[1].vitals.as_mut().expect("it responds").disks = vec![online, failed];
+    app.update(Message::Update(Update::Snapshot(snapshot.into())), now);
+    press(&mut app, &simulated, "6");
+    compare("storage-disks", &mut app);
+}

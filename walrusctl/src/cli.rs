@@ -8,6 +8,7 @@ mod config;
 mod consume;
 mod context;
 mod definition;
+mod disk;
 mod event;
 mod gc;
 mod group;
@@ -42,6 +43,7 @@ pub use self::{
     consume::{Consume, Format, Isolation, Start},
     context::{Context, NewContext},
     definition::{Apply, Export, Files},
+    disk::{Disk, OneDisk},
     event::{Event, EventFilter, EventWatch, Events},
     gc::Gc,
     group::{Group, Position},
@@ -394,6 +396,11 @@ Examples:
     Client {
         #[command(subcommand)]
         verb: Client,
+    },
+    /// Show, add, drain and remove the disks of nodes
+    Disk {
+        #[command(subcommand)]
+        verb: Disk,
     },
     /// Show segment deletion and compaction: done, pending, blocked
     Gc {

@@ -10,6 +10,7 @@ mod config;
 mod consume;
 pub(crate) mod context;
 mod definition;
+mod disk;
 mod drill;
 mod edit;
 mod event;
@@ -86,6 +87,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Client { verb: cli::Client::List { node, limit } } => {
             client::list(client, console, node, limit).await
         }
+        Command::Disk { verb } => disk::run(client, console, verb).await,
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
         Command::Gc { verb: Gc::Resume { node, consent } } => {
             gc::resume(client, console, node, consent).await

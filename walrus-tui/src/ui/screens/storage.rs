@@ -1,6 +1,9 @@
 //! The storage screen: write-ahead log, flush times and disk of each node.
 
-use walrus_admin_api::snapshot::{NodeEntry, Snapshot};
+use walrus_admin_api::{
+    disk::DiskState,
+    snapshot::{NodeEntry, Snapshot},
+};
 
 use super::{
     node_row::{NodeRow, nodes_above},
@@ -11,7 +14,7 @@ use crate::{
     model::{bound, change::Level, rates::Rate},
     ui::{
         paint::Canvas,
-        table::{Cell, Column, numbers, words},
+        table::{self, Cell, Column, numbers, rest, words},
         text,
         theme::Theme,
     },
@@ -38,12 +41,76 @@ const COLUMNS: &[Column] = &[
     numbers("AGE", 6, 0),
 ];
 
+const OF_DISKS: &[Column] = &[
+    words("ID", 4, 0),
+    words("STATE", 8, 0),
+    words("USED", 12, 2),
+    numbers("FREE", 9, 0),
+    numbers("SEGMENTS", 8, 1),
+    numbers("WRITTEN", 9, 2),
+    rest("PATH", 20, 0),
+];
+
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) {
     let Some(snapshot) = app.model.seen() else { return nothing_yet(app, canvas) };
     let rows = nodes_above(app, snapshot, canvas, "Write-ahead logs and disks", COLUMNS, node);
     let (width, height) = (canvas.width(), canvas.height());
+    let rows = rows + disks(snapshot, &mut canvas.part(0, rows, width, (height - rows) * 2 / 3));
     let mut below = canvas.part(0, rows, width, height - rows);
     flushes(snapshot, &mut below.framed("Flush times since the start of each node"));
+}
+
+/// Draws the disks of nodes that have several, those that need attention first. Returns its height.
+fn disks(snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
+    let mut all = Vec::new();
+    for (at, entry) in snapshot.nodes.iter().enumerate() {
+        let disks = entry
+            .vitals
+            .iter()
+            .filter(|vitals| vitals.disks.len() > 1)
+            .flat_map(|vitals| &vitals.disks);
+        all.extend(disks.map(|disk| (at, entry, disk)));
+    }
+    if all.is_empty() {
+        return 0;
+    }
+    all.sort_by_key(|(_, _, disk)| disk.state == DiskState::Online);
+    let (theme, width, rows) = (canvas.theme, canvas.width(), canvas.height().min(all.len() + 3));
+    let title = format!("{} disks", all.len());
+    table::draw(
+        &mut canvas.part(0, 0, width, rows).framed(&title),
+        OF_DISKS,
+        (all.len(), None),
+        |row| {
+            let (at, entry, disk) = all[row];
+            let (style, state) = match disk.state {
+                _ if entry.silent.is_some() => (theme.dim(), "unknown"),
+                DiskState::Failed | DiskState::Full => {
+                    (theme.level(Level::Error), disk.state.word())
+                }
+                _ => (theme.node(at), disk.state.word()),
+            };
+            let used = disk
+                .total_bytes
+                .zip(disk.free_bytes)
+                .map(|(all, free)| bar(theme, (all.saturating_sub(free), all), 12));
+            let cells = [
+                Some(entry.node.node.to_string()),
+                Some(state.to_owned()),
+                used,
+                disk.free_bytes.map(|free| text::bytes(free as f64)),
+                disk.segments.map(|count| count.to_string()),
+                Some(text::bytes(disk.written_bytes as f64)),
+                Some(
+                    disk.problem
+                        .iter()
+                        .fold(disk.path.clone(), |path, why| format!("{path}: {why}")),
+                ),
+            ];
+            cells.map(|cell| Cell::new(cell.unwrap_or_else(|| "-".to_owned()), style)).into()
+        },
+    );
+    rows
 }
 
 fn node(row: &NodeRow<'_>) -> Vec<Cell> {
@@ -71,6 +138,9 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
     let state = match &row.entry.vitals {
         _ if row.entry.silent.is_some() => (Level::Warn, "no response"),
         None => (Level::Warn, "unknown"),
+        Some(vitals) if vitals.disks.iter().any(|disk| disk.state == DiskState::Failed) => {
+            (Level::Error, "DISK FAILED")
+        }
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
         Some(_) if scrub.is_some_and(|scrub| scrub.damaged > 0) => (Level::Error, "DAMAGED"),
         Some(_) if is_slow => (Level::Warn, "slow"),

@@ -1,0 +1,57 @@
+//! The command line of `walrusctl disk`.
+
+use clap::{Args, Subcommand};
+use walrus_types::NodeId;
+
+use super::order::{Consent, Follow};
+
+/// `walrusctl disk`.
+#[derive(Debug, Subcommand)]
+pub enum Disk {
+    /// Show the disks of each node
+    #[command(after_help = "\
+Examples:
+  walrusctl disk list")]
+    List,
+    /// Let a node use a further disk
+    ///
+    /// New segments go there; none is moved to it. The same command ends a drain, and brings back a
+    /// failed disk that works again.
+    #[command(after_help = "\
+Examples:
+  walrusctl disk add 2 /mnt/disk3")]
+    Add(OneDisk),
+    /// Move all segments of a disk to the other disks of its node
+    #[command(after_help = "\
+Examples:
+  walrusctl disk drain 2 /mnt/disk3 --wait")]
+    Drain {
+        #[command(flatten)]
+        disk: OneDisk,
+        #[command(flatten)]
+        follow: Follow,
+    },
+    /// Let a node forget a drained or failed disk
+    #[command(after_help = "\
+Examples:
+  walrusctl disk remove 2 /mnt/disk3 --dry-run
+  walrusctl disk remove 2 /mnt/disk3 --yes")]
+    Remove {
+        #[command(flatten)]
+        disk: OneDisk,
+        /// Give up records of which only the failed disk has a replica
+        #[arg(long)]
+        accept_data_loss: bool,
+    },
+}
+
+/// The disk of a change.
+#[derive(Debug, Args)]
+pub struct OneDisk {
+    /// The node's id
+    pub node: NodeId,
+    /// The disk's folder on that node
+    pub path: String,
+    #[command(flatten)]
+    pub consent: Consent,
+}
