@@ -44,6 +44,7 @@ mod rolls;
 mod scrub;
 mod secured;
 mod segments;
+mod several_disks;
 mod signals;
 mod slow_disks;
 mod steering;

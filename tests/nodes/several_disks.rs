@@ -1,0 +1,241 @@
+//! Nodes with several disks, and with their write-ahead logs on another one.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+use walrus_admin_api::disk::{DiskList, DiskState, NodeDisk};
+use walrus_tests::{
+    Cluster, Node, NodeSettings, folder,
+    load::{self, Load, until},
+};
+
+fn settings(folder: &Path, more: &str) -> Result<NodeSettings> {
+    let second = folder.join("second");
+    let (file, small) = (folder.join("disks.yaml"), "wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB");
+    fs::write(&file, format!("storage: {{{small}, more-data-dirs: [{second:?}], {more}}}"))?;
+    Ok(NodeSettings::default().flag("--config", file.display()))
+}
+
+fn disks(node: &Node) -> Vec<NodeDisk> {
+    let body = node.admin_get("/v1/disks").map(|(_, body)| body).unwrap_or_default();
+    let all = serde_json::from_str::<DiskList>(&body).map(|list| list.items).unwrap_or_default();
+    all.into_iter().filter(|one| one.node.0 == node.id()).flat_map(|one| one.disks).collect()
+}
+
+fn until_states(node: &Node, states: &[DiskState]) -> Result<()> {
+    // A failed disk has a count until the node has restarted without it.
+    let state = |disk: &NodeDisk| {
+        Some(disk.state).filter(|it| *it != DiskState::Failed || disk.segments.is_none())
+    };
+    let came = until(&format!("{states:?}"), || {
+        disks(node).iter().filter_map(state).eq(states.iter().copied())
+    });
+    came.map(drop).with_context(|| format!("{:?}\n{}", disks(node), node.last_words()))
+}
+
+fn health(node: &Node) -> String {
+    node.admin_get("/v1/cluster/health").map(|(_, body)| body).unwrap_or_default()
+}
+
+fn until_health(node: &Node, has: &str) -> Result<()> {
+    until(has, || health(node).contains(has)).map(drop).with_context(|| health(node))
+}
+
+fn change(cluster: &Cluster, line: &str, path: &Path) -> Result<()> {
+    let path = path.to_string_lossy();
+    cluster.ctl(
+        &["disk"].into_iter().chain(line.split(' ')).chain([&*path, "--yes"]).collect::<Vec<_>>(),
+    )
+}
+
+fn refused(cluster: &Cluster, line: &str, path: &Path, because: &str) -> Result<()> {
+    let why = change(cluster, line, path).err().context("it was not refused")?.to_string();
+    ensure!(why.contains(because), "{line}: {why}");
+    Ok(())
+}
+
+fn fault(node: &Node, name: &str) -> Result<()> {
+    let (status, body) = node
+        .admin_post("/test/fault", &json!({ "disk": { "number": 1, name: true } }).to_string())?;
+    ensure!(status == 200, "{body}");
+    Ok(())
+}
+
+fn with_hooks(mut settings: NodeSettings) -> NodeSettings {
+    settings.flags.push("--enable-test-hooks".into());
+    settings
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &with_hooks(settings(folder.path(), "")?))?;
+    cluster.wait_until_all_vote()?;
+    let second = folder.path().join("second");
+    // With two replicas the lost one is part of each write quorum.
+    let loads = [
+        Load::with_rate(&cluster.client(), "three", 3, 300)?,
+        Load::with_rate(&cluster.client(), "two", 2, 300)?,
+    ];
+    for _ in 0..2 {
+        loads[0].until_more(200)?;
+        cluster.ctl(&["rollover", "--all", "--rate", "100/s", "--yes", "--wait"])?;
+    }
+    loads[0].until_more(200)?;
+
+    fault(cluster.node(2), "fail_next_flush")?;
+    until_states(cluster.node(2), &[DiskState::Online, DiskState::Failed])?;
+    until_health(cluster.node(1), &format!("n2 runs without its disk {}", second.display()))?;
+    loads.iter().try_for_each(|load| load.goes_on("without the disk").map(drop))?;
+    load::whole(&cluster, "three", 3)?;
+    until("a copy by the repair", || {
+        cluster.node(2).counted("walrus_segments_copied_bytes_total").is_ok_and(|bytes| bytes > 0)
+    })?;
+    change(&cluster, "remove 2", &second)?;
+    refused(&cluster, "add 2", &second, "has data of another disk")?;
+    fs::remove_dir_all(second.join("node_2"))?;
+    change(&cluster, "add 2", &second)?;
+
+    fault(cluster.node(3), "full")?;
+    until_health(cluster.node(1), "one_disk_full")?;
+    for load in &loads {
+        ensure!(
+            load.goes_on("beside a full disk").is_ok()
+                && health(cluster.node(1)).contains("one_disk_full")
+        );
+    }
+    cluster.node(3).admin_post("/test/fault", "{}")?;
+    until_health(cluster.node(1), r#""findings":[]"#)?;
+    // Also the segments that were open at the failure.
+    for id in [2, 3] {
+        let log = cluster.node(id).log();
+        ensure!(!log.contains("cannot read a sealed segment"), "{log}");
+    }
+    cluster.node_mut(1).kill()?;
+    loads.into_iter().try_for_each(|load| load.verify(&cluster.client()).map(drop))
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &settings(folder.path(), "")?)?;
+    cluster.wait_until_all_vote()?;
+    change(&cluster, "drain --wait 2", cluster.node(2).data_dir())?;
+    // One vote seals a segment with two replicas.
+    let load = Load::with_rate(&cluster.client(), "t", 2, 300)?;
+    load.until_more(300)?;
+    let (history, topics) = load.stop()?;
+    let shares_with = |other: &i32| {
+        (0..6).any(|index| {
+            cluster
+                .partition_shown_by(2, "t", index)
+                .is_ok_and(|it| it.replica_nodes.iter().all(|one| [2, *other].contains(&one.0)))
+        })
+    };
+    let other = [1, 3].into_iter().find(shares_with).context("n2 has no replica")?;
+    cluster.node(4 - other).freeze()?;
+    cluster.node_mut(other).kill()?;
+    cluster.node_mut(2).kill()?;
+    cluster.node(4 - other).thaw()?;
+    fs::remove_dir_all(folder.path().join("second/node_2"))?;
+    cluster.node_mut(2).restart()?;
+    until("a refused vote", || cluster.node(2).log().contains("does not vote on where it ends"))?;
+    cluster.node_mut(other).restart()?;
+    load::read(&cluster.client(), &topics, &history).map(drop)
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result<()> {
+    let folder = folder()?;
+    let (second, aside) = (folder.path().join("second"), folder.path().join("aside"));
+    let mut cluster = Cluster::of(Node::start(
+        &folder.path().join("data"),
+        with_hooks(settings(folder.path(), "")?),
+    )?);
+    let load = Load::with_rate(&cluster.client(), "t", 1, 300)?;
+    load.until_more(200)?;
+    fault(cluster.node(1), "fail_next_flush")?;
+    until_health(cluster.node(1), "records_on_lost_disk")?;
+    refused(&cluster, "remove 1", &second, "only replicas of records of t/")?;
+    change(&cluster, "add 1", &second)?;
+    load.goes_on("with the disk back")?;
+    load.verify(&cluster.client())?;
+
+    cluster.node_mut(1).terminate()?;
+    fs::rename(&second, &aside)?;
+    cluster.node_mut(1).restart()?;
+    until_health(cluster.node(1), "is not mounted")?;
+    refused(&cluster, "add 1", &second, "is not mounted")?;
+    change(&cluster, "remove --accept-data-loss 1", &second)?;
+    // The settings still name it.
+    cluster.node_mut(1).kill()?;
+    cluster.node_mut(1).restart()?;
+    until_states(cluster.node(1), &[DiskState::Online])?;
+    Load::with_rate(&cluster.client(), "t", 1, 300)?.goes_on("after the loss").map(drop)
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -> Result<()> {
+    let folder = folder()?;
+    let [data, second, third, logs] =
+        ["data", "second", "third", "logs"].map(|it| folder.path().join(it));
+    let rolling = |settings: NodeSettings| settings.env("WALRUS_MAX_SEGMENT_ENTRIES", 100);
+    let mut cluster = Cluster::of(Node::start(&data, rolling(NodeSettings::default()))?);
+    let load = Load::with_rate(&cluster.client(), "t", 1, 600)?;
+    load.until_more(1000)?;
+    ensure!(!data.join("node_1/disks.json").try_exists()?, "a node with one disk needs no list");
+    for (line, path, because) in [
+        ("drain 1", &*data, "no other disk"),
+        ("remove 1", &data, "has the metadata"),
+        ("add 1", &third, "no folder"),
+        ("add 1", "third".as_ref(), "no absolute path"),
+        ("drain 1", &third, "never used"),
+        ("add 7", &third, "not in the cluster"),
+    ] {
+        refused(&cluster, line, path, because)?;
+    }
+    fs::create_dir(&third)?;
+    change(&cluster, "add --dry-run 1", &third)?;
+    until_states(cluster.node(1), &[DiskState::Online])?;
+    change(&cluster, "add 1", &third)?;
+    change(&cluster, "drain --wait 1", &data)?;
+    refused(&cluster, "remove 1", &third, "not drained")?;
+
+    for (more, apart) in [(format!("wal-dir: {logs:?}"), 3), (String::new(), 0)] {
+        cluster.node_mut(1).kill()?;
+        if apart == 0 {
+            fs::rename(&logs, folder.path().join("aside"))?;
+            ensure!(cluster.node_mut(1).restart().is_err(), "the node starts without its log");
+            fs::rename(folder.path().join("aside"), &logs)?;
+        }
+        cluster.node_mut(1).configure(rolling(settings(folder.path(), &more)?));
+        cluster.node_mut(1).restart()?;
+        until_states(cluster.node(1), &[DiskState::Drained, DiskState::Online, DiskState::Online])?;
+        assert_eq!(fs::read_dir(logs.join("node_1"))?.count(), apart);
+        assert_eq!(second.join("node_1/wal").try_exists()?, apart == 0);
+        load.goes_on("after the logs have moved")?;
+    }
+    change(&cluster, "drain --wait 1", &third)?;
+    change(&cluster, "remove 1", &third)?;
+    ensure!(fs::read_dir(&third)?.count() == 0);
+    load.verify(&cluster.client())?;
+    cluster.node_mut(1).kill()?;
+    let verify = || {
+        std::process::Command::new(walrus_tests::program("walrusd").ok()?)
+            .args(["storage", "verify", "--data-dir"])
+            .arg(&data)
+            .output()
+            .ok()?
+            .status
+            .code()
+    };
+    assert_eq!(verify(), Some(0));
+    fs::remove_dir_all(&second)?;
+    assert_eq!(verify(), Some(3));
+    Ok(())
+}
