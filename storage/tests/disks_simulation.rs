@@ -240,7 +240,7 @@ fn every_planted_bug_is_caught() {
         "moved-before-flush",
         "first-copy-kept",
         "copies-not-read",
-        "log-name-unflushed",
+        "ack-before-flush",
         "released-before-flush",
     ];
     walrus_types::planted::assert_each_is_caught(
@@ -253,5 +253,6 @@ fn every_planted_bug_is_caught() {
 #[test]
 #[ignore = "run by every_planted_bug_is_caught, with a bug"]
 fn one_planted_bug_is_caught() {
-    seeds::catch(walrus_types::planted::bug_and_seeds(), run);
+    // With the logs apart.
+    seeds::catch(walrus_types::planted::bug_and_seeds(), |seed| run(2 * seed + 1));
 }

@@ -105,7 +105,7 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
     let first_ready = begin_file(disk, dir, &shape, 0, first_bytes(&shape))
         .and_then(|(_, written)| finish_file(disk, dir, &shape, 0).map(|()| written))
         .map_err(making)?;
-    if let Some(parent) = dir.parent().filter(|_| !planted::is("log-name-unflushed")) {
+    if let Some(parent) = dir.parent() {
         disk.sync_dir(parent).map_err(failed("syncing", parent))?;
     }
     let start = Start {
