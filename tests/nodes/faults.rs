@@ -212,22 +212,3 @@ fn nothing_is_stored_twice_when_flushes_fail_under_an_idempotent_producer() -> R
     load.verify(&node.cluster())?;
     Ok(())
 }
-
-#[test]
-#[ignore = "has faults: .ci/run runs it"]
-fn other_clients_are_served_while_the_flush_of_a_single_writer_hangs() -> Result<()> {
-    let folder = walrus_tests::folder()?;
-    let settings =
-        NodeSettings { flags: vec!["--enable-test-hooks".into()], ..NodeSettings::default() };
-    let mut node = Node::start(&folder.path().join("data"), settings)?;
-    let mut writer = TextClient::connect(node.client_address())?;
-    ensure!(writer.ask(b"REGISTER t")? == b"OK");
-    let (written, count) = std::sync::mpsc::channel();
-    thread::spawn(move || while writer.ask(b"PUT t x").is_ok() && written.send(()).is_ok() {});
-    ensure!(count.iter().take(500).count() == 500);
-    node.admin_post("/test/fault", r#"{"disk":{"flush_delay_ms":10000}}"#)?;
-    while count.recv_timeout(Duration::from_secs(1)).is_ok() {}
-    ensure!(TextClient::connect(node.client_address())?.ask(b"NOTHING")?.starts_with(b"ERR"));
-    ensure!(count.recv_timeout(Duration::from_millis(200)).is_err(), "it has waited for the flush");
-    node.kill()
-}

@@ -90,9 +90,8 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
     until_health(cluster.node(1), &format!("n2 runs without its disk {}", second.display()))?;
     loads.iter().try_for_each(|load| load.goes_on("without the disk").map(drop))?;
     load::whole(&cluster, "three", 3)?;
-    until("a copy by the repair", || {
-        cluster.node(2).counted("walrus_segments_copied_bytes_total").is_ok_and(|bytes| bytes > 0)
-    })?;
+    let is_copy = |line: &str| line.contains("copied a sealed segment segment=three/");
+    until("a copy by the repair", || cluster.node(2).log().lines().any(is_copy))?;
     change(&cluster, "remove 2", &second)?;
     refused(&cluster, "add 2", &second, "has data of another disk")?;
     fs::remove_dir_all(second.join("node_2"))?;
