@@ -243,3 +243,5 @@ rounds:
     join: {join: }
     removal: {replace: node 1}
     full disk: {full-disk: leader of orders/0, for: 4s}
+    more disks: {add-disk: all}
+    replaced disk: {replace-disk: leader of orders/0}

@@ -488,6 +488,10 @@ pub enum Fault {
     FullDisk,
     /// The next flush fails, which ends the node. It is started again at the end.
     FailingDisk,
+    /// The node gets a further disk.
+    AddDisk,
+    /// A further disk is added, fills, fails and is replaced.
+    ReplaceDisk,
     /// Shifts the wall clock.
     Clock {
         /// Negative: into the past.

@@ -26,6 +26,8 @@ impl Fault {
             Self::SlowDisk { .. } => "slow-disk",
             Self::FullDisk => "full-disk",
             Self::FailingDisk => "failing-disk",
+            Self::AddDisk => "add-disk",
+            Self::ReplaceDisk => "replace-disk",
             Self::Clock { .. } => "clock",
             Self::Join => "join",
             Self::Drain => "drain",
@@ -74,6 +76,8 @@ impl Fault {
             }
             Self::SlowDisk { by } => format!("delay each flush of {whom} by {}", span(*by)),
             Self::FullDisk => format!("fill the disk of {whom}"),
+            Self::AddDisk => format!("add a disk to {whom}"),
+            Self::ReplaceDisk => format!("let a further disk of {whom} fill, fail and be replaced"),
             Self::FailingDisk => format!("let the next flush of {whom} fail"),
             Self::Clock { seconds } => {
                 let by = span(Duration::from_secs(seconds.unsigned_abs()));

@@ -25,7 +25,7 @@ use walrus_testing::docs;
 /// Names that users of earlier versions know, and those that the manual promises.
 const NAMES: &str = "disk-full everything everything-upgrade failover groups logs lost-majority membership \
                      multi-topic partitions recovery resilience restore rolling-upgrade rollover \
-                     rollover-storm smoke soak soak-8h stress tiering zones";
+                     rollover-storm several-disks smoke soak soak-8h stress tiering zones";
 
 fn repository() -> PathBuf {
     docs::checkout()

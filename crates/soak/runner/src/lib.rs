@@ -26,6 +26,7 @@ pub mod cleanup;
 pub mod cluster;
 pub mod counts;
 pub mod course;
+mod disks;
 pub mod error;
 pub mod judge;
 pub mod load;

@@ -44,9 +44,12 @@ pub const fn injector(fault: &Fault) -> Injector {
         | Fault::Reset { .. }
         | Fault::Loss { .. }
         | Fault::Throttle { .. } => Injector::Network,
-        Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
-            Injector::Hooks
-        }
+        Fault::SlowDisk { .. }
+        | Fault::FullDisk
+        | Fault::FailingDisk
+        | Fault::AddDisk
+        | Fault::ReplaceDisk
+        | Fault::Clock { .. } => Injector::Hooks,
         Fault::Join
         | Fault::Replace
         | Fault::Configure { .. }

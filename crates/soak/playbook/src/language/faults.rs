@@ -117,6 +117,18 @@ pub const FAULTS: &[Verb] = &[
         keys: &[FOR],
     },
     Verb {
+        name: "add-disk",
+        kind: Kind::Who,
+        about: "adds a disk, and rolls the segments over",
+        keys: &[],
+    },
+    Verb {
+        name: "replace-disk",
+        kind: Kind::Who,
+        about: "adds a disk, which fills and fails; its replacement is drained and removed",
+        keys: &[],
+    },
+    Verb {
         name: "clock",
         kind: Kind::Who,
         about: "shifts the wall clock of the nodes",

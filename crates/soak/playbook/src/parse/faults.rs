@@ -162,6 +162,8 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
         "slow-disk" => Fault::SlowDisk { by: fields.value(reading, "by", values::duration)? },
         "full-disk" => Fault::FullDisk,
         "failing-disk" => Fault::FailingDisk,
+        "add-disk" => Fault::AddDisk,
+        "replace-disk" => Fault::ReplaceDisk,
         "clock" => Fault::Clock { seconds: fields.value(reading, "by", values::shift)? },
         "join" => Fault::Join,
         "drain" => Fault::Drain,

@@ -13,6 +13,7 @@ use walrus_playbook::spec::Fault;
 use super::Act;
 use crate::{
     cluster::Member,
+    disks::Disk,
     error::{Error, Kind},
     local::how,
     node_process::NodeProcess,
@@ -77,6 +78,34 @@ pub(super) async fn inject(
     }
     let ended = set(&places, &json!({})).await;
     begun.and(ended)
+}
+
+/// Gives each node a further disk, which stays or goes through its whole life.
+pub(super) async fn disks(
+    act: &Act<'_>,
+    members: &[Arc<Member>],
+    fault: &Fault,
+) -> Result<(), Error> {
+    let mut added = None;
+    for process in &act.lock_processes(members).await? {
+        let NodeProcess::Local(node) = &**process else { continue };
+        let folder = node.setup.data_dir.join(format!("disk-{}", act.id));
+        let path = std::path::absolute(&folder).unwrap_or(folder).display().to_string();
+        let disk = Disk { admin: act.run.cluster.admin()?, node: node.setup.id, path };
+        if *fault == Fault::AddDisk {
+            added.insert(disk).add().await?;
+            continue;
+        }
+        let places = &[(node.admin(), node.setup.credentials.clone())];
+        let life = disk.life(|wanted| async move { set(places, &wanted).await });
+        let Some(proof) = act.unless_stopped(Box::pin(life)).await else { break };
+        act.took_effect(proof?);
+    }
+    if let Some(disk) = added {
+        disk.roll().await?;
+        act.took_effect("each of the nodes has opened a further disk");
+    }
+    Ok(())
 }
 
 /// Lets the next flush fail, which ends the node.

@@ -101,6 +101,9 @@ impl Act<'_> {
             Fault::SlowDisk { .. } | Fault::FullDisk | Fault::FailingDisk | Fault::Clock { .. } => {
                 hooks::inject(self, members, fault).await
             }
+            Fault::AddDisk | Fault::ReplaceDisk => {
+                Box::pin(hooks::disks(self, members, fault)).await
+            }
             Fault::Join => membership::join(self).await.map(drop),
             Fault::Drain => membership::drain(self, members).await,
             Fault::Remove => membership::remove(self, members).await,

@@ -171,6 +171,7 @@ fn no_fault(action: &Action) -> Option<&'static str> {
             Some("all simulated nodes have the same version")
         }
         Fault::Throttle { .. } => Some("bandwidth is not simulated"),
+        Fault::AddDisk | Fault::ReplaceDisk => Some("further disks are not simulated"),
         Fault::FullDisk => Some("full disks are not simulated"),
         Fault::Clock { .. } => Some("wall clocks are not simulated"),
         Fault::Remove | Fault::Replace => Some("repair of sealed segments is not simulated"),
