@@ -8,6 +8,7 @@ import struct
 import time
 
 import brokers
+import cluster
 import lines
 
 #: Clients that reconnect, and how many of them are in their handshake at any time.
@@ -20,8 +21,13 @@ class Encrypted:
     """The load goes to a second port, which has TLS. The first one says when the broker is ready."""
 
     def prepare(self):
-        self.certs, self.tls_port = self.folder / "certs", brokers.free_port()
-        brokers.walrusctl("tls", "init", self.certs)
+        # The nodes of a cluster have numbered folders, and share their certificates.
+        self.certs = (self.folder.parent if self.folder.name.isdigit() else self.folder) / "certs"
+        self.tls_port = brokers.free_port()
+        if not self.certs.exists():
+            brokers.walrusctl("tls", "init", self.certs)
+        self.java_words = {"bootstrap.servers": f"127.0.0.1:{self.tls_port}", "security.protocol": "SSL",
+                           "ssl.truststore.type": "PEM", "ssl.truststore.location": self.certs / "ca.pem"}
         self.load_flags = ["-b", f"127.0.0.1:{self.tls_port}", "-X", "security.protocol=ssl",
                            "-X", f"ssl.ca.location={self.certs / 'ca.pem'}"]
 
@@ -49,7 +55,25 @@ class KafkaTls(Encrypted, brokers.Kafka):
         self.settings = (
             f"listeners={listeners}\nadvertised.listeners={listeners}\n"
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT\n"
-            f"ssl.keystore.type=PEM\nssl.keystore.location={both}\n")
+            f"ssl.keystore.type=PEM\nssl.keystore.location={both}\n"
+            f"ssl.truststore.type=PEM\nssl.truststore.location={self.certs / 'ca.pem'}\n"
+            "inter.broker.listener.name=SSL\n")
+
+
+class EncryptedCluster:
+    """Clients and replication use TLS."""
+
+    @property
+    def java_words(self):
+        return self.nodes[1].java_words
+
+
+class WalrusTlsCluster(EncryptedCluster, cluster.WalrusCluster):
+    name, node_class = WalrusTls.name, WalrusTls
+
+
+class KafkaTlsCluster(EncryptedCluster, cluster.KafkaCluster):
+    name, node_class = KafkaTls.name, KafkaTls
 
 
 def connect_all(broker, count, group="X25519"):

@@ -1,6 +1,6 @@
 """The tables of docs/performance.md: which figure of which line each row shows."""
 
-from table import FLUSHED, KAFKA, KAFKA_TLS, WALRUS, WALRUS_TLS, WALRUS_TWICE, Row, Table
+from table import FLOOR, FLUSHED, KAFKA, KAFKA_TLS, WALRUS, WALRUS_TLS, WALRUS_TWICE, Row, Table
 
 RATE, CPU = "records_per_s", "broker_cpu_s_per_million"
 P50, P99 = ("latency.p50_us", 2, 1000), ("latency.p99_us", 1, 1000)
@@ -12,14 +12,42 @@ def produce(nodes: int) -> list[Row]:
         Row("… CPU, s per million", f"{nodes}/throughput-1k", CPU, 2),
         Row("… peak RSS, MiB", f"{nodes}/throughput-1k", "broker.rss_peak_kib", 0, 1024),
         Row("100 B records/s", f"{nodes}/throughput-100", RATE),
-        Row("One record in flight, p50, ms", f"{nodes}/roundtrip", *P50),
-        Row("… p99, ms", f"{nodes}/roundtrip", *P99),
-        Row("Steady 5,000 records/s, p50, ms", f"{nodes}/steady-5000", *P50),
-        Row("… p99, ms", f"{nodes}/steady-5000", *P99),
+    ]
+
+
+def java(name: str) -> list[Row]:
+    return [
+        Row("Java's defaults, records/s", f"{name}/java-defaults", RATE),
+        Row("… CPU, µs per record", f"{name}/java-defaults", CPU, 1),
+    ]
+
+
+def ordinary(name: str) -> list[Row]:
+    return [
+        *java(name),
+        Row("100 producers, keys, lz4, 100 partitions: CPU, µs per record", f"{name}/keyed-100", CPU),
+        Row("One record in flight, p50, ms", f"{name}/one-in-flight", *P50),
+        Row("… p99, ms", f"{name}/one-in-flight", *P99),
+        Row("5,000 requests/s offered: requests/s", f"{name}/requests-5000", RATE),
+        Row("… CPU, µs per request", f"{name}/requests-5000", CPU),
+        Row("Producer to consumer at 1,000 records/s, p50, ms", f"{name}/groups-1", *P50),
+        Row("… p99, ms", f"{name}/groups-1", *P99),
+        Row("… with 10 groups, p50, ms", f"{name}/groups-10", *P50),
+        Row("… p99, ms", f"{name}/groups-10", *P99),
+        Row("Producer beside a reader of old data, p99, ms", f"{name}/old-reader", *P99),
     ]
 
 
 TABLES = {
+    "ordinary": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary")),
+    "ordinary-3": Table((WALRUS, KAFKA), ordinary("ordinary-3")),
+    "ordinary-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-tls")),
+    "disks": Table((WALRUS,), [
+        Row("Four disks of 50 MB/s, times one", "disks/four-disks", "times_one", 2),
+        Row("p99 beside the scrubber, times its quiet value", "disks/scrubber", "p99_times_quiet", 2),
+        Row("… beside uploads", "disks/uploads", "p99_times_quiet", 2),
+        Row("… beside the repair, three nodes", "disks-3/repair", "p99_times_quiet", 2),
+    ]),
     "three": Table((WALRUS, KAFKA, FLUSHED), produce(3)),
     "failover": Table((WALRUS, KAFKA), [
         Row("No fault, ms", "3/failover-control", "pause_others_ms"),

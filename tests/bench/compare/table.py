@@ -10,7 +10,8 @@ RESULTS = HERE / "results"
 PAGE = HERE.parents[2] / "docs" / "performance.md"
 KAFKA, FLUSHED, WALRUS = "kafka", "kafka-flushed", "walrus"
 KAFKA_TLS, WALRUS_TLS, WALRUS_TWICE = "kafka-tls", "walrus-tls", "walrus-twice"
-HEADS = {WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flushed", WALRUS_TLS: "Walrus",
+FLOOR = "floor"
+HEADS = {FLOOR: "Floor", WALRUS: "Walrus", KAFKA: "Kafka", FLUSHED: "Kafka, flushed", WALRUS_TLS: "Walrus",
          KAFKA_TLS: "Kafka", WALRUS_TWICE: "Walrus, no direct writes"}
 
 

@@ -1,0 +1,180 @@
+"""Workloads as most programs have them, sent by Kafka's Java clients.
+
+All brokers of a comparison run side by side and get the load in turn. Each is first warmed until
+its rate is steady. A run has a new topic, and begins when the disk has written what the last one
+left.
+"""
+
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+import brokers
+
+HERE = pathlib.Path(__file__).resolve().parent
+#: A rate is steady when two runs in a row have not raised it by this factor.
+STEADY, WARM_RUNS_MAX = 1.05, 200
+#: On few cores a rate also stands still while the JVM compiles. This share of its CPU is little.
+COMPILING_MAX = 0.1
+OLD_MB_PER_S = 100
+#: Topics stay while this much is free: deleting is work too, which the next run must wait for.
+FREE_BYTES_MIN, DELETION_S = 15 << 30, 20
+
+Report = dict[str, Any]
+
+
+class Workload(NamedTuple):
+    about: str
+    partitions: int
+    #: For Ordinary.java.
+    words: Mapping[str, object]
+
+    @property
+    def has_floor(self) -> bool:
+        return not {"groups", "old"} & self.words.keys()
+
+
+AT_ONCE = {"linger.ms": 0}
+WORKLOADS = {
+    "java-defaults": Workload("One producer with its defaults, as fast as it can.", 6, {}),
+    "keyed-100": Workload("100 producers with keys and lz4, 10,000 records/s in all.", 100,
+                          {"producers": 100, "keys": 1_000_000, "compression.type": "lz4", "rate": 10_000}),
+    "one-in-flight": Workload("The producer waits for each record.", 1, {**AT_ONCE, "waits": 1}),
+    "requests-5000": Workload("5,000 requests/s of one record each.", 1, {**AT_ONCE, "rate": 5000, "batch.size": 1200}),
+    "groups-1": Workload("From producer to consumer at 1,000 records/s.", 6, {**AT_ONCE, "rate": 1000, "groups": 1}),
+    "groups-10": Workload("The same with ten groups.", 6, {**AT_ONCE, "rate": 1000, "groups": 10}),
+    "old-reader": Workload(f"1,000 records/s beside a consumer that reads {OLD_MB_PER_S} MB/s from the disk.", 6,
+                           {**AT_ONCE, "rate": 1000, "old": "old", "old_mb": OLD_MB_PER_S}),
+}
+
+
+class Floor(brokers.Broker):
+    """`walrus-load floor`: reads a request, writes and flushes it, and responds."""
+
+    name = "floor"
+
+    def configure(self) -> None:
+        pass
+
+    def command(self) -> list[str]:
+        return [str(brokers.cargo_program("walrus-load")), "floor", "--listen", self.bootstrap, "--file", "log"]
+
+    def ready(self, topic: str | None = None, partitions: int = 0, timeout_s: float = 120) -> float:
+        brokers.until("the floor listens", lambda: "listening" in self.log(), timeout_s)
+        return time.monotonic() - self.started_at
+
+    version = staticmethod(brokers.Walrus.version)
+
+
+def cost(pids: list[int]) -> tuple[float, dict[pathlib.Path, int]]:
+    """CPU seconds of the processes, and how often each of their threads has left a processor."""
+    switches = {}
+    for stat in (stat for pid in pids for stat in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")):
+        with contextlib.suppress(OSError):  # The thread has ended.
+            switches[stat] = int(stat.read_text().split()[2])
+    # What clock_getcpuclockid(3) returns. /proc has hundredths of a second only.
+    return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids), switches
+
+
+def compiling_s(pids: list[int]) -> float:
+    """CPU seconds of the JVMs' compiler threads."""
+    seconds = 0.0
+    for thread in (thread for pid in pids for thread in pathlib.Path(f"/proc/{pid}/task").iterdir()):
+        with contextlib.suppress(OSError):
+            if "Compiler" in (thread / "comm").read_text():
+                seconds += int((thread / "schedstat").read_text().split()[0]) / 1e9
+    return seconds
+
+
+class Clients:
+    """The JVM with Ordinary.java."""
+
+    def __init__(self, process: "subprocess.Popen[str]") -> None:
+        self.process = process
+        self.numbers = itertools.count()
+
+    def line(self) -> str:
+        assert self.process.stdout
+        if line := self.process.stdout.readline():
+            return line
+        raise RuntimeError("the Java clients have failed")
+
+    def send(self, bench: Any, words: Mapping[str, object], began: Callable[[], object] = lambda: None) -> Report:
+        """`bench` is a `lines.Bench`."""
+        broker = bench.broker
+        words = {"bootstrap.servers": broker.bootstrap, **getattr(broker, "java_words", {}),
+                 "warmup_ms": int(bench.warmup * 1000), "ms": int(bench.seconds * 1000), **words}
+        print("\t".join(f"{key}={value}" for key, value in words.items()), file=self.process.stdin, flush=True)
+        self.line()
+        before = cost(broker.pids)
+        began()
+        self.line()
+        after = cost(broker.pids)
+        report: Report = json.loads(self.line())
+        switches = sum(count - before[1].get(thread, 0) for thread, count in after[1].items())
+        return {**report, "broker_cpu_s_per_million": round((after[0] - before[0]) * 1e6 / report["records"], 3),
+                "switches_per_record": round(switches / report["records"], 3)}
+
+    def run(self, bench: Any, workload: Workload) -> Report:
+        # The floor takes the number of partitions from the name.
+        topic = f"load{next(self.numbers)}-{workload.partitions}"
+        if isinstance(bench.broker, Floor):
+            return self.send(bench, {**workload.words, "topic": topic})
+        bench.create(topic, workload.partitions)
+        if "old" in workload.words:
+            make_old(bench)
+        report = self.send(bench, {**workload.words, "topic": topic})
+        if shutil.disk_usage(bench.broker.folder).free < FREE_BYTES_MIN:
+            bench.load("delete-topic", "-t", topic)
+            time.sleep(DELETION_S)
+        os.sync()
+        return report
+
+    def warm(self, bench: Any, workload: Workload, seconds: float) -> None:
+        """Until a record no longer gets cheaper for the broker, nor the rate greater, and it has compiled."""
+        best, misses, pids = 0.0, 0, bench.broker.pids
+        workload = workload._replace(words={**workload.words, "ms": int(bench.quicker(seconds, 1) * 1000)})
+        for _ in range(WARM_RUNS_MAX):
+            before = compiling_s(pids), cost(pids)[0]
+            report = self.run(bench, workload)
+            compiling = (compiling_s(pids) - before[0]) / (cost(pids)[0] - before[1])
+            figure = report["records_per_s"] / report["broker_cpu_s_per_million"]
+            best, misses = max(best, figure), 0 if figure > best * STEADY else misses + 1
+            if bench.quick or (misses >= 2 and compiling < COMPILING_MAX):
+                return
+        raise RuntimeError(f"{bench.broker.name} is not warm after {WARM_RUNS_MAX} runs")
+
+
+def make_old(bench: Any) -> None:
+    """A topic that is on the disk and not in the page cache."""
+    if not hasattr(bench, "has_old"):
+        bench.create("old", 6)
+        bench.fill("old", 6, 1024, int(bench.seconds * OLD_MB_PER_S * 1100), "--batch-bytes", 16_384)
+        bench.has_old = True
+        time.sleep(1)
+    os.sync()
+    for log in bench.broker.folder.rglob("0*.log"):
+        with contextlib.suppress(FileNotFoundError), log.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+@contextlib.contextmanager
+def clients() -> Iterator[Clients]:
+    jars = [str(jar) for start in ("kafka-clients", "lz4", "slf4j-api") for jar in brokers.kafka_jars().glob(f"{start}*")]
+    classes = HERE / "cache" / "classes"
+    subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-cp", ":".join(jars), "-d", classes, HERE / "Ordinary.java"],
+                   check=True)
+    command = ["java", "-Xms2G", "-Xmx2G", "-XX:+AlwaysPreTouch", "-XX:+UseParallelGC",
+               "-cp", ":".join([*jars, str(classes)]), "Ordinary"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield Clients(process)
+        finally:
+            process.kill()
