@@ -45,15 +45,13 @@ const FILL_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub struct RealDisk {
     backend: Backend,
-    /// The fallback is logged once, not for every WAL.
-    refusal_logged: AtomicBool,
 }
 
 impl RealDisk {
     /// A disk whose WALs are written by `backend`.
     #[must_use]
     pub const fn new(backend: Backend) -> Self {
-        Self { backend, refusal_logged: AtomicBool::new(false) }
+        Self { backend }
     }
 }
 
@@ -143,10 +141,12 @@ impl Disk for RealDisk {
     }
 
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
+        /// The fallback is logged once, not for every disk and WAL.
+        static REFUSAL_LOGGED: AtomicBool = AtomicBool::new(false);
         if self.backend == Backend::Auto {
             match super::uring::UringWriter::start(files, depth) {
                 Ok(writer) => return Ok(Box::new(writer)),
-                Err(refused) if !self.refusal_logged.swap(true, Ordering::Relaxed) => {
+                Err(refused) if !REFUSAL_LOGGED.swap(true, Ordering::Relaxed) => {
                     tracing::warn!(%refused, "no io_uring here: writing with pwrite and fdatasync");
                 }
                 Err(_) => {}
