@@ -3,7 +3,7 @@
 use std::{fs, process::Command, time::SystemTime};
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_tests::lab;
+use walrus_tests::{lab, load::until};
 use walrus_types::{TimestampMs, time::Utc};
 
 use super::{
@@ -44,7 +44,17 @@ fn an_incident_is_seen_after_a_restart_and_without_a_cluster_and_shows_no_secret
         let secrets = change_everything(&mut world)?;
         world.cluster.node_mut(3).kill()?;
         outlets::agree(&world, Told::Cause("degraded", "node_fenced", "n3"))?;
-        world.ctl("bundle night.tar.gz")?;
+        // Coordinators measure their groups from time to time, and one may be new.
+        until("the group in a bundle", || {
+            drop(fs::remove_file(world.path("night.tar.gz")));
+            let replay = |_| {
+                world.run("walrus-tui", "replay night.tar.gz --once --size 200x60 --screen groups")
+            };
+            world
+                .ctl("bundle night.tar.gz")
+                .and_then(replay)
+                .is_ok_and(|(_, it)| it.contains("billing"))
+        })?;
         let Utc { hour, minute, second, .. } =
             TimestampMs(TimestampMs::from(SystemTime::now()).0 + 1_000).into();
         world.end_clients()?;
