@@ -92,6 +92,15 @@ impl ProducerTable {
         Self { producers, transactions, end, high_watermark: end, clock: TimestampMs::NONE }
     }
 
+    /// An empty table for a log whose batches before `end` are lost. Which transactions were aborted
+    /// in them is not known.
+    #[must_use]
+    pub const fn after_gap(end: Offset) -> Self {
+        let mut table = Self::starting_at(end);
+        table.transactions.aborted_since = end;
+        table
+    }
+
     /// Checks a client's batch. Changes nothing: [`ProducerTable::appended`] adds the batch.
     ///
     /// An unknown producer may start with any sequence number: its state may have expired, and an

@@ -155,10 +155,10 @@ impl Replicas {
             let (key, sealed) = before(chain, next)?;
             let segment = key.of(id);
             if sealed.folder == 0
-                && sealed.replicas.len() == 1
+                && *sealed.replicas == [self.me]
                 && self.store.loss(segment) == Some(Loss::GivenUp)
             {
-                break ProducerTable::starting_at(next);
+                break ProducerTable::after_gap(next);
             }
             let segment = self.store.segment(segment);
             // The file need not be sealed: the end is decided, and everything below it is valid.

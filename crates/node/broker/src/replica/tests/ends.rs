@@ -1,6 +1,9 @@
 use walrus_metadata::{Command, Coverage, Prune, Reason};
 use walrus_replication::Refusal;
-use walrus_storage::disk::{Backend, RealDisk};
+use walrus_storage::{
+    disk::{Backend, RealDisk},
+    store::Loss,
+};
 use walrus_types::ProducerId;
 
 use super::{super::*, world::*};
@@ -304,4 +307,29 @@ async fn a_table_that_is_not_here_is_asked_of_those_who_have_it() {
     let table = newcomer.fetch_producers(P, Offset(8)).await.unwrap();
     assert_eq!(sequences(&table), [0, 2, 4, 6]);
     assert!(newcomer.fetch_producers(P, Offset(6)).await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn producer_state_is_given_up_only_with_the_only_replica_and_then_knows_no_aborts() {
+    let mut found = Vec::new();
+    let (holders, expected): (Vec<_>, Vec<_>) = [
+        ((3, Loss::GivenUp), (Some(vec![0, 2]), true)),
+        ((2, Loss::GivenUp), (Some(vec![]), false)),
+        ((2, Loss::Failed), (None, false)),
+    ]
+    .into_iter()
+    .unzip();
+    for (holder, loss) in holders {
+        let mut world = World::new();
+        world.node(3).feed(0, 4, 4).await;
+        world.fence_in_metadata(writer(1, 1));
+        let narrow = Coverage::Narrow(vec![member(holder)]);
+        world.roll(4, placement(writer(2, 1), &[1, 2, 3]), Reason::Failover, narrow);
+        let replicas = &world.node(2).replicas;
+        replicas.store.set_lost([(segment(0, 1), loss)].into());
+        let table = replicas.fetch_producers(P, Offset(4)).await.ok();
+        let aborted = replicas.fetch_with_aborted(P, Offset(0)..Offset(4)).await;
+        found.push((table.as_ref().map(sequences), aborted.is_ok()));
+    }
+    assert_eq!(found, expected);
 }
