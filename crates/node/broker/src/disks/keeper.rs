@@ -37,7 +37,7 @@ pub struct Leave {
     segments: Vec<(SegmentId, bool)>,
 }
 
-/// The open segments. Their handles make them count when the next one is placed.
+/// The open segments with their leaders. Placement counts only segments whose handle is held.
 type Open = BTreeMap<SegmentId, (NodeId, Option<Arc<Segment>>)>;
 
 /// Runs until the broker stops.
@@ -49,6 +49,14 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
+/// `None` when the runtime stops. A panic goes on here, so that the node does not run without this task.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+    match spawn_blocking(work).await {
+        Err(why) if why.is_panic() => std::panic::resume_unwind(why.into_panic()),
+        done => done.ok(),
+    }
+}
+
 async fn keep_open(broker: &Arc<Broker>) {
     let (mut open, mut seen, mut has_failed) = (Open::new(), None, false);
     loop {
@@ -57,7 +65,7 @@ async fn keep_open(broker: &Arc<Broker>) {
         if broker.store.first().segment_count().is_some() {
             let (applied, of) = (Some(broker.metadata().applied()), Arc::clone(broker));
             if std::mem::replace(&mut seen, applied) != applied {
-                let Ok(placed) = spawn_blocking(move || place(&of)).await else { return };
+                let Some(placed) = blocking(move || place(&of)).await else { return };
                 open = placed;
             }
             let asked = join_all(
@@ -139,12 +147,9 @@ async fn keep_draining(broker: &Arc<Broker>) {
         sleep(LOOK_EVERY).await;
         for disk in broker.store.members() {
             let (of, path) = (Arc::clone(broker), disk.path.clone());
-            let drained = if disk.drains {
-                spawn_blocking(move || drain(&of, &disk)).await
-            } else {
-                Ok(None)
-            };
-            let Ok(problem) = drained else { return };
+            let drained =
+                if disk.drains { blocking(move || drain(&of, &disk)).await } else { Some(None) };
+            let Some(problem) = drained else { return };
             broker.disks.set_problem(&path, problem);
         }
     }
