@@ -19,11 +19,11 @@ static FAULTS: DiskFaults = DiskFaults::none();
 fn append(wal: &Wal, caller: &Caller, bytes: usize, then: fn()) -> (bool, bool) {
     // The log's thread comes to rest.
     thread::sleep(Duration::from_micros(300));
-    let ((tell, told), me) = (mpsc::channel(), thread::current().id());
+    let ((sender, receiver), me) = (mpsc::channel(), thread::current().id());
     let entry = Entry { kind: 16, head: EntryHead::new(&[]), body: vec![1; bytes].into() };
-    let done = move |result| tell.send((thread::current().id() == me, result)).unwrap();
+    let done = move |result| sender.send((thread::current().id() == me, result)).unwrap();
     caller.run(|| wal.append(entry, Box::new(done)).map(|()| then())).unwrap();
-    let (is_own, result) = told.recv().unwrap();
+    let (is_own, result) = receiver.recv().unwrap();
     (is_own, result.map(|lsn| wal.release(lsn)).is_ok())
 }
 

@@ -5,6 +5,7 @@ use std::{fmt, ops::Range, path::PathBuf};
 use anyhow::Result;
 use serde::Serialize;
 use walrus_admin_api::printable;
+use walrus_broker::disks::list::first_line;
 use walrus_metadata::{Digest, Metadata, Sealed, SegmentKey};
 use walrus_storage::{
     segment::{ReadError, SideFile},
@@ -275,11 +276,6 @@ fn damaged(offsets: Range<Offset>) -> String {
         return format!("the batches from offset {} on are damaged", offsets.start);
     }
     format!("offsets {} to {} are damaged", offsets.start, offsets.end.plus(-1))
-}
-
-/// An error without its own next step.
-fn first_line(why: &dyn fmt::Display) -> String {
-    why.to_string().lines().next().unwrap_or_default().to_owned()
 }
 
 impl fmt::Display for Report {

@@ -125,12 +125,3 @@ impl Kind for DiskList {
 impl Kind for DiskChanged {
     const KIND: &'static str = "DiskChanged";
 }
-
-/// The first names, and how many follow.
-#[must_use]
-pub fn some_of(names: &[String]) -> String {
-    match names.split_at_checked(5) {
-        Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
-        _ => names.join(", "),
-    }
-}

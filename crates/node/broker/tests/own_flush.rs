@@ -24,11 +24,11 @@ async fn append(wal: &Wal, flush_delay: Duration) -> bool {
     // The worker that watches the timers goes on with the task, and the other one sleeps.
     sleep(Duration::from_millis(1)).await;
     FAULTS.set(DiskFault { flush_delay, ..DiskFault::default() }, Instant::now() + HANG);
-    let ((tell, told), me) = (oneshot::channel(), thread::current().id());
+    let ((sender, receiver), me) = (oneshot::channel(), thread::current().id());
     let entry = Entry { kind: 16, head: EntryHead::new(&[]), body: "x".into() };
-    let done = move |result| tell.send((result, thread::current().id() == me)).unwrap();
+    let done = move |result| sender.send((result, thread::current().id() == me)).unwrap();
     wal.append(entry, Box::new(done)).unwrap();
-    let (result, is_own) = told.await.unwrap();
+    let (result, is_own) = receiver.await.unwrap();
     wal.release(result.unwrap());
     is_own
 }

@@ -46,7 +46,7 @@ impl Store {
         self.shared().present.0.lock().iter().flatten().copied().collect()
     }
 
-    /// Their number; `None` before [`Store::list_segments`].
+    /// The number of its segments; `None` before [`Store::list_segments`].
     #[must_use]
     pub fn segment_count(&self) -> Option<usize> {
         self.shared().present.0.lock().as_ref().map(BTreeSet::len)

@@ -67,8 +67,8 @@ fn disks(snapshot: &Snapshot, canvas: &mut Canvas<'_>) -> usize {
         let disks = entry
             .vitals
             .iter()
-            .filter(|vitals| vitals.disks.len() > 1)
-            .flat_map(|vitals| &vitals.disks);
+            .filter(|stats| stats.disks.len() > 1)
+            .flat_map(|stats| &stats.disks);
         all.extend(disks.map(|disk| (at, entry, disk)));
     }
     if all.is_empty() {

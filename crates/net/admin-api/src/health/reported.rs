@@ -4,8 +4,9 @@ use walrus_types::NodeId;
 
 use crate::{
     bucket::UnreadableSegment,
-    disk::{DiskState, NodeDisk, some_of},
+    disk::{DiskState, NodeDisk},
     finding::{Finding, critical, warning},
+    topic::listed,
 };
 
 /// `why` ends with the next step.
@@ -74,7 +75,7 @@ pub fn disk(id: NodeId, disk: &NodeDisk) -> Option<Finding> {
 pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding> {
     let what = format!(
         "records of {} cannot be read: only a lost disk of {id} had them",
-        some_of(partitions)
+        listed(partitions.iter().cloned(), "")
     );
     let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk remove \
                 --accept-data-loss, then delete the records up to the gap";

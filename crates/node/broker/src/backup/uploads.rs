@@ -12,7 +12,7 @@ use tokio::{
 };
 use tracing::{debug, warn};
 use walrus_backup::{names::ObjectName, object::Summary, upload};
-use walrus_metadata::{Archived, BucketChange, Digest, Metadata, ReplicaId, Sealed};
+use walrus_metadata::{Archived, BucketChange, Digest, Metadata, Sealed};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose};
 use walrus_types::{Offset, SegmentId, planted};
 
@@ -89,7 +89,7 @@ fn rate(broker: &Broker, bytes: u64, within: Duration) -> u64 {
 /// first, then the oldest segment of each partition, because a restore ends at the first gap.
 fn search(broker: &Broker) -> Vec<(u32, SegmentId)> {
     let metadata = broker.metadata();
-    let me = ReplicaId { node: broker.identity.node, storage: broker.identity.storage };
+    let me = broker.replica_id();
     let mut due = Vec::new();
     for topic in metadata.topics().filter(|topic| broker.is_uploaded(&broker.view(topic))) {
         for (index, chain) in topic.partitions() {

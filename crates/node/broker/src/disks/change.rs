@@ -4,7 +4,8 @@ use std::{path::Path, sync::atomic::Ordering};
 
 use walrus_admin_api::{
     ApiError, Code,
-    disk::{DiskChange, DiskRequest, some_of},
+    disk::{DiskChange, DiskRequest},
+    topic::listed,
 };
 use walrus_metadata::{Feature, Metadata};
 use walrus_types::ReplicaId;
@@ -173,8 +174,9 @@ impl Disks {
         only: &[String],
     ) -> Result<String, ApiError> {
         let DiskRequest { node, path: name, dry_run, accept_data_loss, .. } = request;
+        let names = listed(only.iter().cloned(), "");
         if !only.is_empty() && !accept_data_loss {
-            let why = format!("{name} may have the only replicas of records of {}", some_of(only));
+            let why = format!("{name} may have the only replicas of records of {names}");
             return Err(refused(why).hint(
                 "bring it back with walrusctl disk add, or give them up with --accept-data-loss",
             ));
@@ -185,7 +187,7 @@ impl Disks {
         let loss = if only.is_empty() {
             String::new()
         } else {
-            format!("; its records of {} are lost for good", some_of(only))
+            format!("; its records of {names} are lost for good")
         };
         Ok(format!("{node} gives up {name}{loss}"))
     }

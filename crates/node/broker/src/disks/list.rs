@@ -129,6 +129,6 @@ pub(super) fn absolute(path: &Path) -> PathBuf {
 }
 
 /// An error without its next step, which is about `--data-dir`.
-pub(super) fn first_line(why: &dyn std::fmt::Display) -> String {
+pub fn first_line(why: &dyn std::fmt::Display) -> String {
     why.to_string().lines().next().unwrap_or_default().to_owned()
 }

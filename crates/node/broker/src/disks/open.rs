@@ -174,21 +174,21 @@ impl Disks {
     pub fn close(&self) -> Result<(), DiskError> {
         let mut locks = self.changing.lock().take().unwrap_or_default();
         let begin = |Member { path, store, .. }: Member| {
-            let ((tell, told), lock, failed) =
+            let ((sender, receiver), lock, failed) =
                 (mpsc::channel(), locks.remove(&path), store.failed());
             // It keeps the lock for as long as the disk hangs.
             thread::spawn(move || {
                 let closed = store.close();
                 drop(lock);
-                tell.send(closed)
+                sender.send(closed)
             });
-            (path, failed, told)
+            (path, failed, receiver)
         };
         let closing: Vec<_> = self.stores.members().into_iter().skip(1).map(begin).collect();
         self.stores.first().close().map_err(|why| DiskError(why.to_string()))?;
         let until = Instant::now() + CLOSE_MAX;
-        for (path, failed, told) in closing {
-            let wait = || told.recv_timeout(until.saturating_duration_since(Instant::now()));
+        for (path, failed, receiver) in closing {
+            let wait = || receiver.recv_timeout(until.saturating_duration_since(Instant::now()));
             let why = match failed.map_or_else(wait, |why| Ok(Err(why))) {
                 Ok(Ok(())) => continue,
                 Ok(Err(why)) => why.to_string(),

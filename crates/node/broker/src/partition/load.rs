@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use tracing::{debug, error, warn};
 use walrus_controller::placement::Occasion;
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
-use walrus_replication::{PartitionLeader, ProducerTable, ReplicaId};
+use walrus_replication::{PartitionLeader, ProducerTable};
 use walrus_storage::{
     segment::{Extent, ReadError, Segment},
     store::{Loss, Stores},
@@ -75,7 +75,7 @@ pub async fn load(
     } else {
         restarted(broker, id, &chain).await?
     };
-    let me = ReplicaId { node: broker.identity.node, storage: broker.identity.storage };
+    let me = broker.replica_id();
     let record = nodes::open_segment(&open);
     let mut leader = PartitionLeader::open(
         me,
