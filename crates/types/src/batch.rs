@@ -343,6 +343,19 @@ pub fn plain_header(count: i32) -> BatchHeader {
     }
 }
 
+/// The header of a batch without records that takes `offsets`, or as many of them as one batch can.
+#[must_use]
+pub fn filler(offsets: std::ops::Range<Offset>) -> BatchHeader {
+    let count = i32::try_from(offsets.end.since(offsets.start)).unwrap_or(i32::MAX);
+    BatchHeader {
+        base_offset: offsets.start,
+        base_timestamp: TimestampMs::NONE,
+        max_timestamp: TimestampMs::NONE,
+        record_count: 0,
+        ..plain_header(count)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@
 //! value   i16 version (0) · i32 coordinator epoch
 //! ```
 //!
-//! Only brokers write control batches, so the record always has the layout of [`build`].
+//! Kafka's compaction gives the record a timestamp delta, so that of a mirror may be longer.
 
 use serde::{Deserialize, Serialize};
 
@@ -61,7 +61,9 @@ pub struct Marker {
 impl Marker {
     /// Reads the records of a control batch; `None` if they are not a marker.
     pub(crate) fn parse(records: &[u8]) -> Option<Self> {
-        let (kind, rest) = records.strip_prefix(&BEFORE_TYPE)?.split_first()?;
+        let delta = records.get(2..)?;
+        let last = delta.iter().take(10).position(|byte| byte & 0x80 == 0)?;
+        let (kind, rest) = delta[last + 1..].strip_prefix(&BEFORE_TYPE[3..])?.split_first()?;
         let epoch = rest.strip_prefix(&BEFORE_EPOCH)?.first_chunk()?;
         let ending = match kind {
             0 => Ending::Abort,

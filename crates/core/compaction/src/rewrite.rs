@@ -15,7 +15,7 @@
 //! segment's state.
 
 use walrus_types::{
-    Epoch, Offset, TimestampMs,
+    Epoch, Offset,
     batch::{self, BatchHeader, CONTROL, HEADER_BYTES, TRANSACTIONAL},
     limits::INFLATED_BYTES_MAX,
 };
@@ -152,17 +152,7 @@ impl Rewriting {
     /// Writes batches without records up to `end`.
     fn cover_to(&mut self, end: Offset) {
         while self.end < end {
-            let offsets = i32::try_from(end.since(self.end)).unwrap_or(i32::MAX);
-            let (base_timestamp, max_timestamp) = (TimestampMs::NONE, TimestampMs::NONE);
-            let (base_offset, epoch) = (self.end, self.epoch);
-            let header = BatchHeader {
-                base_offset,
-                epoch,
-                base_timestamp,
-                max_timestamp,
-                record_count: 0,
-                ..batch::plain_header(offsets)
-            };
+            let header = BatchHeader { epoch: self.epoch, ..batch::filler(self.end..end) };
             self.emit(&header, &[]);
         }
     }
