@@ -174,6 +174,36 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("ErrorMessage", Span(4, FOREVER), Span(4, FOREVER), None, Kind::String),
         ]))),
     ] },
+    Shape { key: 15, name: "DescribeGroups", versions: Span(0, 6), flexible: 5, fields: &[
+        Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(6, FOREVER), Span(6, FOREVER), None, Kind::String),
+            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("GroupState", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("ProtocolType", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("ProtocolData", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Members", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("GroupInstanceId", Span(4, FOREVER), Span(4, FOREVER), None, Kind::String),
+                Field("ClientId", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("ClientHost", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("MemberMetadata", Span(0, FOREVER), NEVER, None, Kind::Bytes),
+                Field("MemberAssignment", Span(0, FOREVER), NEVER, None, Kind::Bytes),
+            ]))),
+            Field("AuthorizedOperations", Span(3, FOREVER), NEVER, None, Kind::Fixed(4)),
+        ]))),
+    ] },
+    Shape { key: 16, name: "ListGroups", versions: Span(0, 5), flexible: 3, fields: &[
+        Field("ThrottleTimeMs", Span(1, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("ProtocolType", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("GroupState", Span(4, FOREVER), NEVER, None, Kind::String),
+            Field("GroupType", Span(5, FOREVER), NEVER, None, Kind::String),
+        ]))),
+    ] },
     Shape { key: 17, name: "SaslHandshake", versions: Span(0, 1), flexible: FOREVER, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("Mechanisms", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
@@ -246,6 +276,18 @@ pub(super) static RESPONSES: &[Shape] = &[
         Field("OngoingTxnProducerId", Span(6, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("OngoingTxnProducerEpoch", Span(6, FOREVER), NEVER, None, Kind::Fixed(2)),
     ] },
+    Shape { key: 27, name: "WriteTxnMarkers", versions: Span(1, 2), flexible: 1, fields: &[
+        Field("Markers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+            Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                ]))),
+            ]))),
+        ]))),
+    ] },
     Shape { key: 29, name: "DescribeAcls", versions: Span(1, 3), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -284,6 +326,26 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("ConfigType", Span(3, FOREVER), NEVER, None, Kind::Fixed(1)),
                 Field("Documentation", Span(3, FOREVER), Span(0, FOREVER), None, Kind::String),
             ]))),
+        ]))),
+    ] },
+    Shape { key: 35, name: "DescribeLogDirs", versions: Span(1, 5), flexible: 2, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("ErrorCode", Span(3, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("LogDir", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("PartitionSize", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("OffsetLag", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("IsFutureKey", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+                ]))),
+            ]))),
+            Field("TotalBytes", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
+            Field("UsableBytes", Span(4, FOREVER), NEVER, None, Kind::Fixed(8)),
+            Field("IsCordoned", Span(5, FOREVER), NEVER, None, Kind::Fixed(1)),
         ]))),
     ] },
     Shape { key: 36, name: "SaslAuthenticate", versions: Span(0, 2), flexible: 2, fields: &[
@@ -379,6 +441,25 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("CredentialInfos", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
                 Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+            ]))),
+        ]))),
+    ] },
+    Shape { key: 61, name: "DescribeProducers", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+                Field("ActiveProducers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("LastSequence", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("LastTimestamp", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("CoordinatorEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("CurrentTxnStartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                ]))),
             ]))),
         ]))),
     ] },
